@@ -86,15 +86,14 @@ fn three_explorers_count_the_same_states() {
         assert_eq!(ours.progress.unique, exact.states.len() as u64, "{name}: the engine");
         assert_eq!(ours.progress.depth as usize, exact.depth, "{name}: depth");
         assert!(exact.states.len() > 20, "{name}: only {}", exact.states.len());
-        let theirs = stateright_count(model);
-        assert_eq!(theirs.unwrap_or(exact.states.len()), exact.states.len(), "{name}: Stateright");
+        assert_eq!(stateright_count(model), exact.states.len(), "{name}: Stateright");
         println!("{name}: {} states, depth {}", exact.states.len(), exact.depth);
     }
 }
 
-fn stateright_count(model: ClusterModel) -> Option<usize> {
+fn stateright_count(model: ClusterModel) -> usize {
     use stateright::{Checker, Model};
-    Some(model.checker().spawn_dfs().join().unique_state_count())
+    model.checker().spawn_dfs().join().unique_state_count()
 }
 
 /// The engine refutes exactly those properties that some state violates. Each trace leads to a violation and is

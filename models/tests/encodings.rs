@@ -1,5 +1,6 @@
 //! The cluster model and Stateright's actors are two networks around the same protocol, and only one of them is
 //! ours. Without timers both reach exactly the same node states and the same answers to clients.
+
 use crate::exact::explore_exactly;
 use dynamo_models::explore::{Limits, Marks, Space, explore};
 use dynamo_models::scenario::{Fault, Property, Scenario};

@@ -1,4 +1,5 @@
 //! The Explorer reports every failure.
+
 use dynamo_models::explore::{Marks, Space};
 use dynamo_models::stateright::{Explorable, ExplorerError, free_address, serve};
 use dynamo_models::world::Violated;

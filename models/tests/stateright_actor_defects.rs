@@ -1,6 +1,7 @@
 //! The defects in the actors of Stateright 0.31 that shaped this project.
 //!
 //! As in `stateright_defects.rs`, every test asserts the *defective* behaviour.
+
 use std::borrow::Cow;
 
 use stateright::actor::{

@@ -2,6 +2,7 @@
 //!
 //! Every test asserts the *defective* behaviour. If a test fails after an upgrade, the defect is gone. Then
 //! reconsider the workaround that its comment names.
+
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 

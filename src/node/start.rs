@@ -19,7 +19,7 @@ use super::disk::{Disk, DiskError};
 pub use super::recording::RecordedDisk;
 use super::{founding, recording};
 use anyhow::{Error, Result, anyhow, bail, ensure};
-use dynamo_journal::recorder::{self, Recorder};
+use dynamo_journal::recorder::Recorder;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Ignored, Input, Note, Start};
 use dynamo_protocol::ids::{ClientId, NodeId};
@@ -104,7 +104,7 @@ fn attempt(
     tell_loss(config, start);
     let mut node = Node::new(protocol.clone(), id, Recorder::new(WithTrees::new(disk)));
     recording::open(config, protocol, &mut node);
-    let effects = recorder::handle(&mut node, Input::Start(start));
+    let effects = node.handle(Input::Start(start));
     if effects.0.contains(&Effect::Note(Note::Ignored(Ignored::BadStart))) {
         return Err(wrong_folder(config, protocol, &node));
     }

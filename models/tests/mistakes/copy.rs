@@ -102,12 +102,14 @@ impl Copy {
     pub(crate) fn test(&self, mistake: usize) -> Option<String> {
         let slow = ["total::", "agree::", "cluster::"];
         let skipped: Vec<&str> = slow.iter().flat_map(|name| ["--skip", name]).collect();
-        [&skipped[..], &[]].into_iter().find_map(|skipped| {
+        let mut runs = [&skipped[..], &[]]
+            .into_iter()
+            .flat_map(|skipped| CORE_TESTS.map(|tests| (tests, skipped)));
+        runs.find_map(|(tests, skipped)| {
             let mut cargo = self.cargo();
             // Proptest would save the failure and repeat it for the next mistake.
             cargo.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
-            cargo.args(["test", "--release", "--test", "protocol", "--"]);
-            run(cargo.args(skipped), mistake)
+            run(cargo.args(tests).arg("--").args(skipped), mistake)
         })
     }
 
@@ -125,6 +127,12 @@ impl Copy {
         cargo
     }
 }
+
+/// The core's tests, for cargo: those beside its code, and those of its interface.
+pub(crate) const CORE_TESTS: [&[&str]; 2] = [
+    &["test", "--release", "-p", "dynamo-protocol", "--lib"],
+    &["test", "--release", "--test", "protocol"],
+];
 
 /// The tests of the reductions, for cargo.
 pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "models"];

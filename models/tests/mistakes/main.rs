@@ -12,7 +12,7 @@ mod copy;
 mod list;
 mod weave;
 
-use copy::{Copy, REDUCTION_TESTS, sources};
+use copy::{CORE_TESTS, Copy, REDUCTION_TESTS, sources};
 use list::{Catcher, Mistake, mistakes};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -29,6 +29,9 @@ fn every_mistake_is_up_to_date() {
     let (workspace, all) = everything();
     let outdated = outdated(&workspace, &all);
     assert!(outdated.is_empty(), "bring these up to date:\n{}", outdated.join("\n"));
+    // A text that still occurs can have another type.
+    let planted = ["-p", "dynamo-models", "-p", "dynamo-shell", "--no-default-features"];
+    Copy::new(&workspace, &all).build(&[&["check"], &planted[..]].concat());
 }
 
 #[test]
@@ -66,7 +69,7 @@ fn every_mistake_is_noticed() {
     }
     let is_of_core = |mistake: &Mistake| mistake.caught_by < Catcher::Reductions;
     if left().any(|(_, (_, mistake))| is_of_core(mistake)) {
-        copy.build(&["test", "--release", "-p", "dynamo-protocol", "--no-run"]);
+        CORE_TESTS.iter().for_each(|tests| copy.build(&[&tests[..], &["--no-run"]].concat()));
         assert_eq!(copy.test(0), None, "without a mistake the core passes its tests");
     }
     for (found, (number, mistake)) in found.iter_mut().zip(&asked) {
