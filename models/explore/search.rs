@@ -12,6 +12,7 @@ use super::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use crate::clock::Instant;
 use crate::scenario::Property;
 use crate::seal::fingerprint;
+use hashbrown::HashTable;
 use std::mem;
 use std::time::Duration;
 
@@ -79,6 +80,8 @@ enum To {
     /// To a state that was not visited when the batch began, with this fingerprint. Another step of the batch
     /// may lead to the same state.
     Unseen(u64),
+    /// To the unseen state of an earlier step of the same piece. It is neither judged nor copied again.
+    Again(u64),
 }
 
 /// The result of a batch without the new states, in order: for each expanded state the number of its steps and
@@ -249,19 +252,22 @@ impl<'a, S: Space> Search<'a, S> {
         self.crew.share(batch.chunks(PIECE).collect(), |piece: &[(u32, S::State)]| {
             let (states, steps) = (Vec::with_capacity(PIECE), Vec::with_capacity(8 * PIECE));
             let mut expanded = Expanded { states, steps, unseen: Vec::with_capacity(4 * PIECE) };
-            let mut after = piece[0].1.clone();
+            let (mut after, mut met) = (piece[0].1.clone(), HashTable::with_capacity(4 * PIECE));
             for (index, state) in piece {
                 let (mut marks, begin) = (Marks::default(), expanded.steps.len());
                 for action in space.actions(state) {
                     space.step_into(&mut after, state, &action, &mut marks);
                     let fingerprint = fingerprint(&after);
-                    let seen = visited.find(fingerprint).map(To::Seen);
-                    let to = seen.unwrap_or_else(|| {
-                        let mut unseen = mem::replace(&mut after, state.clone());
-                        space.judge(state, &mut unseen);
-                        expanded.unseen.push(unseen);
+                    let to = if met.find(fingerprint, |&it| it == fingerprint).is_some() {
+                        To::Again(fingerprint)
+                    } else if let Some(seen) = visited.find(fingerprint) {
+                        To::Seen(seen)
+                    } else {
+                        met.insert_unique(fingerprint, fingerprint, |&it| it);
+                        space.judge(state, &mut after);
+                        expanded.unseen.push(after.clone());
                         To::Unseen(fingerprint)
-                    });
+                    };
                     expanded.steps.push(Step {
                         to,
                         is_fault: space.is_fault(&action),
@@ -283,6 +289,7 @@ impl<'a, S: Space> Search<'a, S> {
                 for (place, step) in steps.by_ref().take(count).enumerate() {
                     let (to, is_new) = match step.to {
                         To::Seen(to) => (to, false),
+                        To::Again(fingerprint) => ledger.visited.insert(fingerprint, index, place),
                         To::Unseen(fingerprint) => {
                             let (to, is_new) = ledger.visited.insert(fingerprint, index, place);
                             if let Some(state) = unseen.next()

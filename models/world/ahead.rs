@@ -29,7 +29,7 @@ use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::door::{Effect, Effects};
 use dynamo_protocol::ids::{NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
-use smallvec::smallvec;
+use smallvec::{SmallVec, smallvec};
 use std::collections::HashSet;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -150,13 +150,12 @@ impl ClusterModel {
     fn name(&self, state: &State, down: Down, reaped: Puts) -> u64 {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let left = |node| Some(NodeId(node)).filter(|node| !is_down(*node));
-        let nodes = (0..).zip(&state.nodes).map(|(node, host)| left(node).map(|_| host.clone()));
-        let epochs = (0..).zip(&state.run.epochs).map(|(node, epoch)| left(node).map(|_| *epoch));
-        let mut network: Vec<Sealed<Envelope>> = self.arriving(state, down).collect();
-        network.sort_unstable();
+        let nodes = (0..).zip(state.nodes.iter().zip(&state.run.epochs));
+        let nodes: SmallVec<[_; 8]> = nodes.map(|(node, host)| left(node).map(|_| host)).collect();
+        let mut network: Network = self.arriving(state, down).collect();
+        network.sort_unstable_by_key(Sealed::short_hash);
         network.dedup();
-        let (nodes, epochs): (Vec<_>, Vec<_>) = nodes.zip(epochs).unzip();
-        fingerprint(&(nodes, network, epochs, state.run.ghost.called.len(), reaped))
+        fingerprint(&(nodes, network, state.run.ghost.called.len(), reaped))
     }
 
     fn name_of(&self, configuration: &State) -> u64 {

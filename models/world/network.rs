@@ -66,16 +66,18 @@ impl ClusterModel {
             matches!(message, SameLayout::Roots { .. } | SameLayout::Subtree { .. })
         };
         if state.network.iter().any(|envelope| compares(&envelope.message)) {
-            let network = std::mem::take(&mut state.network);
+            let mut network = std::mem::take(&mut state.network);
             let matters = |envelope: &Sealed<Envelope>| {
                 !compares(&envelope.message) || self.is_answered(state, envelope)
             };
-            state.network = network.into_iter().filter(matters).collect();
+            network.retain(|envelope| matters(envelope));
+            state.network = network;
         }
         if self.scenario().membership.is_some() {
-            let network = std::mem::take(&mut state.network);
+            let mut network = std::mem::take(&mut state.network);
             let matters = |envelope: &Sealed<Envelope>| self.view_matters(state, envelope);
-            state.network = network.into_iter().filter(matters).collect();
+            network.retain(|envelope| matters(envelope));
+            state.network = network;
         }
         let nodes = &state.nodes;
         let waits =

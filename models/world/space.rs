@@ -66,6 +66,10 @@ impl Space for ClusterModel {
 
     fn violated_ahead(&self, state: &State, open: &[Property], known: &mut Known) -> Violated {
         let mut violated = Violated::default();
+        if !open.iter().any(|it| matches!(it, Property::AvailableWrites | Property::AvailableReads))
+        {
+            return violated;
+        }
         for unanswered in self.unanswered(state, open, known) {
             violated.judge(unanswered.property, false);
         }

@@ -206,7 +206,7 @@ impl<'a> Subject<'a> {
 
 impl SameLayout {
     // Inlined, because most callers want one field only.
-    #[inline]
+    #[inline(always)]
     fn subject(&self) -> Subject<'_> {
         let nothing = Subject::default();
         match self {
@@ -232,7 +232,7 @@ impl SameLayout {
 }
 
 impl AnyLayout {
-    #[inline]
+    #[inline(always)]
     fn subject(&self) -> Subject<'_> {
         let nothing = Subject::default();
         match self {
@@ -255,7 +255,7 @@ impl AnyLayout {
 }
 
 impl Message {
-    #[inline]
+    #[inline(always)]
     fn subject(&self) -> Subject<'_> {
         match self {
             Message::SameLayout(message) => message.subject(),

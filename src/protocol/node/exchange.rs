@@ -10,7 +10,7 @@ use crate::limits;
 use crate::merkle::{self, Hash, Path, TreeNode};
 use crate::message::{AnyLayout, SameLayout};
 use crate::policy::Wrong;
-use crate::ring::RangeId;
+use crate::ring::{RangeId, Ring};
 use crate::store::Durability;
 use crate::versions::Object;
 use alloc::collections::BTreeMap;
@@ -50,10 +50,11 @@ fn share(base: &Base, range: RangeId, peer: NodeId) -> bool {
 
 /// Whether `node` owns the keys of a range in a live layout.
 fn stores(base: &Base, node: NodeId, range: RangeId) -> bool {
+    let owns = |ring: &Ring| {
+        ring.preference_list_of(range).is_some_and(|list| list.contains_primary(node))
+    };
     // Under strategy 1 each layout has its own ranges.
-    let rings = base.rings.live().take(if base.rings.cut_alike { 2 } else { 1 });
-    let mut lists = rings.filter_map(|ring| ring.preference_list_of(range));
-    lists.any(|list| list.contains_primary(node))
+    owns(&base.rings.current) || (base.rings.cut_alike && owns(base.rings.target()))
 }
 
 /// Compares the peer's roots with this node's. Where they differ, sends the top of this node's tree.

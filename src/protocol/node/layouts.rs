@@ -119,7 +119,7 @@ impl Node {
     fn adopt(&mut self, membership: Membership) {
         let Node { base, requests, change, .. } = self;
         let membership = Arc::new(membership);
-        let rings = Rings::new(&base.config, Some(membership.clone()));
+        let rings = Rings::new(&base.config, base.id, Some(membership.clone()));
         if base.rings.view.phase == Phase::Settled && rings.view != base.rings.view {
             change.settle_the_rest(base, |key| requests.is_being_put(key));
         }

@@ -202,7 +202,7 @@ pub(super) fn layout_changed(check: &mut Option<Check>, base: &Base) {
 
 /// The nodes that keep this node's marks: its neighbours, or with N = 1, where it has none, all members.
 fn witnesses(base: &Base) -> BTreeSet<NodeId> {
-    let mut witnesses = base.rings.neighbours(base.id);
+    let mut witnesses = BTreeSet::clone(&base.rings.neighbours);
     if witnesses.is_empty() && base.rings.contains(base.id) {
         witnesses.extend(base.rings.live().flat_map(Ring::nodes));
         witnesses.remove(&base.id);

@@ -104,7 +104,7 @@ pub(super) fn ignores_lost_disk(base: &mut Base) -> bool {
         let membership = Arc::new(Membership::founding(alone, &()));
         let record = Record::Membership(membership.clone());
         base.store.put(RecordKey::Membership, record, Durability::Durable);
-        base.rings = Rings::new(&base.config, Some(membership));
+        base.rings = Rings::new(&base.config, base.id, Some(membership));
     }
     base.policy().has(Wrong::EmptyDiskFoundsCluster) || base.policy().has(Wrong::EmptyDiskIgnored)
 }

@@ -60,7 +60,7 @@ impl Base {
     }
 
     pub(crate) fn set_exchange_timers(&mut self) {
-        for peer in self.rings.neighbours(self.id) {
+        for &peer in self.rings.neighbours.clone().iter() {
             if self.exchanges_with(peer) {
                 self.set(Timer::Exchange(peer), Delay::Exchange);
             }

@@ -50,7 +50,7 @@ impl<S: Store> Base<S> {
             Some(Record::Membership(membership)) => Some(membership),
             _ => None,
         };
-        let rings = Rings::new(&config, known);
+        let rings = Rings::new(&config, id, known);
         let (incarnation, suspects, sweep, effects) = Default::default();
         Base { config, id, incarnation, suspects, sweep, rings, effects, store }
     }

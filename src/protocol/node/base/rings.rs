@@ -26,12 +26,15 @@ pub(crate) struct Rings {
     pub(crate) down: BTreeSet<NodeId>,
     /// Nodes that it waits for; empty if there is none.
     pub(crate) awaited: BTreeSet<NodeId>,
+    /// The nodes that own some key together with this one, in the same live layout or in the other one. Kept, because
+    /// finding them walks the whole ring, and each mark goes to them.
+    pub(crate) neighbours: Arc<BTreeSet<NodeId>>,
 }
 
 impl Rings {
     /// The layouts of a node whose disk knows this membership, or of the cluster's founding if it knows
     /// none.
-    pub(crate) fn new(config: &Config, known: Option<Arc<Membership>>) -> Rings {
+    pub(crate) fn new(config: &Config, node: NodeId, known: Option<Arc<Membership>>) -> Rings {
         let membership = known.or_else(|| config.founding().cloned());
         let known = membership.as_deref();
         let view = known.map(Membership::view).unwrap_or_default();
@@ -50,7 +53,19 @@ impl Rings {
         }
         let reads_next = view.phase == Phase::Reading
             || (moves && config.policy().has(Wrong::MovingReadsOfNext));
-        Rings { membership, view, current, next, cut_alike, reads_next, down, awaited }
+        let neighbours = Arc::default();
+        let rings = Rings {
+            membership,
+            view,
+            current,
+            next,
+            cut_alike,
+            reads_next,
+            down,
+            awaited,
+            neighbours,
+        };
+        Rings { neighbours: Arc::new(rings.neighbours_of(node)), ..rings }
     }
 
     /// The layout that is to stay.
@@ -102,8 +117,7 @@ impl Rings {
         self.live().any(|ring| ring.members() > usize::from(ring.n()))
     }
 
-    /// The nodes that own some key together with `node`, in the same live layout or in the other one.
-    pub(crate) fn neighbours(&self, node: NodeId) -> BTreeSet<NodeId> {
+    fn neighbours_of(&self, node: NodeId) -> BTreeSet<NodeId> {
         let mut neighbours = BTreeSet::new();
         for position in self.positions().filter(|&position| self.owns_at(node, position)) {
             neighbours.extend(self.lists_at(position).flat_map(PreferenceList::primaries));
