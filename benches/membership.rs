@@ -12,7 +12,7 @@ use dynamo_node::client::{Client, Read};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_shell::gossip::Pace;
 use hdrhistogram::Histogram;
-use shared::sized;
+use shared::{is_short, sized};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use support::{Cluster, wait_until};
@@ -105,11 +105,9 @@ fn print(round: usize, is_put: bool, latencies: &[Histogram<u64>; 2]) {
 
 fn gossip(rounds: usize) {
     for round in 1..=rounds {
-        for pace in if round % 2 == 0 {
-            [Pace::Fixed, Pace::Adaptive]
-        } else {
-            [Pace::Adaptive, Pace::Fixed]
-        } {
+        let mut paces = [Pace::Fixed, Pace::Adaptive];
+        paces.rotate_left(round % 2);
+        for pace in paces.into_iter().take(sized(2, 1)) {
             let mut cluster = Cluster::start(3, 3, 2, 2);
             for node in 0..3 {
                 cluster.kill(node);
@@ -118,13 +116,16 @@ fn gossip(rounds: usize) {
                 cluster.restart(node);
             }
             // New nodes copy the gossip pace from the first node's file.
-            let joiners: Vec<usize> = (0..3).map(|_| cluster.start_joiner()).collect();
+            let joiners: Vec<usize> = (0..sized(3, 1)).map(|_| cluster.start_joiner()).collect();
             print!("{round} {pace:?}: {:.1} datagrams/s when idle", idle(&cluster, 3));
             for (joiner, version) in joiners.into_iter().zip(1..) {
                 let address = cluster.address(joiner).to_string();
                 cluster.obeyed(0, &["join", &format!("n{joiner}"), &address]);
                 let all: Vec<usize> = (0..=joiner).collect();
                 print!(", to {} nodes {:.2} s", all.len(), change(&cluster, &all, version));
+            }
+            if is_short() {
+                return println!();
             }
             cluster.obeyed(0, &["leave", "n4"]);
             cluster.obeyed(0, &["leave", "n5"]);

@@ -15,7 +15,6 @@ fn main() -> io::Result<()> {
     // In a package of its own the version stands for them.
     let others = others.into_iter().filter(|folder| folder.exists());
     for folder in [root.clone()].into_iter().chain(others) {
-        println!("cargo::rerun-if-changed={}", folder.display());
         collect(&folder, &mut files)?;
     }
     files.sort();

@@ -181,7 +181,8 @@ fn clients_that_are_alike_begin_in_their_order() {
         let file =
             concat!(env!("CARGO_MANIFEST_DIR"), "/models/scenarios/versions/four-writers.toml");
         let (code, stdout, stderr) =
-            run(&[&[file, "--property", "regular", "--json"], flags].concat());
+            run(&[&[file, "--property", "regular", "--without", "timeout", "--json"], flags]
+                .concat());
         assert_eq!(code, Some(0), "{stderr}");
         let line: Value = serde_json::from_str(&stdout).expect("one JSON object");
         let bounds = line["bounds"].as_str().expect("a sentence");

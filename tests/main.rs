@@ -32,3 +32,5 @@ mod theorems_cli;
 mod tidy;
 mod torture;
 mod trace_cli;
+
+use dynamo_allocator as _;

@@ -51,7 +51,7 @@ fn the_museum_is_a_table() {
     let desk = Desk::new();
     let kept = desk.0.path().join("kept");
     // With a short timeout, the report marks exhibits that were not finished.
-    let report = desk.report(&["museum", "--resume", kept.to_str().unwrap(), "--timeout", "1s"]);
+    let report = desk.report(&["museum", "--resume", kept.to_str().unwrap(), "--timeout", "100ms"]);
     assert!(matches!(report.status.code(), Some(0 | 2)), "{report:?}");
     let table = desk.written("museum.md");
     assert!(table.contains("| D4  | What comes in takes the place"), "{table}");

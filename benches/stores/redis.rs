@@ -20,7 +20,7 @@ pub(crate) fn start() -> Option<Servers> {
         std::fs::create_dir(&folder).expect("a folder");
         let port = (PORT + place).to_string();
         let mut arguments = vec!["--port", &port, "--appendonly", "yes", "--appendfsync", "always"];
-        arguments.extend(["--save", "", "--bind", "127.0.0.1"]);
+        arguments.extend(["--save", "", "--bind", "127.0.0.1", "--repl-diskless-sync-delay", "0"]);
         let (folder, first) = (folder.display().to_string(), PORT.to_string());
         arguments.extend(["--dir", &folder]);
         if place > 0 {

@@ -2,7 +2,7 @@
 
 use super::encoding::Encoded;
 use super::front::relay;
-use crate::explore::{Limits, Marks, Progress, Space, Stopped, explore};
+use crate::explore::{Exploration, Limits, Marks, Progress, Space, Stopped, explore};
 use crate::scenario::Property;
 use crate::world::ClusterModel;
 use ::stateright::Model;
@@ -41,10 +41,38 @@ pub trait Explorable:
     + Sync
     + 'static
 {
+    /// Searches with our engine. Both encodings repeat this body, so that it is compiled here, optimised.
+    fn explore(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<<Self as Model>::Action> {
+        explore(self, asked, limits, report)
+    }
 }
 
-impl Explorable for ClusterModel {}
-impl Explorable for Encoded {}
+impl Explorable for ClusterModel {
+    fn explore(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<<Self as Model>::Action> {
+        explore(self, asked, limits, report)
+    }
+}
+
+impl Explorable for Encoded {
+    fn explore(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<<Self as Model>::Action> {
+        explore(self, asked, limits, report)
+    }
+}
 
 /// The page at which to open the Explorer.
 #[derive(Clone, Debug)]
@@ -57,8 +85,7 @@ pub struct Opening {
     pub path: String,
 }
 
-/// An [`Explorable`] behind a pointer. So its methods are compiled once for each encoding in this crate, and
-/// not again in every crate that calls them.
+/// An [`Explorable`] behind a pointer.
 pub trait Browsable: Send {
     fn search(
         &self,
@@ -77,7 +104,7 @@ impl<M: Explorable> Browsable for M {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Opening {
-        let found = explore(self, asked, limits, report);
+        let found = self.explore(asked, limits, report);
         let shortest = found.refuted.iter().min_by_key(|(_, trace)| trace.len());
         Opening {
             progress: found.progress,
@@ -92,10 +119,12 @@ impl<M: Explorable> Browsable for M {
     }
 }
 
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn browse_cluster(model: ClusterModel) -> Box<dyn Browsable> {
     Box::new(model)
 }
 
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
     Box::new(model)
 }

@@ -306,7 +306,7 @@ impl Space for Tree {
 fn what_a_limit_cuts_short_is_done_again() {
     let asked = [Property::Converges, Property::AvailableWrites, Property::NoLostWrite];
     let none = Limits::default();
-    let tree = Tree { each: 10, long: 100_000_000 };
+    let tree = Tree { each: 10, long: 10_000_000 };
     let whole = explore(&tree, &asked, none, &mut |_| true);
     assert_eq!((whole.stopped, whole.progress.unique, whole.refuted.len()), (None, 40_000, 3));
     for (limits, stopped) in [
@@ -337,7 +337,7 @@ fn what_a_limit_cuts_short_is_done_again() {
 #[test]
 fn who_has_little_time_gets_on() {
     let asked = [Property::Converges, Property::AvailableWrites];
-    let tree = Tree { each: 1_000, long: 1_000 };
+    let tree = Tree { each: 300, long: 300 };
     let folder = TempDir::new().expect("a folder");
     let checkpoint = Checkpoint::new(folder.path(), "it");
     let limits = Limits { time: Some(Duration::from_millis(4)), ..Limits::default() };

@@ -32,6 +32,7 @@ mod suite;
 mod theorems;
 mod traces;
 
+use dynamo_allocator as _;
 use dynamo_models::scenario::Scenario;
 
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/models/scenarios");

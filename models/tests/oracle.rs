@@ -8,6 +8,7 @@
 //!
 //! Read repair after the answer is left out: it may always come too late.
 
+use dynamo_allocator as _;
 use dynamo_models::explore::Limits;
 use dynamo_models::promises::{Promise, words::Answer};
 use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Quorum, ReadRepair, Settings};

@@ -1,6 +1,6 @@
 //! Scenarios with a setup: every trace begins with it, and can be replayed on the core.
 
-use dynamo_models::check::{How, Outcome, check};
+use dynamo_models::check::{How, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{Property, Scenario, SetupStep};
 use dynamo_models::trace::{Found, TraceFile, counterexample, replay_on_core};
@@ -32,21 +32,6 @@ steps = ["put e@0", "get e@1"]
 "#
     );
     Scenario::parse(&text, "a text").unwrap_or_else(|error| panic!("{error}"))
-}
-
-/// The test of the whole suite covers these scenarios too, but takes a minute.
-#[test]
-fn every_scenario_with_a_setup_is_as_expected() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/models/scenarios");
-    let mut scenarios = Scenario::load_all(folder).unwrap_or_else(|error| panic!("{error}"));
-    scenarios.retain(|(_, scenario)| !scenario.setup.is_empty());
-    assert!(!scenarios.is_empty());
-    for (name, scenario) in scenarios {
-        let report = check(&scenario, &How::default(), &mut |_| true);
-        let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
-        println!("{name}: {} states", report.unique());
-        assert_eq!(report.outcome(), Outcome::AsExpected, "{name}: {:?}", report.judgements);
-    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Compares the table of theorems with a separate check for each set of faults.
 
-use crate::sampled;
+use crate::{is_whole, sampled};
 use dynamo_models::check::{How, Verdict, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{Fault, FaultCounts, Faults, Property, Quorum, Switch};
@@ -52,7 +52,10 @@ fn checked(configuration: &Configuration, set: FaultCounts) -> Vec<(Property, Op
 fn a_set_of_faults_breaks_a_property_exactly_if_it_has_a_minimal_one_within() {
     assert_eq!(sets().len(), 28);
     let (mut broken, mut whole, mut minimal) = (0, 0, 0);
-    for name in ["211-strict-async", "111-sloppy-off"] {
+    for name in ["211-strict-off", "111-sloppy-off"]
+        .into_iter()
+        .chain(is_whole().then_some("211-strict-async"))
+    {
         let row = row(name, Limits::default());
         for set in sampled(sets(), 9) {
             for (theorem, (property, shortest)) in

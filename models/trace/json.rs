@@ -108,6 +108,7 @@ impl TraceFile {
         }
     }
 
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn from_json(text: &str) -> Result<TraceFile, serde_json::Error> {
         serde_json::from_str(text)
     }

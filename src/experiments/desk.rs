@@ -224,7 +224,15 @@ impl<'a> Desk<'a> {
                 self.figure.runs
             };
             let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-            let (outcome, is_complete) = sweep(setup, seeds, threads, &|_| goes_on(&setup.title))?;
+            // With less than a tenth of the samples hardly a seed is left out any more, so runs get shorter.
+            let shorter = |whole: u64| self.lab.scaled(10 * whole).max(200).min(whole);
+            let mut sample = setup.clone();
+            if setup.load.probes_ms.is_empty() {
+                sample.load.requests = setup.load.requests.map(shorter);
+                sample.load.duration_ms = shorter(setup.load.duration_ms);
+            }
+            let (outcome, is_complete) =
+                sweep(&sample, seeds, threads, &|_| goes_on(&setup.title))?;
             ensure!(is_complete, "interrupted");
             let mut violated =
                 outcome.violations.keys().filter(|property| setup.must_hold(**property));

@@ -17,7 +17,6 @@ fn main() -> io::Result<()> {
         return Ok(());
     }
     let mut files = Vec::new();
-    println!("cargo::rerun-if-changed={}", core.display());
     collect(core, &mut files)?;
     files.sort();
     let mut sources = Vec::new();

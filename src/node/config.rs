@@ -112,6 +112,7 @@ impl<Id> MemberConfig<Id> {
 }
 
 impl NodeConfig {
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(file: &Path) -> Result<NodeConfig, BadFile> {
         let bad = |problem| BadFile { place: file.display().to_string(), problem };
         let text = text::read(file, text::MAX_BYTES)

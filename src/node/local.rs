@@ -57,6 +57,7 @@ const PORTS: Range<u16> = 15_000..32_000;
 
 impl Plan {
     /// Reads the plan of the cluster in `folder`; `None` if there is no cluster.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(folder: &Path) -> Result<Option<Plan>> {
         let file = folder.join(PLAN);
         match fs::read_to_string(&file) {
@@ -94,6 +95,7 @@ impl Plan {
         Ok((configs, sockets))
     }
 
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn configs(&self, folder: &Path) -> Result<Vec<NodeConfig>> {
         let member = |(id, address)| MemberConfig {
             name: format!("n{id}"),
@@ -156,6 +158,7 @@ impl LocalCluster {
     /// Starts the nodes of `plan` as processes of `binary`, with their data in `folder`. Founds a new cluster
     /// if there is none. In an existing cluster, a node without data starts as one that lost its disk. Output
     /// and exits of the nodes are sent to `events`.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn start(
         binary: &Path,
         plan: &Plan,
@@ -192,6 +195,7 @@ impl LocalCluster {
     }
 
     /// Writes the plan. From now on, an empty data folder counts as a lost disk.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn born(plan: &Plan, folder: &Path) -> Result<()> {
         write(&folder.join(PLAN), &toml::to_string(plan)?)
     }
@@ -228,6 +232,7 @@ fn check_movable(config: &NodeConfig) -> Result<()> {
     Ok(())
 }
 
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn write_config(folder: &Path, config: &NodeConfig) -> Result<PathBuf> {
     let file = folder.join(format!("{}.toml", config.name()));
     let data = config.data.strip_prefix(folder).unwrap_or(&config.data).into();

@@ -15,11 +15,13 @@ use std::path::Path;
 
 impl Setup {
     /// The default setup: five nodes, and all faults that N=3 with R=W=2 must survive.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn usual() -> Setup {
         let text = include_str!("faults.toml");
         toml::from_str(text).expect("a test reads it")
     }
 
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(path: &Path) -> Result<Setup> {
         let text = latency::read(path)?;
         let fits = |setup: &Setup| setup.cluster.check(&setup.members());
@@ -29,6 +31,7 @@ impl Setup {
         Ok(setup)
     }
 
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn to_toml(&self) -> Result<String> {
         Ok(toml::to_string(self)?)
     }

@@ -5,7 +5,7 @@ use super::judge::number_of;
 use super::network::uniform;
 use super::places::Place;
 use super::queue::Time;
-use super::setup::{MAX_SKEW_MS, Setup};
+use super::setup::MAX_SKEW_MS;
 use super::world::{Happening, World};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Input, Start};
@@ -15,11 +15,13 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
+use dynamo_shell::delays::Lengths;
 use dynamo_shell::gossip::Pace;
 use dynamo_shell::latency::stream;
 use dynamo_shell::node::{About, Now};
 use dynamo_shell::trees::WithTrees;
 use dynamo_shell::wire::codec::{Frame, Header, decode_all};
+use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -58,17 +60,17 @@ const BEGINNING_US: i64 = 1_000 * MAX_SKEW_MS as i64;
 /// The first of the streams of random numbers that nodes draw from.
 const NODES: u64 = 16;
 
-/// What a simulated node knows before its start.
-pub(super) fn about(config: &Arc<Config>, setup: &Setup, id: NodeId, nodes: u32) -> About {
+/// What a simulated node knows before its start, with the default timers and queues.
+pub(super) fn about(config: &Arc<Config>, id: NodeId, nodes: u32) -> About {
     let address = |id: u64| (NodeId(id), Place::Node(id as u32).address());
     let (name, address_of_me) = (id.to_string(), address(id.0).1.to_string());
     About {
         me: Member { id, name, weight: 1, zone: None, address: address_of_me },
         config: config.clone(),
         founders: (0..nodes.into()).map(address).collect(),
-        lengths: setup.timers,
+        lengths: Lengths::DEFAULT,
         pace: Pace::default(),
-        queue_bytes: setup.machines.queue_kib << 10,
+        queue_bytes: QUEUE_BYTES,
     }
 }
 
@@ -141,7 +143,8 @@ impl World {
         start: Start,
     ) -> Shell<WithTrees<Disk>> {
         let id = NodeId(node.into());
-        let about = about(&self.config, &self.setup, id, self.setup.nodes);
+        let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
+        let about = About { lengths, queue_bytes, ..about(&self.config, id, self.setup.nodes) };
         let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);

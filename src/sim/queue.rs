@@ -77,7 +77,7 @@ impl<E> Queue<E> {
     /// Schedules `event` at `time`, which must not be before the last time given to this function. For
     /// timeouts of equal length.
     pub(super) fn push_in_line(&mut self, time: Time, event: E) {
-        debug_assert!(self.line.back().is_none_or(|(last, ..)| *last <= time));
+        assert!(self.line.back().is_none_or(|(last, ..)| *last <= time));
         self.line.push_back((time, self.pushed, event));
         self.pushed += 1;
     }

@@ -4,7 +4,6 @@
 use super::disk::Disk;
 use super::host::about;
 use super::places::Place;
-use super::setup::Setup;
 use anyhow::{Context as _, Result, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::Input;
@@ -58,7 +57,7 @@ impl Stepped {
         if let (Input::Start(_), Err(disk)) = (&input, &mut self.nodes[place]) {
             let mut core = Node::new(self.config.clone(), node, std::mem::take(disk));
             let effects = core.handle(input);
-            let about = about(&self.config, &Setup::usual(), node, self.nodes.len() as u32);
+            let about = about(&self.config, node, self.nodes.len() as u32);
             let (random, now) = (stream(0, node.0), Now::default());
             let shell = Shell::new(about, (core, effects), random, now);
             self.nodes[place] = Ok(Box::new(shell));

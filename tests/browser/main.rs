@@ -9,11 +9,13 @@ mod tour;
 use libtest_mimic::{Arguments, Trial};
 use std::path::Path;
 use std::process::Command;
+use std::sync::RwLock;
+
+/// One test measures how long the page is held up. It has the machine alone; the others share it.
+static MACHINE: RwLock<()> = RwLock::new(());
 
 fn main() {
-    let mut arguments = Arguments::from_args();
-    // One of them measures how long the page is held up. The others would disturb it.
-    arguments.test_threads = Some(1);
+    let arguments = Arguments::from_args();
     let has_browser = chromium::installed().is_some();
     let can_be_offline = has_browser && has_target();
     if !has_browser {
@@ -31,14 +33,14 @@ fn main() {
         Trial::test(name, run).with_ignored_flag(!can_run)
     };
     let trials = vec![
+        trial("the_page_without_a_server", offline::everything, can_be_offline),
         trial("a_reader_breaks_a_promise_and_a_cluster_of_real_nodes", served::tour, has_browser),
+        trial("other_sites_cannot_ask", served::other_sites, true),
         trial(
             "sixty_nodes_and_ten_thousand_requests_do_not_stop_the_page",
             served::large,
             has_browser,
         ),
-        trial("other_sites_cannot_ask", served::other_sites, true),
-        trial("the_page_without_a_server", offline::everything, can_be_offline),
     ];
     libtest_mimic::run(&arguments, trials).exit();
 }

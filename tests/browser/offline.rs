@@ -14,34 +14,34 @@ const MOST_STATES: u64 = 2_000;
 const MAX_BYTES: u64 = 5_000_000;
 
 pub(crate) fn everything() {
+    let _shared = crate::MACHINE.read();
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("dynamo.html");
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    // The module is built in a third of the time if it is optimised less.
-    command.env("CARGO_PROFILE_WASM_OPT_LEVEL", "1");
     let output = command.args(["web", "--output"]).arg(&file).current_dir(root).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let size = fs::metadata(&file).unwrap().len();
     assert!(size < MAX_BYTES, "{size} bytes");
     let address = format!("file://{}", file.display());
-    let mut page = Page::open(&address, DESKTOP);
-    page.go_offline();
-    tour::promises(&mut page, &address);
-    tour::cluster(&mut page, &address, "simulated");
-    tour::parts(&mut page, &address);
+    let open = || {
+        let mut page = Page::open(&address, DESKTOP);
+        page.go_offline();
+        page
+    };
     // A page searches on one thread.
-    let mut pages = [page, Page::open(&address, DESKTOP)];
     std::thread::scope(|scope| {
-        for (half, page) in pages.iter_mut().enumerate() {
-            scope.spawn(move || verdicts(page, root, half));
-        }
+        scope.spawn(|| verdicts(&mut open(), root));
+        let mut page = open();
+        tour::promises(&mut page, &address);
+        tour::cluster(&mut page, &address, "simulated");
+        tour::parts(&mut page, &address);
     });
 }
 
 /// The module finds the same verdicts, counts and lengths as the native checker, whose results are in the golden file
-/// of the suite. Each page checks one half of it.
-fn verdicts(page: &mut Page, root: &Path, half: usize) {
+/// of the suite.
+fn verdicts(page: &mut Page, root: &Path) {
     let golden = fs::read_to_string(root.join("models/tests/golden/suite.txt")).unwrap();
     let golden: BTreeMap<&str, &str> =
         golden.lines().skip(1).filter_map(|line| line.split_once(": ")).collect();
@@ -49,7 +49,7 @@ fn verdicts(page: &mut Page, root: &Path, half: usize) {
         |counts: &str| states(counts) <= MOST_STATES || std::env::var_os("WHOLE").is_some();
     let asked: Vec<_> = golden.into_iter().filter(|(_, counts)| is_asked(counts)).collect();
     assert!(asked.len() >= 70, "the golden file is there");
-    for (name, expected) in asked.into_iter().skip(half).step_by(2) {
+    for (name, expected) in asked {
         let found = page.value(&format!(
             "engine.ask('verdicts?scenario={name}').then((answer) => {{ const found = parsed(answer); \
              return [found.querySelector('[data-states]').dataset.states, \

@@ -35,6 +35,7 @@ impl Drop for Served {
 }
 
 pub(crate) fn tour() {
+    let _shared = crate::MACHINE.read();
     let served = Served::start();
     let mut page = Page::open(&served.address, DESKTOP);
     tour::promises(&mut page, &served.address);
@@ -44,6 +45,7 @@ pub(crate) fn tour() {
 
 /// Nothing may hold up the reader for a tenth of a second. Other programs can: so one of three attempts must be clean.
 pub(crate) fn large() {
+    let _alone = crate::MACHINE.write();
     let served = Served::start();
     let mut page = Page::open(&served.address, DESKTOP);
     let mut longest = Vec::new();

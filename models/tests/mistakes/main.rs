@@ -29,7 +29,13 @@ fn every_mistake_is_up_to_date() {
     let (workspace, all) = everything();
     let outdated = outdated(&workspace, &all);
     assert!(outdated.is_empty(), "bring these up to date:\n{}", outdated.join("\n"));
-    // A text that still occurs can have another type.
+}
+
+/// A text that still occurs can have another type.
+#[test]
+#[ignore = "compiles a copy of the core; `.ci/run` runs it"]
+fn every_mistake_compiles() {
+    let (workspace, all) = everything();
     let planted = ["-p", "dynamo-models", "-p", "dynamo-shell", "--no-default-features"];
     Copy::new(&workspace, &all).build(&[&["check"], &planted[..]].concat());
 }

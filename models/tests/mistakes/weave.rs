@@ -25,7 +25,9 @@ pub(crate) fn find(sources: &Sources, number: usize, mistake: &Mistake) -> Resul
     let wanted = regex(&mistake.old);
     let mut places = Vec::new();
     for (file, (name, source)) in sources.iter().enumerate() {
-        if !name.starts_with(mistake.folder()) {
+        // Most files lack one of the words, which is much faster to find out.
+        let mut words = mistake.old.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        if !name.starts_with(mistake.folder()) || !words.all(|word| source.contains(word)) {
             continue;
         }
         for part in parts(source, mistake.function.as_deref()) {

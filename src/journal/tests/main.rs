@@ -166,7 +166,8 @@ fn no_damage_is_taken_for_a_difference() {
         let mut damaged = whole.clone();
         damaged[at] ^= 1;
         for bytes in [&damaged, &whole[..at]] {
-            fs::write(&file, bytes).unwrap();
+            // A new file, because ext4 waits for the disk when an old one is written over.
+            fs::remove_file(&file).and_then(|()| fs::write(&file, bytes)).unwrap();
             let events = events(folder.path());
             let is_fine = |event: &Event| !matches!(event, Event::Differs(_));
             assert!(events.iter().all(is_fine), "byte {at}: {:?}", events.last());

@@ -280,12 +280,17 @@ fn view() -> impl Strategy<Value = View> {
     })
 }
 
+/// Large strategies are boxed: unoptimised, they would not fit on the stack.
 fn frame() -> impl Strategy<Value = Frame> {
     prop_oneof![
         request().prop_map(Frame::Request),
-        (any::<u64>(), view(), prop_oneof![foreground(), background()])
+        (any::<u64>(), view(), prop_oneof![foreground().boxed(), background().boxed()])
             .prop_map(|(from, view, message)| Frame::Peer { from: NodeId(from), view, message }),
-        (id(), view(), answer()).prop_map(|(id, view, answer)| Frame::Reply { id, view, answer }),
+        (id(), view(), answer().boxed()).prop_map(|(id, view, answer)| Frame::Reply {
+            id,
+            view,
+            answer
+        }),
         any::<u64>().prop_map(|nonce| Frame::Ping { nonce }),
         any::<(u64, u64, u64)>().prop_map(|(nonce, node, clock_ms)| Frame::Pong {
             nonce,
@@ -297,7 +302,7 @@ fn frame() -> impl Strategy<Value = Frame> {
             prop_oneof![Just(Digests::Nothing), Just(Digests::Roots), Just(Digests::Objects)]
         )
             .prop_map(|(nonce, digests)| Frame::Examine { nonce, digests }),
-        (any::<u64>(), status())
+        (any::<u64>(), status().boxed())
             .prop_map(|(nonce, status)| Frame::Examined { nonce, status: Box::new(status) }),
         (any::<u64>(), command().prop_map(Box::new))
             .prop_map(|(nonce, command)| Frame::Command { nonce, command }),

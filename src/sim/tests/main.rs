@@ -2,3 +2,5 @@
 
 mod pbs;
 mod simulate;
+
+use dynamo_allocator as _;

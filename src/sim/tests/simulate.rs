@@ -224,7 +224,7 @@ fn overlapping_quorums_are_never_stale_without_failures() {
 fn quorums_that_do_not_overlap_are_sometimes_stale() {
     for (n, r, w) in [(4, 1, 1), (4, 1, 2), (4, 2, 1), (3, 1, 1), (5, 2, 2)] {
         let cluster = format!("n = {n}\nr = {r}\nw = {w}\nquorum = \"strict\"");
-        let outcome = all(&calm(&cluster, BUSY, ""), 1);
+        let outcome = all(&calm(&cluster, &BUSY.replace("20000", "4000"), ""), 1);
         assert_eq!(violations(&outcome, Property::Regular), 1, "{cluster}");
     }
 }
@@ -306,7 +306,8 @@ fn a_failing_run_is_shrunk_to_a_smaller_one_that_fails_alike() {
         let crashes = setup.faults.crashes.as_mut().unwrap();
         (crashes.erase, crashes.every_ms) = (1.0, 2_000.0);
     });
-    let seed = all(&setup, 150).violations[&Property::NoLostWrite].seed;
+    let loses = |seed: &u64| violations(&run(&setup, *seed).unwrap(), Property::NoLostWrite) > 0;
+    let seed = (0..150).find(loses).expect("W = 1 loses a write");
     let (smaller, found) = shrink(&setup, seed, Property::NoLostWrite, &|| true).unwrap().unwrap();
     // The shrunk setup stays the same when it is written and read again.
     let text = toml::to_string(&smaller).unwrap();

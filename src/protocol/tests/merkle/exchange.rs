@@ -38,7 +38,7 @@ fn union(a: &Replica, b: &Replica) -> Replica {
 }
 
 proptest! {
-    #![proptest_config(cases(300))]
+    #![proptest_config(cases(crate::sample(300)))]
 
     #[test]
     fn any_two_replicas_converge(

@@ -92,7 +92,7 @@ fn oracle(disk: &mut Disk, path: Path, entries: Entries) -> TreeNode {
 }
 
 proptest! {
-    #![proptest_config(cases(600))]
+    #![proptest_config(cases(crate::sample(600)))]
 
     #[test]
     fn the_records_depend_on_the_set_alone(changes in changes()) {

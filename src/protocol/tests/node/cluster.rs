@@ -362,7 +362,7 @@ fn setup() -> impl Strategy<Value = Setup> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 2000,
+        cases: crate::sample(2000),
         failure_persistence: None,
         max_shrink_iters: 20_000,
         ..ProptestConfig::default()
