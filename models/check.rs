@@ -4,6 +4,7 @@
 //! state, so it has its own; the first pass judges all other properties.
 
 mod header;
+pub mod repair;
 
 use crate::SOURCES;
 use crate::clock::Instant;
@@ -43,13 +44,15 @@ pub struct Report {
     pub history: Option<Exploration<Action>>,
     /// The verdicts on the properties that the engine can judge, in the order of the scenario.
     pub judgements: Vec<Judgement>,
+    /// Whether a `holds` was found without repair in the background ([`repair`]).
+    pub omits_repair: bool,
 }
 
 #[derive(Clone, Debug)]
 pub struct How {
     /// Whether to use the reductions that are sound for the scenario: symmetry of clients
     /// ([`ClusterModel::up_to_symmetry`]), and the removal of messages that can have no effect any more (see
-    /// [`ClusterModel::with_the_dead`]).
+    /// [`ClusterModel::with_the_dead`]). Large questions without faults also leave out [`repair`].
     pub reductions: Switch,
     /// Limits of each pass; that of time holds for all passes together.
     pub limits: Limits,
@@ -99,14 +102,21 @@ pub fn check(
     how: &How,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
+    let mut omits_repair = false;
     let pass = |model: &ClusterModel, asked: &[Property], limits| match &how.checkpoints {
+        None if how.reductions.is_on() => {
+            let (found, is_smaller) = repair::explore_either(model, asked, limits, report);
+            omits_repair |= is_smaller;
+            Ok(found)
+        }
         None => Ok(explore(model, asked, limits, report)),
         Some(folder) => {
             let checkpoint = Checkpoint::new(folder, &key(model, asked));
             Ok(explore_kept(model, asked, limits, &checkpoint, report)?)
         }
     };
-    check_by(scenario, how, |_| true, pass)
+    let checked = check_by(scenario, how, |_| true, pass)?;
+    Ok(Report { omits_repair, ..checked })
 }
 
 /// Checks a scenario depth-first, which takes less memory. Counterexamples are not the shortest, `converges`
@@ -161,7 +171,7 @@ pub(crate) fn check_by(
     let judged = scenario.expect.iter().filter(|(property, _)| can_judge(*property));
     let judgements = judged.map(judge).collect();
     model.forget_steps();
-    Ok(Report { model, main, history, judgements })
+    Ok(Report { model, main, history, judgements, omits_repair: false })
 }
 
 /// The limits of the next pass. All passes together take no longer than the limit of time: the first gets half
@@ -278,7 +288,7 @@ impl Report {
 }
 
 /// What the model cannot express yet, so that no verdict covers it.
-pub const NEVER_COVERED: &str = "requests and answers lost or repeated between client and node; clocks that disagree, except in the stamps of versions (`skewed-clocks`)";
+pub const NEVER_COVERED: &str = "requests and answers lost or repeated between client and node, except `repeated-puts`; clocks that disagree, except in the stamps of versions (`skewed-clocks`)";
 
 impl Report {
     /// The model on which a property was judged: `linearizable` has its own pass.

@@ -43,6 +43,8 @@ fn random_runs_are_the_same_everywhere() {
     for (folder, name) in [
         ("disks", "restored-replica"),
         ("disks", "one-durable-w2"),
+        ("disks", "unnoticed-twice"),
+        ("hints", "full-disk-hint"),
         ("hints", "sloppy-322-crash"),
         ("membership", "join-disk-lost-at-the-end"),
         ("deletes", "reap-partition"),

@@ -55,7 +55,9 @@ pub fn bounds(most: u8) -> String {
 pub fn not_covered(most: u8) -> String {
     let more = ["faults", "two faults at once", "three faults at once"][usize::from(most.min(2))];
     let more = format!("{more}, except lost disks that an answer names");
-    format!("deletes, several keys, nodes that join or leave, clocks that disagree, and {more}")
+    format!(
+        "deletes, several keys, nodes that join or leave, clocks that disagree, full disks, repeated puts, and {more}"
+    )
 }
 
 /// The largest number of faults in one run for which answers are searched.
@@ -311,6 +313,8 @@ fn clause(fault: Fault, times: u8) -> &'static str {
         (Fault::DiskLoss, _) => "two disks are lost",
         (Fault::Partition, 1) => "the network splits",
         (Fault::Partition, _) => "the network splits twice",
+        (Fault::FullDisk, _) => "a disk is full",
+        (Fault::RepeatedPut, _) => "a put arrives again",
     }
 }
 

@@ -31,6 +31,10 @@ named! {
         DiskLoss = "disk-loss",
         /// The nodes are split in two sides that do not hear each other. Healing is free.
         Partition = "partition",
+        /// A disk has no room for more data, until room is made or the node starts again. Both are free.
+        FullDisk = "full-disk",
+        /// A client's put reaches its node once more, while the client waits for the answer.
+        RepeatedPut = "repeated-put",
     }
 }
 
@@ -45,6 +49,16 @@ pub struct Words {
 }
 
 impl Fault {
+    /// The kinds that "any fault" means in promises and theorems. A scenario has to ask for the others.
+    pub const USUAL: &[Fault] = &[
+        Fault::Crash,
+        Fault::Drop,
+        Fault::Duplicate,
+        Fault::Timeout,
+        Fault::DiskLoss,
+        Fault::Partition,
+    ];
+
     pub const fn words(self) -> Words {
         let (budget, letter, one, many) = match self {
             Fault::Crash => ("crashes", 'c', "crash", "crashes"),
@@ -53,6 +67,8 @@ impl Fault {
             Fault::Timeout => ("timeouts", 't', "premature timeout", "premature timeouts"),
             Fault::DiskLoss => ("disk-losses", 'l', "lost disk", "lost disks"),
             Fault::Partition => ("partitions", 'p', "partition", "partitions"),
+            Fault::FullDisk => ("full-disks", 'f', "full disk", "full disks"),
+            Fault::RepeatedPut => ("repeated-puts", 'r', "repeated put", "repeated puts"),
         };
         Words { budget, letter, one, many }
     }
@@ -112,7 +128,7 @@ impl IndexMut<Fault> for FaultCounts {
 /// Leaves out the length, which the derived hash of an array would include.
 impl Hash for FaultCounts {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.0.iter().for_each(|times| times.hash(hasher));
+        hasher.write(&self.0);
     }
 }
 
@@ -125,8 +141,13 @@ impl FromIterator<(Fault, u8)> for FaultCounts {
 }
 
 impl FaultCounts {
+    /// The same number for each of [`Fault::USUAL`].
     pub const fn each(times: u8) -> FaultCounts {
-        FaultCounts([times; Fault::ALL.len()])
+        let (mut counts, mut left) = ([0; Fault::ALL.len()], Fault::USUAL);
+        while let [fault, rest @ ..] = left {
+            (counts[*fault as usize], left) = (times, rest);
+        }
+        FaultCounts(counts)
     }
 
     /// The kinds with a number above 0.
@@ -196,7 +217,7 @@ impl Faults {
         Faults { budgets: budgets.into_iter().collect(), ..Faults::default() }
     }
 
-    /// Any faults that the cluster can have, at most `total` together.
+    /// Any usual faults that the cluster can have, at most `total` together.
     pub fn any(total: u8, cluster: &Cluster) -> Faults {
         let mut budgets = FaultCounts::each(total);
         if cluster.nodes < 2 {

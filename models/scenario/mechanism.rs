@@ -5,7 +5,7 @@
 //! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it out.
 //! 2. Let the core note it (`Note` in `src/protocol/door.rs`). Follow the compiler to `reached` in
 //!    `world/space.rs`, which maps notes to mechanisms.
-//! 3. Demand it with `reaches` in a scenario: a test names every mechanism that no scenario demands.
+//! 3. Demand it with `reaches` in two scenarios: a test names every mechanism that fewer demand.
 //!
 //! Faults, and other actions that the environment takes, are no mechanisms. They are `Kind`s of action
 //! (`world/kind.rs`).

@@ -101,7 +101,11 @@ impl ActorEncoding {
         for (fault, _) in scenario.faults.budgets.iter() {
             let can_happen = match fault {
                 Fault::Crash | Fault::Drop | Fault::Timeout => true,
-                Fault::Duplicate | Fault::DiskLoss | Fault::Partition => false,
+                Fault::Duplicate
+                | Fault::DiskLoss
+                | Fault::Partition
+                | Fault::FullDisk
+                | Fault::RepeatedPut => false,
             };
             refuse(!can_happen, &format!("budget of {}", fault.words().many), cluster)?;
         }

@@ -115,11 +115,11 @@ fn every_property_but_unique_dots_is_refuted_by_some_scenario_and_holds_in_anoth
 }
 
 #[test]
-fn every_mechanism_is_demanded_by_some_scenario() {
+fn every_mechanism_is_demanded_by_two_scenarios() {
     let scenarios = scenarios();
     for mechanism in Mechanism::ALL {
         let demands = |(_, scenario): &(String, Scenario)| scenario.reaches.contains(mechanism);
-        assert!(scenarios.iter().any(demands), "no scenario demands `{mechanism}`");
+        assert!(scenarios.iter().filter(|it| demands(it)).count() >= 2, "`{mechanism}`");
     }
 }
 

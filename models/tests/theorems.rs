@@ -24,7 +24,7 @@ fn sets() -> Vec<FaultCounts> {
     for _ in 0..MOST {
         let one_more = |spent: &FaultCounts| {
             let spent = *spent;
-            Fault::ALL.iter().map(move |&fault| spent.iter().chain([(fault, 1)]).collect())
+            Fault::USUAL.iter().map(move |&fault| spent.iter().chain([(fault, 1)]).collect())
         };
         let more: Vec<FaultCounts> = sets.iter().flat_map(one_more).collect();
         sets.extend(more);

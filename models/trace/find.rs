@@ -61,7 +61,7 @@ pub fn continuation(
     let state = run.before(step);
     let mut scenario = run.model.scenario().clone();
     if let Some(more) = faults {
-        for &fault in Fault::ALL {
+        for &fault in Fault::USUAL {
             scenario.faults.budgets[fault] = state.spent[fault] + more;
         }
         scenario.faults.total = Some(state.spent.total() + more);

@@ -60,6 +60,9 @@ pub enum ActionName {
     Heal,
     GiveUp { client: String, node: String },
     Order { operator: usize, node: String, order: String },
+    Fill { node: String },
+    MakeRoom { node: String },
+    Repeat { client: String, node: String },
 }
 
 /// The stable name of a message in flight.
@@ -145,6 +148,11 @@ impl ActionName {
             Action::Partition(far) => {
                 let far = (0..8).filter(|node| far >> node & 1 == 1);
                 ActionName::Partition { far_side: far.map(|node| format!("n{node}")).collect() }
+            }
+            Action::Fill(_) => ActionName::Fill { node },
+            Action::MakeRoom(_) => ActionName::MakeRoom { node },
+            Action::Repeat { client, .. } => {
+                ActionName::Repeat { client: format!("c{client}"), node }
             }
             Action::Heal => ActionName::Heal,
             Action::Order { operator, what, .. } => {

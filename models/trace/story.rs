@@ -61,6 +61,11 @@ impl Trace {
                 let side = step.text.rsplit("cuts off ").next().unwrap_or_default();
                 format!("Fault: the network splits. {side} and the others do not hear each other.")
             }
+            Action::Fill(node) => format!("Fault: the disk of {node} is full."),
+            Action::MakeRoom(node) => format!("The disk of {node} has room again."),
+            Action::Repeat { client, node } => {
+                format!("Fault: the put of client c{client} reaches {node} once more.")
+            }
             Action::Heal => "The network is whole again.".into(),
             Action::Order { node, what, .. } => ordered(*node, what),
             Action::GiveUp { client, node } => format!("Client c{client} gives up on {node}."),

@@ -43,14 +43,23 @@ pub enum Action {
     Order { operator: usize, node: NodeId, what: String },
     /// A client gives up, because its node has lost the request.
     GiveUp { client: usize, node: NodeId },
+    /// Fault: the disk of a node becomes full.
+    Fill(NodeId),
+    /// A full disk has room again.
+    MakeRoom(NodeId),
+    /// Fault: the put that a client waits for reaches its node once more.
+    Repeat { client: usize, node: NodeId },
 }
 
 impl Action {
-    /// The node to which a timer, an order, a crash, a restart or a flush happens.
+    /// The node to which something happens that is neither a call nor a message.
     pub fn befalls(&self) -> Option<NodeId> {
         match self {
             Action::Fire { node, .. }
             | Action::Order { node, .. }
+            | Action::Repeat { node, .. }
+            | Action::Fill(node)
+            | Action::MakeRoom(node)
             | Action::Crash(node)
             | Action::Recover(node)
             | Action::LoseDisk(node)
@@ -97,6 +106,11 @@ impl fmt::Display for Action {
             Action::Heal => f.write_str("the partition heals"),
             Action::Order { operator, what, .. } => write!(f, "operator {operator}: {what}"),
             Action::GiveUp { client, node } => write!(f, "c{client} gives up on {node}"),
+            Action::Fill(node) => write!(f, "FAULT the disk of {node} is full"),
+            Action::MakeRoom(node) => write!(f, "the disk of {node} has room"),
+            Action::Repeat { client, node } => {
+                write!(f, "FAULT the put of c{client} reaches {node} again")
+            }
         }
     }
 }

@@ -31,7 +31,9 @@ use super::action::Action;
 use super::disk::Disk;
 use super::memo::{Event, Handled};
 use super::state::{Envelope, Host, State};
-use crate::scenario::{Durability, Expectation, FaultCounts, Op, Property, Step, Versioning};
+use crate::scenario::{
+    Durability, Expectation, Fault, FaultCounts, Op, Property, Step, Versioning,
+};
 use crate::seal::Sealed;
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -74,6 +76,8 @@ impl ClusterModel {
             && cluster.versioning == Versioning::Dotted
             && cluster.durability == Durability::Durable
             && !scenario.faults.restored_disks
+            && scenario.faults[Fault::FullDisk] == 0
+            && scenario.faults[Fault::RepeatedPut] == 0
             && !cluster.anti_entropy
             && !cluster.reap
             && !scenario.expect.iter().any(looks_ahead)

@@ -1,8 +1,8 @@
 //! Clients: which requests they can send, and what they remember of the answers.
 //!
 //! A node handles a request in the step in which the client sends it, and the client has the answer in the
-//! step in which a node gives it. So the model does not cover requests and answers that are lost or repeated
-//! on the way.
+//! step in which a node gives it. So the model does not cover requests and answers that are lost on the way, nor
+//! repeated ones, except a put whose client still waits.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -10,9 +10,10 @@ use super::memo::Event;
 use super::network::Replies;
 use super::plan::request_id;
 use super::state::{Client, Memory, State, Waiting};
-use crate::scenario::Op;
+use crate::scenario::{Fault, Op};
 use crate::seal::Sealed;
 use dynamo_judge::small::{Phase, Puts};
+use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use smallvec::SmallVec;
@@ -38,9 +39,16 @@ impl ClusterModel {
     pub(super) fn client_actions(&self, state: &State, actions: &mut Vec<Action>) {
         for client in 0..self.plan().clients() {
             self.calls(state, client, actions);
-            let open = state.run.clients[client].waiting.as_ref();
-            if let Some(waiting) = open.filter(|_| self.is_lost(state, client)) {
-                actions.push(Action::GiveUp { client, node: waiting.node });
+            let script = &state.run.clients[client];
+            let Some(Waiting { node, .. }) = script.waiting else { continue };
+            if self.is_lost(state, client) {
+                actions.push(Action::GiveUp { client, node });
+            }
+            if self.faults().left(state.spent)[Fault::RepeatedPut] > 0
+                && self.plan().put(client, script.done.into()).is_some()
+                && state.up(node).is_some()
+            {
+                actions.push(Action::Repeat { client, node });
             }
         }
         self.final_reads(state, actions);
@@ -84,12 +92,15 @@ impl ClusterModel {
         clients.all(|client| self.has_finished(state, client)) && state.network.is_empty()
     }
 
-    /// Whether the node that a client waits for has lost its request.
+    /// Whether the node that a client waits for has lost its request, or the timer that ends it.
     fn is_lost(&self, state: &State, client: usize) -> bool {
         let script = &state.run.clients[client];
         let id = request_id(client, script.session, usize::from(script.done));
-        let waits =
-            |waiting: &Waiting| state.up(waiting.node).is_some_and(|node| node.is_pending(id));
+        let waits = |waiting: &Waiting| {
+            let host = state.host(waiting.node);
+            host.up().is_some_and(|node| node.is_pending(id))
+                && host.timers.contains(&Timer::Request(id))
+        };
         script.waiting.as_ref().is_some_and(|waiting| !waits(waiting))
     }
 
@@ -117,6 +128,10 @@ impl ClusterModel {
         let request = self.request(state, client, step);
         self.begin(state, client, step, node);
         self.ask(state, node, request)
+    }
+
+    pub(super) fn repeat(&self, state: &State, client: usize, node: NodeId) -> (NodeId, Event) {
+        self.ask(state, node, self.request(state, client, state.run.clients[client].done.into()))
     }
 
     pub(super) fn begin(&self, state: &mut State, client: usize, step: usize, node: NodeId) {

@@ -15,6 +15,7 @@ pub struct Disk {
     goes_back: bool,
     /// Whether a crash took it back and a write was lost. The first write after that ends it.
     is_older: bool,
+    pub(super) is_full: bool,
 }
 
 type Records = im::OrdMap<RecordKey, Record>;
@@ -27,7 +28,7 @@ impl Hash for Disk {
             records.len().hash(hasher);
             records.iter().for_each(|record| record.hash(hasher));
         }
-        (self.durable.is_some(), self.is_older).hash(hasher);
+        (self.durable.is_some(), self.is_older, self.is_full).hash(hasher);
     }
 }
 
@@ -51,7 +52,7 @@ impl Disk {
     pub fn after_crash(&self) -> Disk {
         let visible = self.durable.as_ref().unwrap_or(&self.visible).clone();
         let is_older = self.is_older || (self.goes_back && self.durable.is_some());
-        Disk { visible, durable: None, goes_back: self.goes_back, is_older }
+        Disk { visible, durable: None, goes_back: self.goes_back, is_older, is_full: false }
     }
 
     #[must_use]
@@ -98,6 +99,10 @@ impl Disk {
 }
 
 impl Store for Disk {
+    fn is_full(&self) -> bool {
+        self.is_full
+    }
+
     fn get(&self, key: &RecordKey) -> Option<Record> {
         self.visible.get(key).cloned()
     }

@@ -41,6 +41,11 @@ impl ClusterModel {
             if left[Fault::DiskLoss] > 0 && host.disk().next(None).is_some() {
                 actions.push(Action::LoseDisk(node));
             }
+            if host.disk().is_full {
+                actions.push(Action::MakeRoom(node));
+            } else if left[Fault::FullDisk] > 0 && host.up().is_some() {
+                actions.push(Action::Fill(node));
+            }
         }
         if state.far_side != 0 {
             actions.push(Action::Heal);

@@ -34,6 +34,9 @@ named! {
         Partition = "partition",
         Heal = "heal",
         Order = "order",
+        Fill = "fill",
+        MakeRoom = "make-room",
+        Repeat = "repeat",
     }
 }
 
@@ -66,6 +69,9 @@ impl Kind {
             Action::Partition(_) => Kind::Partition,
             Action::Heal => Kind::Heal,
             Action::Order { .. } => Kind::Order,
+            Action::Fill(_) => Kind::Fill,
+            Action::MakeRoom(_) => Kind::MakeRoom,
+            Action::Repeat { .. } => Kind::Repeat,
         }
     }
 
@@ -77,6 +83,8 @@ impl Kind {
             Kind::PrematureTimeout => Some(Fault::Timeout),
             Kind::LoseDisk => Some(Fault::DiskLoss),
             Kind::Partition => Some(Fault::Partition),
+            Kind::Fill => Some(Fault::FullDisk),
+            Kind::Repeat => Some(Fault::RepeatedPut),
             _ => None,
         }
     }
@@ -90,7 +98,7 @@ impl Kind {
         };
         let may = |fault| faults[fault] > 0;
         let goes_down = may(Fault::Crash) || may(Fault::DiskLoss);
-        let loses = goes_down || may(Fault::Drop) || may(Fault::Partition);
+        let loses = goes_down || may(Fault::Drop) || may(Fault::Partition) || may(Fault::FullDisk);
         let suspects = loses || may(Fault::Timeout) || changes;
         match self {
             Kind::Call => scenario.clients.iter().any(|script| !script.is_empty()),
@@ -126,6 +134,8 @@ impl Kind {
             }
             Kind::Verify => faults.unnoticed && goes_down,
             Kind::Partition | Kind::Heal => may(Fault::Partition),
+            Kind::Fill | Kind::MakeRoom => may(Fault::FullDisk),
+            Kind::Repeat => may(Fault::RepeatedPut),
         }
     }
 }

@@ -31,6 +31,8 @@ pub(super) enum Event {
     Crash,
     LoseDisk,
     Flush,
+    /// The disk becomes full, or has room again.
+    Full(bool),
 }
 
 pub(super) struct Handled {
@@ -117,6 +119,10 @@ impl Host {
             _ => return None,
         };
         let Process::Up(process) = &mut host.process else { return None };
+        if let Event::Full(is_full) = event {
+            process.store_mut().is_full = *is_full;
+            return Some((host, Effects::default()));
+        }
         if let Event::Timer(timer) = event {
             host.timers.remove(timer);
         }
@@ -153,7 +159,7 @@ impl Event {
             Event::Start(_, start) => Input::Start(*start),
             Event::Verify(life, latest) => Input::Verify { life: *life, latest: *latest },
             Event::Mark => Input::Mark,
-            Event::Crash | Event::LoseDisk | Event::Flush => return None,
+            Event::Crash | Event::LoseDisk | Event::Flush | Event::Full(_) => return None,
         })
     }
 

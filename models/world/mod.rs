@@ -9,6 +9,7 @@
 //! | buffered writes reach the disk | [`Action::Flush`], at any time |
 //! | a deadline passes | [`Action::Fire`]. It is a fault if an answer could still come |
 //! | a machine fails, and starts again | [`Action::Crash`], [`Action::Recover`] |
+//! | free space falls below the reserve, and rises again | [`Action::Fill`], [`Action::MakeRoom`] |
 //! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request |
 //!
 //! A message may be lost without spending a fault if its receiver is down or cut off, or if its sender has
@@ -289,6 +290,9 @@ impl ClusterModel {
                 // A backup has been made. From now on it counts as old.
                 return self.faults().unnoticed.then_some((*node, Event::Mark));
             }
+            Action::Fill(node) => _ = self.befall(after, *node, &Event::Full(true)),
+            Action::MakeRoom(node) => _ = self.befall(after, *node, &Event::Full(false)),
+            Action::Repeat { client, node } => return Some(self.repeat(after, *client, *node)),
             Action::Partition(far) => after.far_side = *far,
             Action::Heal => after.far_side = 0,
             Action::Order { operator, .. } => *answers = self.order(after, *operator, watch),

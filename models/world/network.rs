@@ -95,7 +95,7 @@ impl ClusterModel {
     /// policy of the museum under which a node with an empty disk does not refuse old sessions.
     fn may_begin_again(&self) -> bool {
         let policy = self.config().policy();
-        self.faults()[Fault::Duplicate] > 0
+        self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
             && (policy.has(Wrong::EmptyDiskFoundsCluster) || policy.has(Wrong::EmptyDiskIgnored))
     }
 }

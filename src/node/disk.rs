@@ -173,7 +173,7 @@ impl Disk {
 
     /// Sets how many MiB must stay free. With less, [`Store::is_full`] returns true.
     pub fn reserve(&mut self, mib: u64) {
-        self.room.reserved_mib = mib;
+        self.room.reserve(mib);
         self.room.look(&self.folder);
     }
 

@@ -11,13 +11,18 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct Room {
-    pub(super) reserved_mib: u64,
+    reserved_mib: u64,
     looked: Option<Instant>,
     /// Whether less than the reserve was free at the last check.
     pub(super) is_full: bool,
 }
 
 impl Room {
+    /// Sets the reserve. The next check is due at once.
+    pub(super) fn reserve(&mut self, mib: u64) {
+        (self.reserved_mib, self.looked) = (mib, None);
+    }
+
     /// Checks the free space, if the last check is old enough.
     pub(super) fn look(&mut self, folder: &Path) {
         if self.looked.is_some_and(|looked| looked.elapsed() < LOOK_EVERY) {

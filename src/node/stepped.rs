@@ -31,6 +31,8 @@ pub enum Step {
     /// Handle an input that no datagram brings: a timer or an operator's command.
     Handle(Input),
     Flush,
+    /// Keep so many MiB of the disk free from now on.
+    Reserve(u64),
 }
 
 pub struct Stepped(Server);
@@ -80,6 +82,7 @@ impl Stepped {
                 self.0.shell.step(input);
             }
             Step::Flush => self.0.shell.node_mut().store_mut().flush()?,
+            Step::Reserve(mib) => self.0.shell.node_mut().store_mut().reserve(mib),
         }
         self.0.end_turn()?;
         // The rest of large messages, for which their receivers have to acknowledge pieces.

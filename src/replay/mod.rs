@@ -12,7 +12,7 @@ pub mod process;
 pub mod stage;
 pub mod udp;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use dynamo_models::trace::Trace;
 use dynamo_sim::stepped::Stepped;
 use stage::follow;
@@ -47,11 +47,6 @@ pub fn replay(
     binary: &Path,
     watch: &mut dyn FnMut(usize),
 ) -> Result<()> {
-    ensure!(
-        venue == Venue::Model || !trace.model.scenario().faults.unnoticed,
-        "{} cannot take a disk back without telling the node; replay the trace on the model",
-        venue.name()
-    );
     match venue {
         // A trace exists only if the model has taken its steps.
         Venue::Model => (1..=trace.steps.len()).for_each(watch),

@@ -7,7 +7,7 @@
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_models::trace::Trace;
 use dynamo_models::world::{Action, State};
-use dynamo_protocol::door::{Effect, Effects, Input};
+use dynamo_protocol::door::{Ambient, Effect, Effects, Input};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{Answer, Message};
@@ -29,6 +29,11 @@ pub trait Cluster {
 
     /// Lets the buffered writes of a node reach its disk.
     fn flush(&mut self, node: NodeId) -> Result<()>;
+
+    /// Makes the disk of a running node full, or gives it room.
+    fn fill(&mut self, node: NodeId, _is_full: bool) -> Result<()> {
+        bail!("this cluster cannot fill the disk of {node}")
+    }
 
     /// The next thing that has left a node. With `waits`, waits for it; `None` if nothing comes.
     fn output(&mut self, waits: bool) -> Result<Option<Output>>;
@@ -69,6 +74,19 @@ fn found(trace: &Trace, cluster: &mut dyn Cluster) -> Result<()> {
         // No crash takes the past back. For a restored disk this is the backup to which a crash returns.
         (0..trace.nodes() as u64).map(NodeId).try_for_each(|node| cluster.flush(node))?;
     }
+    if scenario.faults.unnoticed {
+        (0..trace.nodes() as u64).map(NodeId).try_for_each(|node| back_up(cluster, node))?;
+    }
+    Ok(())
+}
+
+/// Makes a backup of a disk, and lets the neighbours know its next mark.
+fn back_up(cluster: &mut dyn Cluster, node: NodeId) -> Result<()> {
+    cluster.flush(node)?;
+    cluster.handle(node, Input::Mark)?;
+    while let Some(Output::Message { from, to, view, message }) = cluster.output(false)? {
+        cluster.handle(to, Input::Peer { from, view, message, ambient: Ambient::default() })?;
+    }
     Ok(())
 }
 
@@ -84,7 +102,9 @@ fn take(
         Action::Crash(node) | Action::LoseDisk(node) => {
             return cluster.crash(*node, before, &step.after);
         }
-        Action::Flush(node) => return cluster.flush(*node),
+        Action::Flush(node) => cluster.flush(*node)?,
+        Action::Fill(node) => return cluster.fill(*node, true),
+        Action::MakeRoom(node) => return cluster.fill(*node, false),
         _ => {}
     }
     for (node, input) in trace.model.inputs(before, &step.action) {
@@ -143,6 +163,11 @@ impl Cluster for Stepped {
 
     fn flush(&mut self, node: NodeId) -> Result<()> {
         Stepped::flush(self, node);
+        Ok(())
+    }
+
+    fn fill(&mut self, node: NodeId, is_full: bool) -> Result<()> {
+        Stepped::fill(self, node, is_full);
         Ok(())
     }
 

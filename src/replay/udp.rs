@@ -42,6 +42,8 @@ pub struct Cluster {
     scenario: String,
     /// Whether a crash takes a disk back to its last flush.
     goes_back: bool,
+    /// The part of a data folder that goes back: the store alone, which the node notices, or all of it.
+    backed_up: &'static str,
     machines: Vec<Machine>,
     sabotage: Option<(NodeId, Sabotage)>,
     /// The socket of all clients.
@@ -78,6 +80,7 @@ impl Cluster {
             folder: folder.context("cannot make a folder for the data")?,
             scenario: scenario.to_toml(),
             goes_back: scenario.faults.restored_disks,
+            backed_up: if scenario.faults.unnoticed { "" } else { STORE },
             machines: (0..trace.nodes()).map(machine).collect::<Result<_>>()?,
             sabotage: None,
             clients: socket()?,
@@ -208,8 +211,9 @@ impl stage::Cluster for Cluster {
             return Ok(());
         }
         if self.goes_back {
-            std::fs::remove_dir_all(data.join(STORE))?;
-            add_files(&self.machine(node).backup, &data.join(STORE))?;
+            let folder = data.join(self.backed_up);
+            std::fs::remove_dir_all(&folder)?;
+            add_files(&self.machine(node).backup, &folder)?;
         }
         let mut disk = RealDisk::open(&data)?;
         if !self.goes_back && before.host(node).disk().has_buffered() {
@@ -222,9 +226,13 @@ impl stage::Cluster for Cluster {
     fn flush(&mut self, node: NodeId) -> Result<()> {
         self.order(node, &Step::Flush)?;
         if self.goes_back {
-            self.machine(node).backup = read_files(&self.data(node).join(STORE))?;
+            self.machine(node).backup = read_files(&self.data(node).join(self.backed_up))?;
         }
         Ok(())
+    }
+
+    fn fill(&mut self, node: NodeId, is_full: bool) -> Result<()> {
+        self.order(node, &Step::Reserve(if is_full { u64::MAX } else { 0 }))
     }
 
     fn output(&mut self, waits: bool) -> Result<Option<Output>> {

@@ -36,7 +36,7 @@ pub fn legend(rows: &[Row], question: &Effort) -> String {
     let names = PROPERTIES.map(Property::name).join(", ");
     const LINEARIZABLE: Property = Property::Linearizable;
     let letters =
-        Fault::ALL.iter().map(|fault| format!("{} {}", fault.words().letter, fault.words().one));
+        Fault::USUAL.iter().map(|fault| format!("{} {}", fault.words().letter, fault.words().one));
     let letters = letters.collect::<Vec<_>>().join(", ");
     let odds: f64 = rows.iter().map(|row| row.odds).sum();
     format!(

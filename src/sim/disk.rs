@@ -21,6 +21,8 @@ pub(super) struct Disk {
     changes: Vec<Change>,
     /// Whether a crash restores the disk as it was at the last flush, like a backup.
     goes_back: bool,
+    /// Whether a replay has filled it. A crash makes room.
+    pub(super) is_full: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -90,7 +92,7 @@ impl Disk {
         }
         // Nobody has seen the writes that were not committed.
         self.changes.clear();
-        self.has_news = false;
+        (self.has_news, self.is_full) = (false, false);
         for (name, record) in std::mem::take(&mut self.durable) {
             self.set(name, record);
         }
@@ -169,6 +171,10 @@ fn writes(record: &Record) -> Vec<RequestId> {
 }
 
 impl Store for Disk {
+    fn is_full(&self) -> bool {
+        self.is_full
+    }
+
     fn get(&self, key: &RecordKey) -> Option<Record> {
         self.visible.get(key).cloned()
     }

@@ -106,6 +106,13 @@ impl Stepped {
         }
     }
 
+    /// Makes the disk of a running node full, or gives it room.
+    pub fn fill(&mut self, node: NodeId, is_full: bool) {
+        if let Ok(shell) = &mut self.nodes[node.0 as usize] {
+            shell.node_mut().store_mut().is_full = is_full;
+        }
+    }
+
     /// The digest of a node, or of its disk while it is down.
     pub fn digest(&self, node: NodeId) -> [u8; 32] {
         match &self.nodes[node.0 as usize] {

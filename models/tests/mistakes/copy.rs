@@ -86,10 +86,10 @@ impl Copy {
         );
     }
 
-    /// Checks the suite with one mistake. Returns the first unexpected verdict, if any.
-    pub(crate) fn check(&self, mistake: usize) -> Option<String> {
+    /// Checks the suite with one mistake. Returns the unexpected verdicts if so many `scenarios` have one.
+    pub(crate) fn check(&self, mistake: usize, scenarios: usize) -> Option<String> {
         let runner = self.0.join("target/release/examples/runner");
-        run(&mut Command::new(runner), mistake)
+        run(Command::new(runner).env("DYNAMO_SCENARIOS", scenarios.to_string()), mistake)
     }
 
     /// Simulates up to a thousand seeds with one mistake. Returns the first broken promise, if any.

@@ -18,6 +18,7 @@ pub(crate) struct Mistake {
     #[serde(default)]
     pub(crate) caught_by: Catcher,
     pub(crate) reason: Option<String>,
+    pub(crate) scenarios: Option<usize>,
 }
 
 impl Mistake {

@@ -1,4 +1,5 @@
-//! Checks scenarios as `dynamo check` does, the smallest first, and stops at the first unexpected verdict.
+//! Checks scenarios as `dynamo check` does, the smallest first, and fails as soon as `DYNAMO_SCENARIOS` of them have
+//! an unexpected verdict: one by default.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example of
 //! `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are scenarios or folders;
@@ -28,6 +29,8 @@ fn main() -> ExitCode {
     let states: BTreeMap<&str, u64> = golden.lines().filter_map(size).collect();
     let states = |name: &String| states.get(name.as_str()).copied().unwrap_or(100_000);
     scenarios.sort_by_key(|(name, _)| states(name));
+    let enough = std::env::var("DYNAMO_SCENARIOS").map_or(1, |text| text.parse().expect("a number"));
+    let mut noticed = Vec::new();
     for (name, scenario) in &scenarios {
         // A mistake may make the space infinite.
         let limit = 10 * states(name) + 100_000;
@@ -43,8 +46,12 @@ fn main() -> ExitCode {
             let different = report.judgements.iter().filter(|j| j.outcome() == Outcome::Different);
             let verdicts = different.map(|j| format!("{}: {}", j.property, j.verdict.name()));
             let unreached = report.unreached().map(|it| format!("{} is not reached", it.name()));
-            println!("{name}: {}", verdicts.chain(unreached).collect::<Vec<_>>().join(", "));
-            return ExitCode::FAILURE;
+            let wrong: Vec<String> = verdicts.chain(unreached).collect();
+            noticed.push(format!("{name}: {}", wrong.join(", ")));
+            println!("{}", noticed.join("; "));
+            if noticed.len() >= enough {
+                return ExitCode::FAILURE;
+            }
         }
     }
     ExitCode::SUCCESS
