@@ -142,8 +142,16 @@ impl Node {
             && check.waits
         {
             self.base.cancel(Timer::Verify);
-            // Timers that have fired meanwhile were ignored.
-            self.set_timers();
+            self.set_timers_again();
+        }
+    }
+
+    /// Timers that fired while the node served nobody were ignored. Without that of a sweep the node would never
+    /// compare trees again.
+    fn set_timers_again(&mut self) {
+        self.set_timers();
+        if self.base.sweep.is_some() {
+            self.base.set(Timer::Settle, Delay::Settle);
         }
     }
 
@@ -175,7 +183,7 @@ impl Node {
         if check.waits {
             (check.waits, check.doubts) = (false, true);
             self.base.rename_life(check.life);
-            self.set_timers();
+            self.set_timers_again();
         }
         self.check.take_if(|check| check.silent.is_empty());
     }

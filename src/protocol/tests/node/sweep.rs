@@ -2,14 +2,15 @@
 //! step takes long.
 
 use crate::common::*;
-use dynamo_protocol::door::{Effect, Input, Note, Start, Timer};
+use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::limits::SWEEP_BATCH;
 use dynamo_protocol::merkle::{self, Hash};
-use dynamo_protocol::message::{Answer, Message, Operation, Request, SameLayout};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Request, SameLayout};
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::settings::{DurabilityMode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store, records};
+use dynamo_protocol::versions::Incarnation;
 
 /// A number of keys that takes more than two batches.
 const MANY: u64 = 2 * SWEEP_BATCH as u64 + 50;
@@ -209,4 +210,22 @@ fn sessions_that_cannot_have_begun_yet_are_not_forgotten() {
     assert_eq!(notes(&host.take(later)).len(), 1, "nothing is wrong");
     assert_eq!(host.node, before);
     assert_eq!(host.node.id(), NodeId(0));
+}
+
+#[test]
+fn a_sweep_goes_on_after_the_node_has_asked_about_its_disk() {
+    let life = Incarnation(9);
+    for is_answered in [true, false] {
+        let mut host = restart(&full()).0;
+        host.take(Input::Verify { life, latest: ClientId(1) });
+        assert_eq!(host.fire(Timer::Settle), ignored(Ignored::Verifying));
+        let effects = match is_answered {
+            true => host.hear(1, Message::AnyLayout(AnyLayout::KnownMark { life, mark: 0 })),
+            false => host.fire(Timer::Verify),
+        };
+        assert!(
+            effects.iter().any(|it| matches!(it, Effect::SetTimer { timer: Timer::Settle, .. }))
+        );
+        assert!(finish(&mut host) > 1);
+    }
 }
