@@ -288,7 +288,7 @@ impl Report {
 }
 
 /// What the model cannot express yet, so that no verdict covers it.
-pub const NEVER_COVERED: &str = "requests and answers lost or repeated between client and node, except `repeated-puts`; clocks that disagree, except in the stamps of versions (`skewed-clocks`)";
+pub const NEVER_COVERED: &str = "requests and answers lost or repeated between client and node (a scenario can ask for `repeated-puts`); clocks that disagree, except in the stamps of versions (`skewed-clocks`)";
 
 impl Report {
     /// The model on which a property was judged: `linearizable` has its own pass.

@@ -174,7 +174,7 @@ impl Moment {
     }
 
     /// The scenario that begins here. `names` are those of the nodes, `config` is their configuration, and `when` says in
-    /// words which step it was. Then up to `faults` faults may happen, of any kind. Fails if the state does not fit into a
+    /// words which step it was. Then up to `faults` faults may happen, of the usual kinds. Fails if the state does not fit into a
     /// scenario.
     pub fn scenario(
         &self,

@@ -2,7 +2,7 @@
 //! repair it says which properties hold within the bounds. For each property that does not hold it lists all
 //! minimal sets of faults that break it.
 //!
-//! Each property is asked in the standard worlds of its promise (`promises/worlds.rs`). Faults of any kind may
+//! Each property is asked in the standard worlds of its promise (`promises/worlds.rs`). All usual faults may
 //! happen, up to a total.
 
 use crate::explore::{Limits, Progress};

@@ -26,7 +26,7 @@ impl Report {
         };
         let repair = match self.omits_repair {
             true => {
-                ", long runs without anti-entropy and async read repair, which add nothing where no message is lost"
+                ", repair in the background only partly explored, because it adds nothing where no message is lost"
             }
             false => "",
         };

@@ -57,8 +57,7 @@ pub(super) fn explore_either(
     }
     let mut go_on = |all: &mut Exploration<Action>, model: &ClusterModel, open: &[Property]| {
         let time = limits.time.map(|time| time.saturating_sub(all.elapsed));
-        let states = limits.states.map(|states| states.saturating_sub(all.progress.unique));
-        let more = explore(model, open, Limits { time, states, ..limits }, report);
+        let more = explore(model, open, Limits { time, ..limits }, report);
         add(all, &more);
         more.refuted
     };
@@ -69,15 +68,22 @@ pub(super) fn explore_either(
     if all.marks.include(whole.wanted()) {
         let smaller = if whole.has_history() { smaller.with_history() } else { smaller };
         let refuted = go_on(&mut all, &smaller.up_to_symmetry(), &open);
-        open.retain(|property| refuted.iter().any(|(other, _)| other == property));
-        if all.hit_limit() || open.is_empty() {
+        match all.stopped {
+            None => open.retain(|property| refuted.iter().any(|(other, _)| other == property)),
+            Some(Stopped::Time | Stopped::Interrupted) => return (all, false),
+            Some(_) if refuted.is_empty() => return (all, false),
+            Some(_) => {}
+        }
+        if open.is_empty() {
             return (all, true);
         }
     }
+    // The whole world begins anew, and so do the counts.
+    (all.progress, all.coverage) = Default::default();
     let refuted = go_on(&mut all, whole, &open);
     all.refuted.extend(refuted);
-    let has_helped = open.len() < undecided;
-    all.stopped.take_if(|stopped| has_helped && *stopped == Stopped::AllRefuted);
+    let has_helped = open.len() < undecided && !all.hit_limit();
+    all.stopped.take_if(|_| has_helped);
     (all, has_helped)
 }
 

@@ -172,7 +172,9 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
         .skewed_clocks
         .then(|| line("skewed-clocks = \"on\"", "n1's clock is a tick ahead of n0's, and so on"));
     let head = [line("[faults]", "total budgets")].into_iter();
-    let budgets = Fault::ALL.iter().map(budget);
+    // Earlier versions read the file unless it needs a kind of fault that they lack.
+    let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;
+    let budgets = Fault::ALL.iter().filter(is_printed).map(budget);
     head.chain(budgets).chain(restored).chain(skewed).chain(total).collect()
 }
 

@@ -3,6 +3,7 @@
 //! | step | what happens |
 //! |---|---|
 //! | `call 1`, `call 1-0` | client 1 takes its next step, at node 0 |
+//! | `repeat 1` | the open put of client 1 reaches its node again |
 //! | `order 0` | operator 0 gives its next order |
 //! | `gossip 0-1`, `exchange 2-0`, `handoff 2-0`, `retry 0-1` | this timer of the first node fires |
 //! | `settle 1`, `reap 0` | the same, for timers that name no other node |

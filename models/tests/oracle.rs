@@ -9,7 +9,7 @@
 //! Read repair after the answer is left out: it may always come too late.
 
 use dynamo_allocator as _;
-use dynamo_models::explore::Limits;
+use dynamo_models::explore::{Crew, Limits};
 use dynamo_models::promises::{Promise, words::Answer};
 use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Quorum, ReadRepair, Settings};
 use dynamo_protocol::policy::Policy;
@@ -312,45 +312,50 @@ fn question(promise: Promise) -> (&'static [Clients], Violation) {
     }
 }
 
-#[test]
-fn a_search_that_shares_no_code_gives_the_same_answers() {
+/// Compares all answers for one N, R and W. Returns their number, and how many of them are refuted.
+fn compare((n, r, w): (u8, u8, u8)) -> (u32, u32) {
     let (mut compared, mut broken, mut known) = (0, 0, HashMap::new());
-    let sizes = (1..=3).flat_map(|n| (1..=n).flat_map(move |r| (1..=n).map(move |w| (n, r, w))));
-    for (n, r, w) in sizes {
-        for &read_repair in ReadRepair::ALL {
-            let settings = Settings {
-                quorum: Quorum::Strict,
-                read_repair,
-                anti_entropy: false,
-                ..Settings::new(n, r, w)
-            };
-            let cluster = Cluster { nodes: n, settings, policy: Policy::default() };
-            for &promise in Promise::ALL.iter().filter(|it| **it != Promise::Converges) {
-                let answer = Answer::find(&cluster, promise, 1, Limits::default(), &mut |_| true);
-                let answer = answer.expect("a cluster");
-                let ways = answer.broken_by.expect("there is no limit");
-                for fault in [None, Some(Fault::Crash), Some(Fault::DiskLoss)] {
-                    let (worlds, is_broken) = question(promise);
-                    // Two writers are asked without faults, as in the standard worlds.
-                    let is_small = worlds[0].0 == 1;
-                    if fault.is_some() && !is_small {
-                        continue;
-                    }
-                    let waits = read_repair == ReadRepair::Blocking;
-                    let asked = (n, r, w, waits, promise.name(), fault.map(Fault::name));
-                    let breaks = *known.entry(asked).or_insert_with(|| {
-                        worlds.iter().any(|&(puts, gets)| {
-                            World { n, r, w, waits, fault, puts, gets }.breaks(is_broken)
-                        })
-                    });
-                    let may: FaultCounts = fault.into_iter().map(|fault| (fault, 1)).collect();
-                    let said = ways.iter().any(|way| way.is_within(may));
-                    assert_eq!(said, breaks, "({n},{r},{w}) {read_repair}, {promise}, {fault:?}");
-                    (compared, broken) = (compared + 1, broken + u32::from(breaks));
+    for &read_repair in ReadRepair::ALL {
+        let settings = Settings {
+            quorum: Quorum::Strict,
+            read_repair,
+            anti_entropy: false,
+            ..Settings::new(n, r, w)
+        };
+        let cluster = Cluster { nodes: n, settings, policy: Policy::default() };
+        for &promise in Promise::ALL.iter().filter(|it| **it != Promise::Converges) {
+            let answer = Answer::find(&cluster, promise, 1, Limits::default(), &mut |_| true);
+            let answer = answer.expect("a cluster");
+            let ways = answer.broken_by.expect("there is no limit");
+            for fault in [None, Some(Fault::Crash), Some(Fault::DiskLoss)] {
+                let (worlds, is_broken) = question(promise);
+                // Two writers are asked without faults, as in the standard worlds.
+                let is_small = worlds[0].0 == 1;
+                if fault.is_some() && !is_small {
+                    continue;
                 }
+                let waits = read_repair == ReadRepair::Blocking;
+                let asked = (waits, promise.name(), fault.map(Fault::name));
+                let breaks = *known.entry(asked).or_insert_with(|| {
+                    worlds.iter().any(|&(puts, gets)| {
+                        World { n, r, w, waits, fault, puts, gets }.breaks(is_broken)
+                    })
+                });
+                let may: FaultCounts = fault.into_iter().map(|fault| (fault, 1)).collect();
+                let said = ways.iter().any(|way| way.is_within(may));
+                assert_eq!(said, breaks, "({n},{r},{w}) {read_repair}, {promise}, {fault:?}");
+                (compared, broken) = (compared + 1, broken + u32::from(breaks));
             }
         }
     }
+    (compared, broken)
+}
+
+#[test]
+fn a_search_that_shares_no_code_gives_the_same_answers() {
+    let sizes = (1..=3).flat_map(|n| (1..=n).flat_map(move |r| (1..=n).map(move |w| (n, r, w))));
+    let all = Crew::new(None).share(sizes.collect(), compare).into_iter();
+    let (compared, broken) = all.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
     println!("{compared} answers compared, {broken} of them refuted");
     assert!(compared > 500 && broken > 150);
 }

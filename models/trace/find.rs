@@ -46,7 +46,7 @@ pub fn counterexample(
 }
 
 /// Searches the shortest way on from a step of a run that breaks `property`, or any property that the scenario asks and
-/// that is not broken yet. With `faults`, so many more may happen, of any kind; otherwise what is left of the scenario's
+/// that is not broken yet. With `faults`, so many more may happen, of the usual kinds and the scenario's; otherwise what is left of the scenario's
 /// budgets. The result is the run up to that step, and then the way on.
 pub fn continuation(
     run: &Trace,
@@ -61,7 +61,8 @@ pub fn continuation(
     let state = run.before(step);
     let mut scenario = run.model.scenario().clone();
     if let Some(more) = faults {
-        for &fault in Fault::USUAL {
+        let named = scenario.faults.budgets.iter().map(|(fault, _)| fault);
+        for fault in named.chain(Fault::USUAL.iter().copied()) {
             scenario.faults.budgets[fault] = state.spent[fault] + more;
         }
         scenario.faults.total = Some(state.spent.total() + more);

@@ -246,11 +246,13 @@ impl ClusterModel {
         false
     }
 
-    /// All actions in a configuration that are neither faults nor restarts, deliveries first.
+    /// All actions in a configuration that are neither faults nor the recovery from one, deliveries first.
     fn free_actions(&self, configuration: &State) -> Vec<Action> {
         let mut actions = self.arrivals(configuration);
         self.node_actions(configuration, &mut actions);
-        actions.retain(|action| !action.is_fault() && !matches!(action, Action::Recover(_)));
+        actions.retain(|action| {
+            !action.is_fault() && !matches!(action, Action::Recover(_) | Action::MakeRoom(_))
+        });
         actions
     }
 

@@ -75,7 +75,7 @@ fn the_plainest_question_ends_with_the_defaults() {
     let plain = world("nodes=3 n=3 r=2 w=2 quorum='strict'", "put k,get k|get k,get k", expect);
     let report = check(&plain, &How::default(), &mut |_| true).expect("a cluster");
     assert_eq!(report.outcome(), Outcome::AsExpected);
-    assert!(report.unique() < 2 * WHOLE_STATES && report.bounds().contains("without anti-entropy"));
+    assert!(report.unique() < 2 * WHOLE_STATES && report.bounds().contains("only partly explored"));
     let goes_back = report.judgements.iter().find(|it| it.property == Property::MonotonicReads);
     let Some(Verdict::Refuted(run)) = goes_back.map(|it| &it.verdict) else {
         panic!("{goes_back:?}")

@@ -301,13 +301,23 @@ fn a_report_names_what_differs_from_the_defaults_and_what_is_excluded() {
     assert!(bounds.ends_with("at most one crash, one lost disk and one partition"), "{bounds}");
     assert_eq!(
         sloppy.excluded(),
-        ["lost messages", "repeated messages", "premature timeouts", "changes of the layout"]
+        [
+            "lost messages",
+            "repeated messages",
+            "premature timeouts",
+            "full disks",
+            "repeated puts",
+            "changes of the layout"
+        ]
     );
     let plain = report(GOOD);
     let versions =
         "vector-clock versions of at most 10 pairs, read repair blocking, anti-entropy on\n";
     assert!(plain.header().contains(versions), "{}", plain.header());
-    assert_eq!(plain.excluded(), ["lost disks", "partitions", "changes of the layout"]);
+    assert_eq!(
+        plain.excluded(),
+        ["lost disks", "partitions", "full disks", "repeated puts", "changes of the layout"]
+    );
     let skewed = GOOD.replace("[faults]\n", "[faults]\nskewed-clocks = \"on\"\n");
     let stamped = report(&skewed).bounds();
     assert!(stamped.ends_with("the clocks that stamp versions disagree"), "{stamped}");

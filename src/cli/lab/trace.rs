@@ -33,7 +33,8 @@ pub(crate) struct TraceArgs {
     /// Take the trace file up to this step, and show the shortest way on that breaks a promise
     #[arg(long, value_name = "STEP")]
     from: Option<usize>,
-    /// With --from: how many more faults may happen, of any kind [default: what the scenario still allows]
+    /// With --from: how many more faults may happen, of any kind; full disks and repeated puts only if the
+    /// scenario has them [default: what the scenario still allows]
     #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: Option<u8>,
     /// The promise to break [default: the first that the scenario expects to be refuted, else the first

@@ -49,7 +49,7 @@ pub(crate) struct AuditArgs {
     /// The scenario that --from writes, for `dynamo check`, `dynamo trace` and `dynamo web`
     #[arg(long, value_name = "FILE", requires = "from")]
     save: Option<PathBuf>,
-    /// With --from: how many faults may happen after the step, of any kind
+    /// With --from: how many faults may happen after the step, of any kind but full disks and repeated puts
     #[arg(long, value_name = "N", requires = "from", default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: u8,
     /// History of the clients; - for standard input
