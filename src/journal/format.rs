@@ -116,5 +116,5 @@ impl Header {
 
 /// Appends `value` in postcard.
 pub(crate) fn encode<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
-    *to = postcard::to_extend(value, std::mem::take(to)).expect("encoding to memory");
+    dynamo_protocol::encoding::append(value, to);
 }

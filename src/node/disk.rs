@@ -329,7 +329,7 @@ impl Store for Disk {
     }
 
     fn next(&self, after: Option<&RecordKey>) -> Option<(RecordKey, Record)> {
-        let name = || self.log.names_after(after?).next().cloned();
+        let name = || self.log.names_after(after?).next();
         match self.log.next(after) {
             Ok(found) => found,
             failed => self.or_remember(name().as_ref(), failed),
@@ -353,7 +353,7 @@ impl Store for Disk {
     }
 
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {
-        self.log.names_after(name).take(most).cloned().collect()
+        self.log.names_after(name).take(most).collect()
     }
 }
 

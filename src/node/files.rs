@@ -1,14 +1,14 @@
 //! The files of a node's log.
 
 use dynamo_shell::log::files::Files;
-use rustix::fs::{FallocateFlags, fallocate};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Error, Result};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-/// Room that is reserved at once at the end of a file: a sync then need not write the file's length, too.
+/// Zeros that are written at once at the end of a file. A commit that writes over them changes no metadata, so its sync
+/// takes a third of the time. `fallocate` is not enough: the file system journals the first write to each of its blocks.
 const STEP_BYTES: u64 = 256 << 10;
 
 #[derive(Debug)]
@@ -91,15 +91,14 @@ impl Files for LogFiles {
     fn write(&mut self, number: u64, at: u64, bytes: &[u8]) -> Result<()> {
         let end = at + bytes.len() as u64;
         let file = self.file(number)?;
-        let mut reserved = self.reserved;
-        if end > reserved {
-            let length = file.metadata()?.len().max(end);
-            reserved = length.next_multiple_of(STEP_BYTES);
-            // Where this is not possible, the file grows with each write.
-            let _ = fallocate(file, FallocateFlags::empty(), 0, reserved);
-        }
         file.write_all_at(bytes, at)?;
-        self.reserved = reserved;
+        if end > self.reserved {
+            let length = file.metadata()?.len().max(end);
+            let reserved = length.next_multiple_of(STEP_BYTES);
+            // Without room for them, the file grows with each write.
+            let _ = file.write_all_at(&vec![0; (reserved - length) as usize], length);
+            self.reserved = reserved;
+        }
         Ok(())
     }
 

@@ -87,6 +87,16 @@ impl Promise {
 
     /// Whether the file, and probably the whole data folder, was deleted.
     pub(super) fn is_deleted(&self) -> io::Result<bool> {
+        // Once somebody has read the times of a file, Linux writes its inode again with the next change.
+        #[cfg(target_os = "linux")]
+        {
+            use rustix::fs::{AtFlags, StatxFlags, statx};
+            if let Ok(found) = statx(&self.file, "", AtFlags::EMPTY_PATH, StatxFlags::NLINK)
+                && found.stx_mask & StatxFlags::NLINK.bits() != 0
+            {
+                return Ok(found.stx_nlink == 0);
+            }
+        }
         Ok(self.file.metadata()?.nlink() == 0)
     }
 

@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 /// the disk more often.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
-/// The bytes with which a commit begins although more datagrams wait.
+/// The bytes with which a commit begins although more frames wait.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 
 const SOCKET: Token = Token(0);
@@ -138,6 +138,7 @@ impl Server {
                 self.shell.close();
             }
             self.receive()?;
+            self.handle_frames()?;
             self.shell.tick(!self.readable);
             self.end_turn()?;
             self.flush_when_due()?;
@@ -177,9 +178,6 @@ impl Server {
 
     fn receive(&mut self) -> Result<(), NodeError> {
         for _ in 0..MAX_BATCH_DATAGRAMS {
-            if self.shell.node().store().waiting_bytes() > MAX_BATCH_BYTES {
-                break;
-            }
             match self.socket.receive(self.shell.counters_mut())? {
                 Received::From(address, length) => {
                     self.shell.receive(address, &self.socket.buffer[..length]);
@@ -189,6 +187,19 @@ impl Server {
                     self.readable = false;
                     break;
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the answers that need no commit, then handles the other frames of the turn.
+    fn handle_frames(&mut self) -> Result<(), NodeError> {
+        if self.shell.node().store().waiting_bytes() == 0 {
+            self.end_turn()?;
+        }
+        while self.shell.handle_next() {
+            if self.shell.node().store().waiting_bytes() > MAX_BATCH_BYTES {
+                self.end_turn()?;
             }
         }
         Ok(())

@@ -105,6 +105,7 @@ impl Stepped {
             match server.socket.receive(server.shell.counters_mut())? {
                 Received::From(from, length) => {
                     server.shell.receive(from, &server.socket.buffer[..length]);
+                    while server.shell.handle_next() {}
                     return Ok(());
                 }
                 Received::Nothing => continue,

@@ -104,6 +104,7 @@ extern crate alloc;
 
 pub mod config;
 pub mod door;
+pub mod encoding;
 pub mod ids;
 pub mod limits;
 pub mod membership;

@@ -112,6 +112,9 @@ impl Tally {
     /// How many distinct replicas the `nodes` are, in the quorum that has the fewest. A fallback counts as
     /// the owner that it stands in for: as soon as the hint has gone home, the two hold one replica, not two.
     fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
+        if self.homes.is_empty() && self.quorums.is_empty() {
+            return nodes.count() as u8;
+        }
         let places: BTreeSet<NodeId> = nodes.map(|node| self.home(node).unwrap_or(node)).collect();
         let counts = self.quorums.iter().map(|quorum| quorum.intersection(&places).count());
         // The number of owners is a `u8`, so the count fits.

@@ -220,7 +220,8 @@ pub(crate) fn feed_records<S: Store + ?Sized>(hasher: &mut blake3::Hasher, store
 /// Feeds the length and the canonical encoding of `value`. Without the length two different sequences of
 /// records could feed the same bytes.
 pub(crate) fn feed<T: Serialize>(hasher: &mut blake3::Hasher, value: &T) {
-    let bytes = postcard::to_allocvec(value).expect("encoding to memory");
+    let mut bytes = Vec::new();
+    crate::encoding::append(value, &mut bytes);
     hasher.update(&(bytes.len() as u64).to_le_bytes());
     hasher.update(&bytes);
 }

@@ -223,6 +223,9 @@ impl World {
         let reaped = shell.counters().get("reaped");
         shell.begin(now);
         taken.iter().for_each(|(from, datagram)| shell.receive(*from, datagram));
+        if !shell.node().store().has_uncommitted() {
+            shell.release(now.at);
+        }
         let is_drained = self.hosts[node as usize].inbox.is_empty();
         let shell = &mut self.hosts[node as usize].shell;
         shell.tick(is_drained);

@@ -136,6 +136,7 @@ impl Stepped {
                     is_quiet = false;
                     if let Ok(shell) = &mut self.nodes[node.0 as usize] {
                         shell.receive(*from, &datagram.bytes);
+                        while shell.handle_next() {}
                     }
                 }
             }

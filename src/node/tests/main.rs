@@ -3,3 +3,4 @@
 mod codec;
 mod released;
 mod transfers;
+mod turns;

@@ -1,11 +1,14 @@
 //! Merkle trees in memory, for stores that do not write them down.
 //!
-//! A changed key costs a walk to its leaf. Hashes are worked out when somebody asks for them, which an exchange does:
-//! so a put pays nothing for the levels above. The trees have the same nodes as those of [`super::update`].
+//! A changed key costs a walk to its leaf, and the leaf's hash. The levels above are hashed when an exchange asks for them.
+//! If the leaves waited for that too, each exchange would stall the node. The trees have the same nodes as those of
+//! [`super::update`].
 
+use super::leaf::Leaf;
 use super::{Child, Hash, Path, TreeNode, is_leaf};
 use crate::ids::Key;
 use crate::ring::RangeId;
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use core::cell::Cell;
 use core::mem;
@@ -24,9 +27,9 @@ struct Subtree {
 
 #[derive(Clone, Debug)]
 enum Content {
-    /// Always a [`TreeNode::Leaf`], so that it can be hashed as it is.
-    Leaf(TreeNode),
-    Branch(BTreeMap<u8, Subtree>),
+    Leaf(Leaf),
+    /// A child for each nibble, empty ones included.
+    Branch(Box<[Subtree; 16]>),
 }
 
 impl Trees {
@@ -45,9 +48,9 @@ impl Trees {
         while at != *path {
             let Content::Branch(children) = &tree.content else { return None };
             let (nibble, below) = at.toward(path)?;
-            (at, tree) = (below, children.get(&nibble)?);
+            (at, tree) = (below, &children[usize::from(nibble)]);
         }
-        Some(tree.node())
+        (tree.count > 0).then(|| tree.node())
     }
 
     /// The first node after this one, in the order of ranges and paths.
@@ -72,73 +75,70 @@ impl Trees {
 
 impl Default for Subtree {
     fn default() -> Subtree {
-        Subtree::leaf(BTreeMap::new())
+        Subtree { content: Content::Leaf(Leaf::default()), count: 0, hash: Cell::new(None) }
     }
 }
 
 impl Subtree {
-    fn leaf(items: BTreeMap<Key, Hash>) -> Subtree {
-        let count = items.len() as u64;
-        Subtree { content: Content::Leaf(TreeNode::Leaf(items)), count, hash: Cell::new(None) }
-    }
-
     /// Changes an entry of the subtree at `path`. `target` is the path of `key`.
     fn set(&mut self, path: Path, target: &Path, key: &Key, hash: Option<Hash>) {
         self.hash.set(None);
-        if let Content::Leaf(TreeNode::Leaf(items)) = &mut self.content {
-            match hash {
-                Some(hash) => _ = items.insert(key.clone(), hash),
-                None => _ = items.remove(key),
-            }
-            self.count = items.len() as u64;
-            if !is_leaf(self.count, &path) {
-                let items = mem::take(items);
-                (self.content, self.count) = (Content::Branch(BTreeMap::new()), 0);
-                for (key, hash) in items {
+        match &mut self.content {
+            Content::Leaf(leaf) => {
+                leaf.set(key, hash);
+                self.count = leaf.count();
+                if is_leaf(self.count, &path) {
+                    return self.hash.set(Some(leaf.hash()));
+                }
+                let leaf = mem::take(leaf);
+                (self.content, self.count) = (Content::Branch(Box::default()), 0);
+                for (key, hash) in leaf.items() {
                     self.set(path, &Path::of(&key), &key, Some(hash));
                 }
             }
-        } else if let Content::Branch(children) = &mut self.content {
-            let (nibble, below) = path.toward(target).expect("a branch is above its keys");
-            let child = children.entry(nibble).or_default();
-            let before = child.count;
-            child.set(below, target, key, hash);
-            self.count = self.count - before + child.count;
-            if child.count == 0 {
-                children.remove(&nibble);
-            }
-            // While a leaf is split, its keys come back one by one.
-            if hash.is_none() && is_leaf(self.count, &path) {
-                let mut items = BTreeMap::new();
-                mem::take(self).empty_into(&mut items);
-                *self = Subtree::leaf(items);
+            Content::Branch(children) => {
+                let (nibble, below) = path.toward(target).expect("a branch is above its keys");
+                let child = &mut children[usize::from(nibble)];
+                let before = child.count;
+                child.set(below, target, key, hash);
+                self.count = self.count - before + child.count;
+                // While a leaf is split, its keys come back one by one.
+                if hash.is_none() && is_leaf(self.count, &path) {
+                    let mut all = Leaf::default();
+                    self.copy_into(&mut all);
+                    self.content = Content::Leaf(all);
+                }
             }
         }
     }
 
-    fn empty_into(self, items: &mut BTreeMap<Key, Hash>) {
-        match self.content {
-            Content::Leaf(leaf) => items.extend(leaf.into_items()),
-            Content::Branch(children) => {
-                children.into_values().for_each(|child| child.empty_into(items));
-            }
+    fn copy_into(&self, all: &mut Leaf) {
+        match &self.content {
+            Content::Leaf(leaf) => leaf.items().for_each(|(key, hash)| all.set(&key, Some(hash))),
+            Content::Branch(children) => children.iter().for_each(|child| child.copy_into(all)),
         }
+    }
+
+    /// The children that have keys, with their nibbles.
+    fn children(&self) -> impl Iterator<Item = (u8, &Subtree)> {
+        let all = match &self.content {
+            Content::Leaf(_) => &[][..],
+            Content::Branch(children) => &children[..],
+        };
+        (0..).zip(all).filter(|(_, child)| child.count > 0)
     }
 
     fn node(&self) -> TreeNode {
         match &self.content {
-            Content::Leaf(leaf) => leaf.clone(),
-            Content::Branch(children) => TreeNode::Branch(
-                children.iter().map(|(nibble, child)| (*nibble, child.summary())).collect(),
+            Content::Leaf(leaf) => TreeNode::Leaf(leaf.items().collect()),
+            Content::Branch(_) => TreeNode::Branch(
+                self.children().map(|(nibble, child)| (nibble, child.summary())).collect(),
             ),
         }
     }
 
     fn summary(&self) -> Child {
-        let hash = self.hash.get().unwrap_or_else(|| match &self.content {
-            Content::Leaf(leaf) => leaf.hash(),
-            Content::Branch(_) => self.node().hash(),
-        });
+        let hash = self.hash.get().unwrap_or_else(|| self.node().hash());
         self.hash.set(Some(hash));
         Child { count: self.count, hash }
     }
@@ -148,12 +148,9 @@ impl Subtree {
         if path > *after {
             return Some((path, self));
         }
-        let Content::Branch(children) = &self.content else { return None };
         if !path.contains(after) {
             return None;
         }
-        let below =
-            children.iter().filter_map(|(nibble, child)| Some((path.child(*nibble)?, child)));
-        below.into_iter().find_map(|(path, child)| child.next(path, after))
+        self.children().find_map(|(nibble, child)| child.next(path.child(nibble)?, after))
     }
 }

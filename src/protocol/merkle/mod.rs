@@ -16,6 +16,7 @@
 //! the tree.
 
 mod compare;
+mod leaf;
 mod memory;
 mod path;
 mod tree;
@@ -25,10 +26,12 @@ pub use memory::Trees;
 pub use path::{MAX_DEPTH, Path};
 pub use tree::{leaf_after, node, root, roots, update};
 
+use crate::encoding::{self, USUAL_BYTES};
 use crate::ids::Key;
 use crate::limits::MAX_KEY_BYTES;
 use crate::versions::Object;
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
@@ -63,8 +66,13 @@ impl Hash {
     }
 
     pub(crate) fn of(subject: &Subject<'_>) -> Hash {
-        let bytes = postcard::to_allocvec(subject).expect("encoding to memory");
-        let hash = blake3::hash(&bytes);
+        let mut bytes = Vec::with_capacity(USUAL_BYTES);
+        encoding::append(subject, &mut bytes);
+        Hash::of_encoding(&bytes)
+    }
+
+    fn of_encoding(bytes: &[u8]) -> Hash {
+        let hash = blake3::hash(bytes);
         Hash(*hash.as_bytes().first_chunk().expect("a hash has 32 bytes"))
     }
 }
@@ -91,13 +99,6 @@ impl TreeNode {
     /// The hash of all keys and object hashes in the subtree; [`Hash::EMPTY`] if there are none.
     pub fn hash(&self) -> Hash {
         if self.is_empty() { Hash::EMPTY } else { Hash::of(&Subject::Node(self)) }
-    }
-
-    fn into_items(self) -> BTreeMap<Key, Hash> {
-        match self {
-            TreeNode::Leaf(items) => items,
-            TreeNode::Branch(_) => BTreeMap::new(),
-        }
     }
 
     pub fn count(&self) -> u64 {

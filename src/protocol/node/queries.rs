@@ -55,7 +55,9 @@ impl Node {
 
     /// Everything that a crash of this node loses, in a canonical encoding.
     pub fn memory(&self) -> Vec<u8> {
-        postcard::to_allocvec(&self.volatile()).expect("encoding to memory")
+        let mut bytes = Vec::new();
+        crate::encoding::append(&self.volatile(), &mut bytes);
+        bytes
     }
 
     /// A digest of all that this node is and holds, configuration excluded: blake3 over the canonical encoding

@@ -434,9 +434,9 @@ fn forge<T: serde::de::DeserializeOwned>(parts: &impl serde::Serialize) -> T {
 fn dotted_objects_that_no_history_makes_are_not_admitted() {
     // `seen` is a list of ranges, each with the counters of its first and last dot.
     let admitted = |held: &[u64], seen: &[(u64, u64)]| {
-        let siblings: BTreeMap<Dot, Written> =
+        let siblings: Vec<(Dot, Written)> =
             held.iter().map(|&counter| (dot(0, counter), written(counter))).collect();
-        let seen: BTreeMap<Dot, u64> =
+        let seen: Vec<(Dot, u64)> =
             seen.iter().map(|&(first, last)| (dot(0, first), last)).collect();
         Versioning::Dotted.admits(&Object::Dotted(forge(&(siblings, seen))))
     };
@@ -444,6 +444,9 @@ fn dotted_objects_that_no_history_makes_are_not_admitted() {
     assert!(admitted(&[2, 4], &[(2, 2), (4, 5)]), "gaps are allowed");
     assert!(!admitted(&[2], &[(1, 1)]) && !admitted(&[2], &[(3, 4)]), "no context could cover it");
     assert!(!admitted(&[0], &[(1, 1)]), "everybody has seen it");
+    assert!(!admitted(&[2, 1], &[(1, 2)]) && !admitted(&[1, 1], &[(1, 2)]), "out of order");
+    let actors_out_of_order = forge(&vec![(dot(1, 1), 1_u64), (dot(0, 1), 1)]);
+    assert!(!Versioning::Dotted.admits_context(&Context::Dotted(actors_out_of_order)));
     for unequal in [&[(0, 0)][..], &[(0, 2)], &[(2, 1)], &[(1, 2), (3, 4)], &[(1, 5), (3, 4)]] {
         assert!(!admitted(&[], unequal), "equal knowledge must be equal bytes: {unequal:?}");
     }

@@ -5,22 +5,25 @@
 
 use super::{Dot, VersionVector, Written};
 use crate::policy::{Policy, Wrong};
-use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 /// The siblings of a key, and all dots that this copy knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dotted {
-    pub(super) siblings: BTreeMap<Dot, Written>,
+    /// Sorted by dot. Mostly there is one, for which a map would allocate a kilobyte.
+    pub(super) siblings: Vec<(Dot, Written)>,
     pub(crate) seen: VersionVector,
 }
 
 impl Dotted {
-    /// Whether the vector contains the dot of every sibling. Otherwise no context could cover that sibling,
-    /// and no put could ever replace it.
+    /// Whether the siblings are sorted, and the vector contains the dot of each. Otherwise no context could cover
+    /// that sibling, and no put could ever replace it.
     pub(super) fn is_sound(&self) -> bool {
-        let mut dots = self.siblings.keys();
-        dots.all(|&dot| dot.counter > 0 && self.seen.contains(dot)) && self.seen.is_canonical()
+        let mut dots = self.siblings.iter().map(|(dot, _)| dot);
+        dots.clone().is_sorted_by(|one, next| one < next)
+            && dots.all(|&dot| dot.counter > 0 && self.seen.contains(dot))
+            && self.seen.is_canonical()
     }
 
     pub(super) fn put(
@@ -31,8 +34,9 @@ impl Dotted {
         written: Written,
     ) -> Dotted {
         let mut new = self.clone();
-        new.siblings.retain(|&held, _| !context.contains(held));
-        new.siblings.insert(dot, written);
+        new.siblings.retain(|&(held, _)| held != dot && !context.contains(held));
+        let place = new.siblings.partition_point(|(held, _)| *held < dot);
+        new.siblings.insert(place, (dot, written));
         new.seen.merge(context);
         match policy.has(Wrong::ClaimsAllBefore) {
             true => new.seen.add_up_to(dot),
@@ -41,19 +45,27 @@ impl Dotted {
         new
     }
 
+    fn sibling(&self, dot: Dot) -> Option<&Written> {
+        let place = self.siblings.binary_search_by_key(&dot, |(held, _)| *held).ok()?;
+        Some(&self.siblings[place].1)
+    }
+
     pub(super) fn merge(&self, other: &Dotted) -> Dotted {
-        let mut siblings = BTreeMap::new();
+        let mut kept = Vec::with_capacity(self.siblings.len() + other.siblings.len());
         for (mine, theirs) in [(self, other), (other, self)] {
-            for (&dot, written) in &mine.siblings {
-                match theirs.siblings.get(&dot) {
+            for sibling @ &(dot, ref written) in &mine.siblings {
+                match theirs.sibling(dot) {
                     // Two values under one dot violate `unique-dots`. Every replica must keep the same one,
                     // or they never agree.
-                    Some(rival) => siblings.insert(dot, written.max(rival).clone()),
-                    None if theirs.seen.contains(dot) => continue,
-                    None => siblings.insert(dot, written.clone()),
-                };
+                    Some(rival) if rival > written => {}
+                    None if theirs.seen.contains(dot) => {}
+                    _ => kept.push(sibling),
+                }
             }
         }
+        kept.sort_unstable_by_key(|(dot, _)| *dot);
+        kept.dedup_by_key(|(dot, _)| *dot);
+        let siblings = kept.into_iter().cloned().collect();
         let mut seen = self.seen.clone();
         seen.merge(&other.seen);
         Dotted { siblings, seen }

@@ -195,12 +195,16 @@ impl Object {
     /// The siblings, in a fixed order.
     pub fn siblings(&self) -> impl Iterator<Item = &Written> + '_ {
         let (dotted, clocked, register) = match self {
-            Object::Dotted(object) => (Some(object.siblings.values()), &[][..], None),
-            Object::Clocked(Clocked(siblings)) => (None, &siblings[..], None),
-            Object::Register(Register(latest)) => (None, &[][..], latest.as_ref()),
+            Object::Dotted(object) => (&object.siblings[..], &[][..], None),
+            Object::Clocked(Clocked(siblings)) => (&[][..], &siblings[..], None),
+            Object::Register(Register(latest)) => (&[][..], &[][..], latest.as_ref()),
         };
         let stamped = clocked.iter().map(|(_, written)| written);
-        dotted.into_iter().flatten().chain(stamped).chain(register.map(|(_, written)| written))
+        dotted
+            .iter()
+            .map(|(_, written)| written)
+            .chain(stamped)
+            .chain(register.map(|(_, written)| written))
     }
 
     /// The dot of each sibling, and the request that wrote it; empty under schemes without dots.

@@ -1,7 +1,7 @@
 //! Actors, dots, and version vectors, which are sets of dots.
 
 use crate::ids::NodeId;
-use alloc::{collections::BTreeMap, format};
+use alloc::{format, vec::Vec};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
@@ -44,51 +44,50 @@ pub struct Dot {
 /// replaced, and drop them (bug A16). A gap closes when copies with the missing events are merged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionVector(
-    /// Maps the first dot of each range to the counter of its last. Ranges of one actor neither overlap nor
+    /// The first dot of each range and the counter of its last, sorted. Ranges of one actor neither overlap nor
     /// touch, so equal sets have equal encodings.
-    BTreeMap<Dot, u64>,
+    Vec<(Dot, u64)>,
 );
 
 impl VersionVector {
     /// Adds a dot. A counter of 0 names no event and is ignored.
     pub fn add(&mut self, dot: Dot) {
         if dot.counter > 0 {
-            self.add_range(dot, dot.counter);
+            self.add_ranges(&[(dot, dot.counter)]);
         }
     }
 
     /// Adds a dot and all earlier ones of its actor.
     pub(crate) fn add_up_to(&mut self, dot: Dot) {
-        self.add_range(Dot { counter: 1, ..dot }, dot.counter);
+        self.add_ranges(&[(dot.at(1), dot.counter)]);
     }
 
     pub fn merge(&mut self, other: &VersionVector) {
-        for (&first, &last) in &other.0 {
-            self.add_range(first, last);
-        }
+        self.add_ranges(&other.0);
     }
 
-    /// Adds the dots from `first` to the counter `last`, and joins the ranges that they touch.
-    fn add_range(&mut self, mut first: Dot, mut last: u64) {
-        let touching = |known: &Self, first: Dot, last: u64| {
-            let (&near, &end) = known.0.range(..=first.at(last.saturating_add(1))).next_back()?;
-            (near.actor == first.actor && first.counter.saturating_sub(end) <= 1)
-                .then_some((near, end))
-        };
-        while let Some((near, end)) = touching(self, first, last) {
-            if near <= first && last <= end {
-                return;
+    /// Adds ranges, and joins those that touch.
+    fn add_ranges(&mut self, ranges: &[(Dot, u64)]) {
+        self.0.extend_from_slice(ranges);
+        self.0.sort_unstable();
+        self.0.dedup_by(|(next, end), (first, last)| {
+            let touches = first.actor == next.actor && next.counter.saturating_sub(*last) <= 1;
+            if touches {
+                *last = (*last).max(*end);
             }
-            self.0.remove(&near);
-            (first, last) = (first.min(near), last.max(end));
-        }
-        self.0.insert(first, last);
+            touches
+        });
+    }
+
+    /// The end of the last range of the dot's actor that begins at the dot or before.
+    fn end_near(&self, dot: Dot) -> Option<u64> {
+        let (near, end) = self.0[..self.0.partition_point(|(first, _)| *first <= dot)].last()?;
+        (near.actor == dot.actor).then_some(*end)
     }
 
     /// The highest counter of `actor` in the set; 0 if there is none.
     pub fn last(&self, actor: Actor) -> u64 {
-        let of_actor = Dot { actor, counter: 0 }..=Dot { actor, counter: u64::MAX };
-        self.0.range(of_actor).next_back().map_or(0, |(_, &last)| last)
+        self.end_near(Dot { actor, counter: u64::MAX }).unwrap_or(0)
     }
 
     /// Whether the set contains `dot`. A counter of 0 is always contained.
@@ -97,8 +96,7 @@ impl VersionVector {
     }
 
     fn contains_range(&self, first: Dot, last: u64) -> bool {
-        let near = self.0.range(..=first).next_back();
-        near.is_some_and(|(near, &end)| near.actor == first.actor && last <= end)
+        self.end_near(first).is_some_and(|end| last <= end)
     }
 
     pub fn descends(&self, other: &VersionVector) -> bool {
@@ -107,15 +105,15 @@ impl VersionVector {
 
     /// The number of ranges that `other` does not contain completely.
     pub fn lacking(&self, other: &VersionVector) -> usize {
-        self.0.iter().filter(|&(&first, &last)| !other.contains_range(first, last)).count()
+        self.0.iter().filter(|&&(first, last)| !other.contains_range(first, last)).count()
     }
 
     /// Whether the ranges are as [`Self::add`] and [`Self::merge`] make them. Ranges from a broken peer may
-    /// overlap.
+    /// overlap, or be out of order.
     pub(super) fn is_canonical(&self) -> bool {
-        let is_range = |(first, last): (&Dot, &u64)| 0 < first.counter && first.counter <= *last;
-        let is_apart = |((first, last), (next, _)): ((&Dot, &u64), (&Dot, &u64))| {
-            first.actor != next.actor || next.counter.checked_sub(*last).is_some_and(|gap| gap > 1)
+        let is_range = |(first, last): &(Dot, u64)| 0 < first.counter && first.counter <= *last;
+        let is_apart = |((first, last), (next, _)): (&(Dot, u64), &(Dot, u64))| {
+            first < next && (first.actor != next.actor || next.counter.saturating_sub(*last) > 1)
         };
         self.0.iter().all(is_range) && self.0.iter().zip(self.0.iter().skip(1)).all(is_apart)
     }
@@ -123,7 +121,7 @@ impl VersionVector {
     /// The last dot of the latest actor of `node`, if there is one.
     pub fn last_of(&self, node: NodeId) -> Option<Dot> {
         let mut latest = self.0.iter().rev().filter(|(first, _)| first.actor.node == node);
-        latest.next().map(|(first, &last)| first.at(last))
+        latest.next().map(|&(first, last)| first.at(last))
     }
 
     /// The number of ranges: one for each actor, and one more for each gap.
@@ -142,7 +140,8 @@ impl Dot {
 impl FromIterator<Dot> for VersionVector {
     fn from_iter<I: IntoIterator<Item = Dot>>(dots: I) -> Self {
         let mut vector = VersionVector::default();
-        dots.into_iter().for_each(|dot| vector.add(dot));
+        let dots = dots.into_iter().filter(|dot| dot.counter > 0);
+        vector.add_ranges(&Vec::from_iter(dots.map(|dot| (dot, dot.counter))));
         vector
     }
 }
@@ -165,7 +164,7 @@ impl fmt::Display for Dot {
 /// Writes `{n0:3 n1:5-6}` for the events 1 to 3 of n0, 5 and 6 of n1.
 impl fmt::Display for VersionVector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let range = |(first, last): (&Dot, &u64)| match first.counter {
+        let range = |(first, last): &(Dot, u64)| match first.counter {
             1 => format!("{}:{last}", first.actor),
             counter => format!("{}:{counter}-{last}", first.actor),
         };

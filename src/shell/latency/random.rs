@@ -24,8 +24,11 @@ pub fn stream(seed: u64, block: u64) -> Xoshiro256PlusPlus {
 
 /// Uniform numbers in (0, 1] in steps of 2^-52.
 pub fn uniform(random: &mut Xoshiro256PlusPlus) -> [f64; LANES] {
-    let bits: [u64; LANES] = std::array::from_fn(|_| random.next_u64());
-    bits.map(|bits| 2.0 - f64::from_bits((bits >> 12) | 1.0f64.to_bits()))
+    let mut lanes = [0.0; LANES];
+    for lane in &mut lanes {
+        *lane = 2.0 - f64::from_bits((random.next_u64() >> 12) | 1.0f64.to_bits());
+    }
+    lanes
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 
 use super::batch::{self, Batch, ENTRY_BYTES, HEAD_BYTES};
 use super::files::Files;
-use super::records::decode_key;
+use super::index::Name;
 use super::{Log, Place};
 use std::io;
 
@@ -32,7 +32,7 @@ impl<F: Files> Log<F> {
     /// Copies records of the oldest file into the batch that is about to be written.
     pub(super) fn clean(&mut self) -> io::Result<()> {
         let all = self.sealed.values().sum::<u64>() + self.end;
-        if all < 2 * self.live + SLACK_BYTES {
+        if all < 2 * self.index.live + SLACK_BYTES {
             return Ok(());
         }
         let mut left = LEAST_STEP.max(2 * self.batch.len());
@@ -63,7 +63,7 @@ impl<F: Files> Log<F> {
     /// Copies the entries that still count. They begin at `begins` in `file`.
     fn copy(&mut self, file: u64, begins: u64, entries: &[u8]) {
         for (at, name, content) in batch::entries(entries) {
-            let (Some(key), Some(content)) = (decode_key(name), content) else { continue };
+            let (key, Some(content)) = (Name::new(name), content) else { continue };
             let length = ENTRY_BYTES + name.len() + content.len();
             let old = Place {
                 file: file as u32,
@@ -71,7 +71,7 @@ impl<F: Files> Log<F> {
                 content: content.len() as u32,
                 name: name.len() as u16,
             };
-            if self.index.get(&key) == Some(&old) {
+            if self.index.get(&key) == Some(old) {
                 let at = self.end as usize + self.batch.len() + ENTRY_BYTES;
                 self.batch.extend_from_slice(
                     &entries[old.at as usize - ENTRY_BYTES - begins as usize..][..length],

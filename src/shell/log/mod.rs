@@ -10,6 +10,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `batch`, [`records`] | the format |
+//! | `index` | where each record lies |
 //! | `recover` | reads a log after a start, and tells a torn end from damage |
 //! | `clean` | gives back the room of outdated records |
 //! | [`files`] | what a log needs of a disk, so that a simulated one can tear pages |
@@ -17,6 +18,7 @@
 mod batch;
 mod clean;
 pub mod files;
+mod index;
 pub mod records;
 mod recover;
 #[cfg(test)]
@@ -29,10 +31,11 @@ use batch::{ENTRY_BYTES, HEAD_BYTES, REMOVED};
 use clean::Cleaner;
 use dynamo_protocol::store::{Record, RecordKey};
 use files::Files;
+use index::{Index, Name};
 use records::{Unread, append_key, append_record, decode_record};
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::Bound::{Excluded, Unbounded};
+use std::mem::discriminant;
 
 /// The length at which the next file begins. Small in tests, so that they reach it.
 const FILE_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
@@ -59,9 +62,14 @@ impl Place {
     }
 }
 
-fn is_single(name: &RecordKey) -> bool {
+/// The records of which there is one.
+static SINGLES: [RecordKey; 6] = {
     use RecordKey::{Founding, Identity, Membership, Refill, Sessions, Staged};
-    matches!(name, Identity | Sessions | Refill | Membership | Staged | Founding)
+    [Identity, Sessions, Refill, Membership, Staged, Founding]
+};
+
+fn is_single(name: &RecordKey) -> bool {
+    SINGLES.iter().any(|single| discriminant(single) == discriminant(name))
 }
 
 /// Why a record cannot be read.
@@ -74,11 +82,9 @@ pub enum Failure {
 #[derive(Debug)]
 pub struct Log<F> {
     files: F,
-    index: BTreeMap<RecordKey, Place>,
-    /// The records of which there is one. They are read with each request.
+    index: Index,
+    /// The contents of [`SINGLES`]. They are read with each request.
     singles: BTreeMap<RecordKey, Record>,
-    /// The bytes of all records that count.
-    live: u64,
     /// The lengths of the files before the last one.
     sealed: BTreeMap<u64, u64>,
     /// The last file, and where the next batch begins in it.
@@ -130,9 +136,7 @@ impl<F: Files> Log<F> {
 
     /// All records that can be read.
     pub fn readable(&self) -> impl Iterator<Item = (RecordKey, Record)> {
-        let read =
-            |(name, place): (&RecordKey, &Place)| Some((name.clone(), self.read(*place).ok()?));
-        self.index.iter().filter_map(read)
+        self.index.after(None).filter_map(|(name, place)| Some((name, self.read(place).ok()?)))
     }
 
     /// The bytes of the next commit.
@@ -144,18 +148,17 @@ impl<F: Files> Log<F> {
         if is_single(name) {
             return Ok(self.singles.get(name).cloned());
         }
-        self.index.get(name).map(|place| self.read(*place)).transpose()
+        self.index.get(&Name::of(name)).map(|place| self.read(place)).transpose()
     }
 
     /// The first record after `name`, or the first of all.
     pub fn next(&self, name: Option<&RecordKey>) -> Result<Option<(RecordKey, Record)>, Failure> {
-        let after = name.map_or(Unbounded, Excluded);
-        let found = self.index.range::<RecordKey, _>((after, Unbounded)).next();
-        found.map(|(name, place)| Ok((name.clone(), self.read(*place)?))).transpose()
+        let found = self.index.after(name).next();
+        found.map(|(name, place)| Ok((name, self.read(place)?))).transpose()
     }
 
-    pub fn names_after(&self, name: &RecordKey) -> impl Iterator<Item = &RecordKey> {
-        self.index.range::<RecordKey, _>((Excluded(name), Unbounded)).map(|(name, _)| name)
+    pub fn names_after(&self, name: &RecordKey) -> impl Iterator<Item = RecordKey> {
+        self.index.after(Some(name)).map(|(name, _)| name)
     }
 
     /// Writes a record. The next commit makes it last.
@@ -169,15 +172,15 @@ impl<F: Files> Log<F> {
         let content = (self.batch.len() - end) as u32;
         self.batch[at - 4..at].copy_from_slice(&content.to_le_bytes());
         let (file, name_bytes) = (self.current as u32, (end - at) as u16);
+        let name = Name::new(&self.batch[at..end]);
         let at = (self.end as usize + at) as u32;
-        self.point(name, Place { file, at, content, name: name_bytes });
+        self.index.insert(name, Place { file, at, content, name: name_bytes });
     }
 
     /// Removes a record if it exists.
     pub fn remove(&mut self, name: &RecordKey) {
-        if let Some(old) = self.index.remove(name) {
+        if self.index.remove(&Name::of(name)) {
             self.singles.remove(name);
-            self.live -= old.bytes();
             let at = self.begin_entry(name);
             self.batch[at - 4..at].copy_from_slice(&REMOVED.to_le_bytes());
         }
@@ -191,13 +194,6 @@ impl<F: Files> Log<F> {
         let length = (self.batch.len() - at) as u16;
         self.batch[at - ENTRY_BYTES..at - 4].copy_from_slice(&length.to_le_bytes());
         at
-    }
-
-    fn point(&mut self, name: RecordKey, place: Place) {
-        self.live += place.bytes();
-        if let Some(old) = self.index.insert(name, place) {
-            self.live -= old.bytes();
-        }
     }
 
     /// Writes all changes since the last commit as one batch. With `is_durable`, waits for the disk.

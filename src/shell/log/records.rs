@@ -21,6 +21,7 @@
 //! | 12 | `MarkFor` | id of a node | the highest mark that this node has told it, by which it recognises an old copy of this disk |
 //! | 13 | `MarkOf` | id of a node | the highest mark that this node has told |
 
+use dynamo_protocol::encoding;
 use dynamo_protocol::ids::{ClientId, Key, NodeId};
 use dynamo_protocol::merkle::Path;
 use dynamo_protocol::ring::RangeId;
@@ -89,7 +90,7 @@ pub fn decode_key(bytes: &[u8]) -> Option<RecordKey> {
 pub fn append_record(name: usize, record: &Record, to: &mut Vec<u8>) {
     let at = to.len();
     to.extend([0; CHECKSUM_BYTES]);
-    *to = postcard::to_extend(record, std::mem::take(to)).expect("a record always encodes");
+    encoding::append(record, to);
     let checksum = checksum(&to[name..at], &to[at + CHECKSUM_BYTES..]);
     to[at..at + CHECKSUM_BYTES].copy_from_slice(&checksum);
 }

@@ -8,8 +8,9 @@
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, HEAD_BYTES, Life};
 use super::clean::Cleaner;
 use super::files::Files;
+use super::index::{Index, Name};
 use super::records::decode_key;
-use super::{Failure, Log, Place, is_single};
+use super::{Failure, Log, Place, SINGLES};
 use std::collections::BTreeMap;
 use std::io;
 
@@ -31,9 +32,8 @@ impl<F: Files> Log<F> {
         let found = files.list()?;
         let mut log = Log {
             files,
-            index: BTreeMap::new(),
+            index: Index::default(),
             singles: BTreeMap::new(),
-            live: 0,
             sealed: BTreeMap::new(),
             current: 0,
             end: 0,
@@ -71,8 +71,9 @@ impl<F: Files> Log<F> {
             survey.has_gap |= found.keys().next() > Some(&survey.oldest);
             log.last = last;
         }
-        for (name, place) in log.index.iter().filter(|(name, _)| is_single(name)) {
-            match log.read(*place) {
+        for name in &SINGLES {
+            let Some(place) = log.index.get(&Name::of(name)) else { continue };
+            match log.read(place) {
                 Ok(record) => _ = log.singles.insert(name.clone(), record),
                 // Its batch is intact, so it is of another version.
                 Err(Failure::Unread(_)) => survey.is_foreign = true,
@@ -102,7 +103,7 @@ impl<F: Files> Log<F> {
     fn apply(&mut self, begins: usize, entries: &[u8]) -> bool {
         let mut are_known = true;
         for (at, name, content) in batch::entries(entries) {
-            let Some(key) = decode_key(name) else {
+            let Some(key) = decode_key(name).map(|_| Name::new(name)) else {
                 are_known = false;
                 continue;
             };
@@ -110,13 +111,9 @@ impl<F: Files> Log<F> {
             let (file, name) = (self.current as u32, name.len() as u16);
             match content {
                 Some(content) => {
-                    self.point(key, Place { file, at, content: content.len() as u32, name });
+                    self.index.insert(key, Place { file, at, content: content.len() as u32, name });
                 }
-                None => {
-                    if let Some(old) = self.index.remove(&key) {
-                        self.live -= old.bytes();
-                    }
-                }
+                None => _ = self.index.remove(&key),
             }
         }
         are_known

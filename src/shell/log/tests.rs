@@ -294,7 +294,7 @@ fn outdated_records_give_their_room_back() {
         let random = &mut stream(seed, 3);
         let mut history = History::new(random, 400);
         let files = history.disk.list().unwrap();
-        let (bytes, live) = (files.values().sum::<u64>(), history.log.live);
+        let (bytes, live) = (files.values().sum::<u64>(), history.log.index.live);
         assert!(*files.keys().next().unwrap() > 3, "{seed}: the first files are gone");
         assert!(bytes < 3 * live + 6 * super::FILE_BYTES, "{seed}: {bytes} {live}");
         history.disk.cut_power(random);

@@ -20,7 +20,7 @@ pub(super) struct Marks {
     /// The next time if the disk does not change.
     repeat: Duration,
     /// Whether the disk has changed since the last time.
-    is_behind: bool,
+    pub(super) is_behind: bool,
 }
 
 impl Marks {
@@ -41,11 +41,10 @@ impl Shell {
     /// that it stands for.
     pub(super) fn mark(&mut self) {
         let now = self.now.at;
-        self.marks.is_behind |= self.node.store().has_news();
         if !self.node.is_verifying() && (now >= self.marks.deadline() || self.closes.is_some()) {
             let members = self.node.membership().map_or(1, |known| known.members().count());
-            self.marks = Marks::new(now, members);
             self.step(Input::Mark);
+            self.marks = Marks::new(now, members);
         }
     }
 

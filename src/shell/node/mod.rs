@@ -4,8 +4,9 @@
 //!
 //! A driver repeats one *turn*:
 //!
-//! 1. [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has arrived;
-//! 2. [`Shell::tick`] does what is due;
+//! 1. [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has arrived. Only answers to puts are
+//!    handled at once. They write nothing, so the driver may do step 3 now, and their clients need not wait for the disk;
+//! 2. [`Shell::handle_next`] for the other frames, then [`Shell::tick`] does what is due;
 //! 3. the driver sends each of [`Shell::next_datagram`], commits the store as one batch, calls [`Shell::release`], and
 //!    sends again.
 //!
@@ -14,22 +15,22 @@
 
 mod clients;
 mod commands;
+mod effects;
 mod examine;
 mod marks;
 mod peers;
 
 use crate::addresses::AddressBook;
-use crate::counters::{self, Counters};
+use crate::counters::Counters;
 use crate::delays::{Delays, Lengths};
 use crate::gossip::{GossipClock, Pace};
-use crate::names::{debugged, named};
+use crate::names::named;
 use crate::timers::Timers;
 use crate::wire::codec::{Datagram, Frame};
 use crate::wire::endpoint::Endpoint;
 use commands::Answers;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Ambient, Effects, Ignored, Input, Note, Timer};
-use dynamo_protocol::door::{Delay, Effect};
+use dynamo_protocol::door::{Ambient, Effects, Input, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::node::Node;
@@ -41,7 +42,7 @@ use marks::Marks;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -81,6 +82,8 @@ pub struct Shell<S: ?Sized = dyn Store> {
     me: Member,
     config: Arc<Config>,
     endpoint: Endpoint,
+    /// Frames of this turn that are not handled yet.
+    inbox: VecDeque<(SocketAddr, Frame)>,
     book: AddressBook,
     /// The address to send each pending request's answer to.
     clients: BTreeMap<RequestId, SocketAddr>,
@@ -89,6 +92,8 @@ pub struct Shell<S: ?Sized = dyn Store> {
     gossip: GossipClock<Duration>,
     /// The time of the present turn.
     now: Now,
+    /// When the turn began. Only timers that were due by then fire in it: what has arrived since is not read yet.
+    began: Duration,
     /// The latest time given to the core, in microseconds since 1970. It never goes back.
     latest_us: u64,
     random: Xoshiro256PlusPlus,
@@ -133,12 +138,14 @@ impl<S: Store> Shell<S> {
             me,
             config,
             endpoint,
+            inbox: VecDeque::new(),
             book,
             clients: BTreeMap::new(),
             timers: Timers::default(),
             delays: Delays::new(lengths),
             gossip: GossipClock::new(pace, slow, first),
             now,
+            began: now.at,
             latest_us: 0,
             random,
             ambient: None,
@@ -220,19 +227,29 @@ impl Shell {
 
     /// Begins a turn.
     pub fn begin(&mut self, now: Now) {
-        self.now = now;
+        (self.now, self.began) = (now, now.at);
         self.correct_forgotten_sessions();
     }
 
     pub fn receive(&mut self, from: SocketAddr, datagram: &[u8]) {
         for frame in self.endpoint.receive(from, datagram, self.now.at) {
-            self.frame(from, frame);
+            match frame.answers_a_put() {
+                true => self.frame(from, frame),
+                false => self.inbox.push_back((from, frame)),
+            }
         }
+    }
+
+    /// Handles the oldest frame that waits; `false` if there is none. The order matters: a reaper's question must not
+    /// overtake an object.
+    pub fn handle_next(&mut self) -> bool {
+        self.inbox.pop_front().map(|(from, frame)| self.frame(from, frame)).is_some()
     }
 
     /// Does what is due. Comes after all datagrams of the turn, so that an answer that has arrived counts although its
     /// timeout has passed. `is_drained` says that no datagram is left to be received.
     pub fn tick(&mut self, is_drained: bool) {
+        while self.handle_next() {}
         self.fire_timers(is_drained);
         self.gossip();
         self.examine_on();
@@ -281,7 +298,7 @@ impl Shell {
     }
 
     fn fire_timers(&mut self, is_drained: bool) {
-        while let Some(timer) = self.timers.pop_due(self.now.at) {
+        while let Some(timer) = self.timers.pop_due(self.began) {
             match timer {
                 Timer::Retry(node) => self.ask_suspect(node),
                 // The reap protocol needs every message that was sent before the timer was set to be handled
@@ -366,67 +383,13 @@ impl Shell {
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
         let effects = self.node.handle(input);
+        // A large turn is committed in parts, and each commit clears the news.
+        self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
         let done = self.offers.follow(&effects.0);
         self.perform(effects);
         for home in done {
             self.timers.bring_forward(Timer::Handoff(home), self.now.at);
-        }
-    }
-
-    fn perform(&mut self, effects: Effects) {
-        for effect in effects {
-            match effect {
-                Effect::Send { to, view, message } => {
-                    let frame = Frame::Peer { from: self.node.id(), view, message };
-                    self.send(to, &frame);
-                }
-                Effect::Reply { id, answer } => {
-                    if let Some(address) = self.clients.remove(&id) {
-                        self.reply(address, id, answer);
-                    }
-                }
-                Effect::SetTimer { timer: Timer::Gossip(peer), .. } => self.gossip.add(peer),
-                Effect::CancelTimer(Timer::Gossip(peer)) => _ = self.gossip.remove(peer),
-                Effect::SetTimer { timer, delay } => self.set_timer(timer, delay),
-                Effect::CancelTimer(timer) => _ = self.timers.cancel(timer),
-                Effect::Note(note) => self.note(note),
-            }
-        }
-    }
-
-    fn set_timer(&mut self, timer: Timer, delay: Delay) {
-        let random = &mut self.random;
-        let length = self.delays.of(&self.node, timer, delay, || chance(random));
-        self.timers.set(timer, self.now.at + length);
-    }
-
-    fn send(&mut self, to: NodeId, frame: &Frame) {
-        let addresses = self.book.of(to);
-        if addresses.is_empty() {
-            self.endpoint.counters.count("unsendable");
-        }
-        for address in addresses {
-            self.send_to(address, frame);
-        }
-    }
-
-    fn send_to(&mut self, address: SocketAddr, frame: &Frame) {
-        self.endpoint.queue(address, frame, self.now.at);
-    }
-
-    fn note(&mut self, note: Note) {
-        self.endpoint.counters.count(counters::of_note(note));
-        tracing::debug!("{}", debugged(&note, self.node.membership()));
-        if note == Note::OldDisk {
-            self.tell_old_disk();
-        }
-        let is_foreign = note == Note::Ignored(Ignored::OtherCluster);
-        if is_foreign && self.endpoint.counters.get(counters::of_note(note)) == 1 {
-            tracing::warn!(
-                "a node of another cluster sends messages: make [cluster] and [[nodes]] the same in the files of all \
-                 nodes"
-            );
         }
     }
 }

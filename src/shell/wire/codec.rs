@@ -21,9 +21,10 @@
 
 use super::status::{Digests, Status};
 use crate::leg::Leg;
+use dynamo_protocol::encoding::{self, USUAL_BYTES};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::{Command, View};
-use dynamo_protocol::message::{Answer, Message, Request};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Request};
 use dynamo_protocol::named;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -82,6 +83,16 @@ pub enum Frame {
 }
 
 impl Frame {
+    /// Whether a replica, or the coordinator of a forwarded put, says that it is stored.
+    pub(crate) fn answers_a_put(&self) -> bool {
+        let Frame::Peer { message: Message::AnyLayout(message), .. } = self else { return false };
+        matches!(
+            message,
+            AnyLayout::Replicated { .. }
+                | AnyLayout::Forwarded { answer: Answer::Stored { .. }, .. }
+        )
+    }
+
     pub fn leg(&self) -> Leg {
         match self {
             Frame::Peer { message, .. } => Leg::of(message),
@@ -201,8 +212,9 @@ pub struct Packed {
 }
 
 pub fn pack(frame: &Frame) -> Result<Packed, Refused> {
-    let head = vec![0; HEADER_BYTES];
-    let mut bytes = postcard::to_extend(frame, head).map_err(|_| Refused::Malformed)?;
+    let mut bytes = Vec::with_capacity(USUAL_BYTES);
+    bytes.extend_from_slice(&[0; HEADER_BYTES]);
+    encoding::append(frame, &mut bytes);
     if bytes.len() > MAX_DATAGRAM_BYTES {
         bytes.shrink_to_fit();
     }

@@ -54,7 +54,7 @@ impl Base {
     /// are asked after all where there are too few healthy nodes.
     fn targets(&self, list: PreferenceList<'_>, quorum: Quorum) -> Vec<Target> {
         let primary = |&node: &NodeId| Target { node, home: None };
-        if quorum == Quorum::Strict {
+        if quorum == Quorum::Strict || self.suspects.is_empty() {
             return list.primaries().iter().map(primary).collect();
         }
         let is_up = |node| !self.suspects.contains(&node);

@@ -1,0 +1,101 @@
+//! Where each record of a log lies, in the order of the records' names.
+
+use super::Place;
+use super::records::{append_key, decode_key};
+use dynamo_protocol::store::RecordKey;
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
+
+#[derive(Debug, Default)]
+pub(super) struct Index {
+    places: BTreeMap<Name, Place>,
+    /// The bytes that the log needs for all these records.
+    pub(super) live: u64,
+}
+
+const HEAD_BYTES: usize = 24;
+
+/// The bytes of a record's name, and sorted like them. Most comparisons end in `head`, without following a pointer.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Name {
+    /// The first bytes as big-endian numbers, filled up with zeros.
+    head: (u64, u64, u64),
+    /// How many bytes of `head` belong to the name.
+    used: u8,
+    tail: Box<[u8]>,
+}
+
+impl Name {
+    /// `bytes` must be a name that [`decode_key`] knows.
+    pub(super) fn new(bytes: &[u8]) -> Name {
+        let (used, tail) = bytes.split_at(bytes.len().min(HEAD_BYTES));
+        let mut head = [[0; 8]; HEAD_BYTES / 8];
+        head.as_flattened_mut()[..used.len()].copy_from_slice(used);
+        let number = |place: usize| u64::from_be_bytes(head[place]);
+        Name { head: (number(0), number(1), number(2)), used: used.len() as u8, tail: tail.into() }
+    }
+
+    pub(super) fn of(key: &RecordKey) -> Name {
+        let mut bytes = Vec::with_capacity(2 * HEAD_BYTES);
+        append_key(key, &mut bytes);
+        Name::new(&bytes)
+    }
+
+    fn key(&self) -> RecordKey {
+        let head = <[u64; 3]>::from(self.head).map(u64::to_be_bytes);
+        let bytes = [&head.as_flattened()[..self.used.into()], &self.tail].concat();
+        decode_key(&bytes).expect("only known names are indexed")
+    }
+}
+
+impl Index {
+    pub(super) fn get(&self, name: &Name) -> Option<Place> {
+        self.places.get(name).copied()
+    }
+
+    pub(super) fn insert(&mut self, name: Name, place: Place) {
+        self.live += place.bytes();
+        self.live -= self.places.insert(name, place).map_or(0, Place::bytes);
+    }
+
+    /// Returns whether there was such a record.
+    pub(super) fn remove(&mut self, name: &Name) -> bool {
+        self.places.remove(name).inspect(|old| self.live -= old.bytes()).is_some()
+    }
+
+    /// The records after `key`, or all of them.
+    pub(super) fn after(
+        &self,
+        key: Option<&RecordKey>,
+    ) -> impl Iterator<Item = (RecordKey, Place)> + use<'_> {
+        let after = key.map(Name::of).map_or(Unbounded, Excluded);
+        self.places.range((after, Unbounded)).map(|(name, place)| (name.key(), *place))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::ids::Key;
+
+    #[test]
+    fn names_sort_like_keys_around_the_end_of_the_head() {
+        let mut keys =
+            vec![RecordKey::Sessions, RecordKey::Object(Key::default()), RecordKey::Refill];
+        for length in 0..HEAD_BYTES + 3 {
+            for (fill, last) in [(0, 0), (0, 1), (0, 255), (255, 0), (255, 255)] {
+                keys.push(RecordKey::Object(Key([vec![fill; length], vec![last]].concat())));
+            }
+        }
+        for one in &keys {
+            assert_eq!(Name::of(one).key(), *one);
+            for other in &keys {
+                assert_eq!(
+                    Name::of(one).cmp(&Name::of(other)),
+                    one.cmp(other),
+                    "{one:?}, {other:?}"
+                );
+            }
+        }
+    }
+}

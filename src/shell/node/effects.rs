@@ -1,0 +1,67 @@
+//! Carries out the effects of the core: queues frames, sets timers, counts notes.
+
+use super::{Shell, chance};
+use crate::counters;
+use crate::names::debugged;
+use crate::wire::codec::Frame;
+use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Note, Timer};
+use dynamo_protocol::ids::NodeId;
+use std::net::SocketAddr;
+
+impl Shell {
+    pub(super) fn perform(&mut self, effects: Effects) {
+        for effect in effects {
+            match effect {
+                Effect::Send { to, view, message } => {
+                    let frame = Frame::Peer { from: self.node.id(), view, message };
+                    self.send(to, &frame);
+                }
+                Effect::Reply { id, answer } => {
+                    if let Some(address) = self.clients.remove(&id) {
+                        self.reply(address, id, answer);
+                    }
+                }
+                Effect::SetTimer { timer: Timer::Gossip(peer), .. } => self.gossip.add(peer),
+                Effect::CancelTimer(Timer::Gossip(peer)) => _ = self.gossip.remove(peer),
+                Effect::SetTimer { timer, delay } => self.set_timer(timer, delay),
+                Effect::CancelTimer(timer) => _ = self.timers.cancel(timer),
+                Effect::Note(note) => self.note(note),
+            }
+        }
+    }
+
+    pub(super) fn set_timer(&mut self, timer: Timer, delay: Delay) {
+        let random = &mut self.random;
+        let length = self.delays.of(&self.node, timer, delay, || chance(random));
+        self.timers.set(timer, self.now.at + length);
+    }
+
+    pub(super) fn send(&mut self, to: NodeId, frame: &Frame) {
+        let addresses = self.book.of(to);
+        if addresses.is_empty() {
+            self.endpoint.counters.count("unsendable");
+        }
+        for address in addresses {
+            self.send_to(address, frame);
+        }
+    }
+
+    pub(super) fn send_to(&mut self, address: SocketAddr, frame: &Frame) {
+        self.endpoint.queue(address, frame, self.now.at);
+    }
+
+    fn note(&mut self, note: Note) {
+        self.endpoint.counters.count(counters::of_note(note));
+        tracing::debug!("{}", debugged(&note, self.node.membership()));
+        if note == Note::OldDisk {
+            self.tell_old_disk();
+        }
+        let is_foreign = note == Note::Ignored(Ignored::OtherCluster);
+        if is_foreign && self.endpoint.counters.get(counters::of_note(note)) == 1 {
+            tracing::warn!(
+                "a node of another cluster sends messages: make [cluster] and [[nodes]] the same in the files of all \
+                 nodes"
+            );
+        }
+    }
+}
