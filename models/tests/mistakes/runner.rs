@@ -32,8 +32,8 @@ fn main() -> ExitCode {
     let enough = std::env::var("DYNAMO_SCENARIOS").map_or(1, |text| text.parse().expect("a number"));
     let mut noticed = Vec::new();
     for (name, scenario) in &scenarios {
-        // A mistake may make the space infinite.
-        let limit = 10 * states(name) + 100_000;
+        // A mistake may make the space infinite. The limit also counts for each search ahead, which can be far larger.
+        let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
         // A mistake may also make a setup impossible. That says nothing about the promises.

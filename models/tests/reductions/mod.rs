@@ -11,7 +11,9 @@ use dynamo_models::explore::{
     Agreement, Exploration, Known, Limits, Marks, Space, explore_frontier,
 };
 use dynamo_models::scenario::{FaultCounts, Property, Scenario};
+use dynamo_models::seal::fingerprint;
 use dynamo_models::world::{Action, ClusterModel, State, Violated};
+use dynamo_protocol::store::RecordKey;
 use std::collections::BTreeMap;
 
 /// Worlds with more states are skipped.
@@ -156,4 +158,23 @@ fn is_too_bold(
     let most = 3 * MOST_STATES;
     let all = explored_up_to(most, whole, &asked);
     found(whole, &all) != found(whole, &explored_up_to(most, &bold, &asked))
+}
+
+/// `cluster` holds settings with spaces between them, `scripts` steps with `,` and clients with `|` between them.
+fn world(cluster: &str, scripts: &str, more: &str) -> Scenario {
+    let client =
+        |script: &str| format!("[[client]]\nsteps = {:?}\n", Vec::from_iter(script.split(',')));
+    let (cluster, clients) =
+        (cluster.replace(' ', "\n"), String::from_iter(scripts.split('|').map(client)));
+    let text = format!("format = 1\ntitle = 'A world'\n[cluster]\n{cluster}\n{clients}{more}");
+    Scenario::parse(&text, "a world").unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Everything that properties are judged by: the copies of all nodes, the clients' history, and the faults spent.
+fn visible(state: &State) -> u64 {
+    let is_copy =
+        |(name, _): &(&RecordKey, _)| matches!(name, RecordKey::Object(_) | RecordKey::Hint { .. });
+    let copies =
+        state.nodes.iter().map(|host| Vec::from_iter(host.disk().records().filter(is_copy)));
+    fingerprint(&(Vec::from_iter(copies), &state.run, state.spent))
 }

@@ -1,12 +1,13 @@
 //! The partial-order reduction: steps that commute are taken in one order only.
 
-use super::{Compared, MOST_STATES, is_too_bold, passes};
+use super::{Compared, MOST_STATES, is_too_bold, passes, world};
 use crate::{sampled, stride, suite_up_to};
 use dynamo_models::explore::{Limits, explore_frontier};
 use dynamo_models::scenario::{Faults, Scenario};
+use dynamo_models::seal::fingerprint;
 use dynamo_models::theorems::{Configuration, Gets, required};
-use dynamo_models::world::{Action, State};
-use std::collections::BTreeSet;
+use dynamo_models::world::{Action, ClusterModel, State};
+use std::collections::{BTreeSet, HashMap};
 use std::num::NonZero;
 
 impl Compared {
@@ -95,6 +96,58 @@ fn what_is_left_out_depends_on_no_thread() {
         most = most.max(counts.into_iter().sum());
     }
     assert!(most > 10_000, "{most}");
+}
+
+/// The parts of a state that a step taken alone must leave as they are: those that are judged, the suspicions, and
+/// which nodes refill.
+fn visible(state: &State) -> u64 {
+    let nodes = state.nodes.iter().filter_map(|host| host.up());
+    let nodes = nodes.map(|node| (node.id(), Vec::from_iter(node.suspects()), node.is_refilling()));
+    fingerprint(&(super::visible(state), Vec::from_iter(nodes)))
+}
+
+/// Each step that changes these parts, as their fingerprints before and after it.
+fn visible_steps(model: &ClusterModel, whole: &ClusterModel) -> BTreeSet<(u64, u64)> {
+    let (mut known, mut steps) = (HashMap::new(), BTreeSet::new());
+    let mut left = vec![(visible(&model.initial()), model.initial())];
+    while let Some((before, state)) = left.pop() {
+        let actions = model.actions(&state);
+        let is_alone = actions != whole.actions(&state);
+        for action in actions {
+            let next = model.step(&state, &action);
+            let after = *known.entry(fingerprint(&next)).or_insert_with(|| {
+                let after = visible(&next);
+                left.push((after, next));
+                after
+            });
+            assert!(!is_alone || before == after, "{action} is visible, and taken alone");
+            steps.extend((before != after).then_some((before, after)));
+        }
+    }
+    steps
+}
+
+/// Verdicts are too coarse for most mistakes in this reduction: another run breaks the same promise. These worlds
+/// show those of `mistakes/reductions.toml`.
+#[test]
+fn the_reduction_leaves_out_no_visible_step() {
+    for (cluster, scripts, faults) in [
+        ("nodes=2 n=2 r=1 w=1", "put k@0,get k@1", "drops=1"),
+        ("nodes=2 n=2 r=1 w=1 read-repair='off'", "put k@0|get k@1", "disk-losses=1"),
+        ("nodes=3 n=2 r=1 w=2 read-repair='off'", "put k@0", "timeouts=1 duplicates=1"),
+        ("nodes=3 n=2 r=1 w=2 read-repair='blocking'", "put k@0,get k@0", "timeouts=1"),
+    ] {
+        let (cluster, faults) =
+            (format!("{cluster} anti-entropy='off'"), faults.replace(' ', "\n"));
+        let more = format!("[faults]\n{faults}\n[expect]\nlinearizable = 'holds'");
+        let [_, whole] = passes(&world(&cluster, scripts, &more));
+        let reduced = whole.clone().reduced();
+        assert!(reduced.is_reduced());
+        assert!(
+            visible_steps(&whole, &whole) == visible_steps(&reduced, &whole),
+            "{cluster}: {scripts}"
+        );
+    }
 }
 
 /// A wrong reduction: it delivers the first message at once, as if all deliveries commuted.

@@ -1,38 +1,18 @@
 //! Without faults, repair in the background brings no copies and no answers that the puts' own messages cannot bring.
 
+use super::{visible, world};
 use crate::exact::explore_exactly;
 use crate::{GOLDEN, sampled, suite_up_to};
 use dynamo_models::check::repair::{WHOLE_STATES, without_repair};
 use dynamo_models::check::{How, Outcome, Verdict, check};
 use dynamo_models::scenario::{Property, ReadRepair, Scenario};
-use dynamo_models::seal::fingerprint;
 use dynamo_models::trace::Trace;
-use dynamo_models::world::{ClusterModel, State};
-use dynamo_protocol::store::RecordKey;
+use dynamo_models::world::ClusterModel;
 use std::collections::BTreeSet;
 
-/// `cluster` holds settings with spaces between them, `scripts` steps with `,` and clients with `|` between them.
-fn world(cluster: &str, scripts: &str, more: &str) -> Scenario {
-    let client =
-        |script: &str| format!("[[client]]\nsteps = {:?}\n", Vec::from_iter(script.split(',')));
-    let (cluster, clients) =
-        (cluster.replace(' ', "\n"), String::from_iter(scripts.split('|').map(client)));
-    let text = format!("format = 1\ntitle = 'A world'\n[cluster]\n{cluster}\n{clients}{more}");
-    Scenario::parse(&text, "a world").unwrap_or_else(|error| panic!("{error}"))
-}
-
-/// Everything that properties are judged by, of each state: the copies of all nodes, and the clients' history.
 fn seen(scenario: &Scenario) -> BTreeSet<u64> {
     let model = ClusterModel::new(scenario).expect("a cluster").with_history();
-    let seen = |state: &State| {
-        let is_copy = |(name, _): &(&RecordKey, _)| {
-            matches!(name, RecordKey::Object(_) | RecordKey::Hint { .. })
-        };
-        let copies =
-            state.nodes.iter().map(|host| Vec::from_iter(host.disk().records().filter(is_copy)));
-        fingerprint(&(Vec::from_iter(copies), &state.run))
-    };
-    explore_exactly(&model).states.iter().map(seen).collect()
+    explore_exactly(&model).states.iter().map(visible).collect()
 }
 
 #[test]

@@ -198,6 +198,19 @@ fn symmetry_is_refused_where_names_have_an_order() {
     }
 }
 
+#[test]
+fn clients_are_alike_only_if_the_same_nodes_store_their_keys() {
+    let model = |key: &str| {
+        let cluster = "nodes=3 n=2 r=1 w=1 quorum='strict' anti-entropy='off'";
+        let [model, _] = passes(&super::world(cluster, &format!("put a@0|put {key}@0"), ""));
+        model.up_to_symmetry()
+    };
+    let alike: Vec<String> = like_a(&model("a")).take(8).collect();
+    let other = (0..8).map(|number| format!("a{number}")).find(|key| !alike.contains(key));
+    assert!(model(&alike[0]).is_symmetric());
+    assert!(!model(&other.expect("a key of other nodes")).is_symmetric());
+}
+
 /// A wrong reduction: clients start in order, although they are not alike.
 fn begin_in_order(state: &State, mut actions: Vec<Action>) -> Vec<Action> {
     let has_begun = |client: usize| {
