@@ -28,7 +28,11 @@ impl Situation {
             Input::Client { request, .. } | Input::Overload(request) => first_word(request),
             Input::Peer { message, .. } => first_word(message),
             Input::Timer(timer) => format!("timer {}", first_word(timer)),
-            Input::Clock { .. } | Input::Operator(_) | Input::Verify { .. } | Input::Mark => {
+            Input::Clock { .. }
+            | Input::Operator(_)
+            | Input::Verify { .. }
+            | Input::Mark
+            | Input::Import { .. } => {
                 return None;
             }
         };

@@ -1,8 +1,11 @@
 //! The command `dynamo`, and what it does beyond parsing and printing and no crate below it does.
 
 pub mod balance;
+pub mod bench;
 pub mod cli;
 pub mod contexts;
+pub mod export;
+mod http;
 pub mod plot;
 
 #[cfg(feature = "lab")]

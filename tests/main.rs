@@ -1,6 +1,7 @@
 //! Tests of the command and of real clusters. They are one program, because each further one would be linked with everything again.
 
 mod audit;
+mod bench;
 mod check_cli;
 mod cluster;
 mod cluster_cli;
@@ -8,6 +9,7 @@ mod cluster_tables;
 mod disks;
 mod docs;
 mod explore_cli;
+mod export;
 mod help_cli;
 mod histories_cli;
 mod hostile;
@@ -17,14 +19,17 @@ mod largest;
 mod measure;
 mod membership;
 mod museum_cli;
+mod operations;
 mod pbs_cli;
 mod production;
 mod promises_cli;
 mod replay;
 mod report_cli;
 mod reports;
+mod resp;
 mod ring_cli;
 mod routing;
+mod sealed;
 mod sessions;
 mod simulate_cli;
 mod support;

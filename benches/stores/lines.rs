@@ -1,6 +1,7 @@
 //! Clients of stores that speak over TCP: a connection for each, and one thread for all.
 
-use super::{Measured, Turn};
+use super::{Measured, Turn, VALUE};
+use dynamo::bench::stores::{Protocol, Request};
 use hdrhistogram::Histogram;
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
@@ -8,41 +9,29 @@ use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::SocketAddr;
 use std::time::Instant;
 
-/// How a store is spoken to.
-pub(crate) trait Speech {
-    /// The bytes that a client sends before its first request.
-    fn greeting(&self) -> Vec<u8>;
-
-    /// The request with this number on a connection.
-    fn request(&self, is_put: bool, key: &str, number: u32) -> Vec<u8>;
-
-    /// Takes what has come from `input`, and appends what must be sent back to `reply`. Whether the request is answered.
-    fn hear(&self, is_put: bool, input: &mut Vec<u8>, reply: &mut Vec<u8>) -> bool;
-}
-
-struct Line {
+struct Line<P> {
     socket: TcpStream,
     input: Vec<u8>,
     sent: Instant,
-    requests: u32,
+    protocol: P,
 }
 
-impl Line {
+impl<P> Line<P> {
     fn write(&mut self, bytes: &[u8]) {
         // Requests are small, and the last one is answered: there is room.
         self.socket.write_all(bytes).expect("the server takes it");
     }
 }
 
-pub(crate) fn run(speech: &impl Speech, servers: &[SocketAddr], turn: &Turn) -> Measured {
+pub(crate) fn run<P: Protocol>(fresh: &P, servers: &[SocketAddr], turn: &Turn) -> Measured {
     let mut poll = Poll::new().expect("a poll");
     let mut latency_us = Histogram::new_with_max(60_000_000, 3).expect("a histogram");
     let mut number = turn.first;
-    let mut ask = |line: &mut Line| {
+    let mut ask = |line: &mut Line<P>| {
         number += 1;
         let place = if turn.is_put { number } else { 1 + number * 7919 % turn.first };
-        let request = speech.request(turn.is_put, &format!("key-{place:012}"), line.requests);
-        line.requests += 1;
+        let request = if turn.is_put { Request::Put(&VALUE) } else { Request::Get };
+        let request = line.protocol.request(&format!("key-{place:012}"), request).expect("no scan");
         line.sent = Instant::now();
         line.write(&request);
     };
@@ -51,13 +40,12 @@ pub(crate) fn run(speech: &impl Speech, servers: &[SocketAddr], turn: &Turn) -> 
             std::net::TcpStream::connect(servers[place % servers.len()]).expect("a server");
         socket.set_nodelay(true).and(socket.set_nonblocking(true)).expect("options");
         let socket = TcpStream::from_std(socket);
-        Line { socket, input: Vec::new(), sent: Instant::now(), requests: 0 }
+        Line { socket, input: Vec::new(), sent: Instant::now(), protocol: fresh.clone() }
     };
-    let mut lines: Vec<Line> = (0..turn.clients).map(connect).collect();
+    let mut lines: Vec<Line<P>> = (0..turn.clients).map(connect).collect();
     for (place, line) in lines.iter_mut().enumerate() {
         let registry = poll.registry();
         registry.register(&mut line.socket, Token(place), Interest::READABLE).expect("a poll");
-        line.write(&speech.greeting());
     }
     let start = Instant::now();
     lines.iter_mut().for_each(&mut ask);
@@ -75,7 +63,7 @@ pub(crate) fn run(speech: &impl Speech, servers: &[SocketAddr], turn: &Turn) -> 
                 }
             }
             let mut reply = Vec::new();
-            let is_answered = speech.hear(turn.is_put, &mut line.input, &mut reply);
+            let is_answered = line.protocol.hear(&mut line.input, &mut reply).expect("a success");
             if !reply.is_empty() {
                 line.write(&reply);
             }

@@ -1,6 +1,6 @@
 //! This store, Redis and etcd side by side: three servers each on this machine, and clients with one request at a time.
 //! Run `cargo bench --bench stores [-- SECONDS [ROUNDS] [STORE...]]`. The stores take turns, each figure is the median of
-//! the rounds, and a store that is not installed is left out. `raw` is sockets and a log without a store.
+//! the rounds, and a store that is not installed is left out. `sealed` is this store with secrets, `raw` is sockets and a log without a store.
 //!
 //! Every put is on the disks of two servers before its answer (this store, N=3, R=W=2; etcd), or on the disk of one and
 //! at a second one (Redis: `appendfsync always`, `SET` and `WAIT 1`). Values have 100 bytes. Gets return the latest value,
@@ -41,8 +41,9 @@ pub(crate) struct Turn {
 /// A store that can be measured: how its servers start, and how its clients work for a turn.
 type Store = (&'static str, fn() -> Option<Servers>, fn(&Servers, &Turn) -> Measured);
 
-const STORES: [Store; 4] = [
-    ("dynamo", dynamo::start, dynamo::run),
+const STORES: [Store; 5] = [
+    ("dynamo", || dynamo::start(false), dynamo::run),
+    ("sealed", || dynamo::start(true), dynamo::run),
     ("redis", redis::start, redis::run),
     ("etcd", etcd::start, etcd::run),
     ("raw", raw::start, raw::run),

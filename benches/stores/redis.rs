@@ -1,8 +1,9 @@
 //! Redis: a master and two replicas, each with an append-only file that is synced at each write.
 
-use super::lines::{self, Speech};
+use super::lines;
 use super::servers::{Servers, wait_for};
-use super::{Measured, Turn, VALUE};
+use super::{Measured, Turn};
+use dynamo::bench::redis::Redis;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -43,36 +44,5 @@ pub(crate) fn start() -> Option<Servers> {
 }
 
 pub(crate) fn run(_: &Servers, turn: &Turn) -> Measured {
-    lines::run(&Redis, &[master()], turn)
-}
-
-struct Redis;
-
-impl Speech for Redis {
-    fn greeting(&self) -> Vec<u8> {
-        Vec::new()
-    }
-
-    fn request(&self, is_put: bool, key: &str, _: u32) -> Vec<u8> {
-        let value = std::str::from_utf8(&VALUE).expect("text");
-        match is_put {
-            true => format!("SET {key} {value}\r\nWAIT 1 0\r\n"),
-            false => format!("GET {key}\r\n"),
-        }
-        .into_bytes()
-    }
-
-    fn hear(&self, is_put: bool, input: &mut Vec<u8>, _: &mut Vec<u8>) -> bool {
-        let is_whole = match is_put {
-            true => {
-                input.ends_with(b"\r\n") && input.iter().filter(|byte| **byte == b'\n').count() == 2
-            }
-            false => input.len() == b"$100\r\n".len() + VALUE.len() + 2,
-        };
-        if is_whole {
-            assert!(input.starts_with(if is_put { b"+OK\r\n:" } else { b"$100\r" }), "{input:?}");
-            input.clear();
-        }
-        is_whole
-    }
+    lines::run(&Redis::new(1), &[master()], turn)
 }

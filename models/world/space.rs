@@ -136,6 +136,7 @@ pub(crate) fn reached(effect: &Effect) -> Option<Mechanism> {
                 Phase::Reading => None,
             },
             Note::Withdrawn(_) => Some(Mechanism::Withdrawn),
+            Note::Imported => None,
             Note::OldDisk => Some(Mechanism::OldDisk),
             Note::Ignored(Ignored::OtherView) => Some(Mechanism::OtherViewRefused),
             Note::Dropped => Some(Mechanism::CopyDropped),

@@ -16,6 +16,7 @@ use std::fs;
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A Dynamo store that is checked exhaustively, simulated, and run over UDP by the same code.
 #[derive(Parser)]
@@ -37,9 +38,15 @@ enum Verb {
     Put(store::put::PutArgs),
     Get(store::get::GetArgs),
     Delete(store::put::DeleteArgs),
+    Keys(store::bulk::KeysArgs),
+    Export(store::bulk::ExportArgs),
+    Import(store::bulk::ImportArgs),
+    Resp(store::resp::RespArgs),
+    Secrets(store::secrets::SecretsArgs),
     Status(store::status::StatusArgs),
     Admin(store::admin::AdminArgs),
     Ring(store::ring::RingArgs),
+    Bench(store::bench::BenchArgs),
     #[cfg(feature = "lab")]
     #[command(flatten)]
     Test(lab::Test),
@@ -52,7 +59,7 @@ const GROUPS: [(&str, &str); 6] = [
     ("pbs", "Estimate latency, staleness and failures"),
     ("cluster", "Run a cluster and use it"),
     ("status", "Look at a cluster and change it"),
-    ("replay", "Test real nodes"),
+    ("bench", "Test real nodes"),
     ("completions", "Set up your shell"),
 ];
 
@@ -66,6 +73,12 @@ impl Verb {
             Verb::Put(args) => store::put::run(args),
             Verb::Get(args) => store::get::run(args),
             Verb::Delete(args) => store::put::delete(args),
+            Verb::Keys(args) => store::bulk::keys(args),
+            Verb::Export(args) => store::bulk::export(args),
+            Verb::Import(args) => store::bulk::import(args),
+            Verb::Resp(args) => store::resp::run(args),
+            Verb::Secrets(args) => store::secrets::run(args),
+            Verb::Bench(args) => store::bench::run(args),
             Verb::Status(args) => store::status::run(args),
             Verb::Admin(args) => store::admin::run(args),
             Verb::Ring(args) => store::ring::run(args),
@@ -98,16 +111,16 @@ fn help_template() -> String {
 /// The words of the command line, with a mark between the nodes of `--node` and a key or value that follows them. Without it
 /// `get --node 127.0.0.1:7400 cart` would take `cart` for another node.
 fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+    const VERBS: [&str; 7] = ["get", "put", "delete", "export", "backup", "import", "restore"];
     // What looks like a port, so that `cart:1` is a key.
     let is_port = |text: &str| text.len() > 2 && text.parse::<u16>().is_ok();
     let is_node = |text: &str| text.rsplit_once(':').is_some_and(|(_, port)| is_port(port));
     let (mut words, mut nodes) = (Vec::<OsString>::new(), None);
     for word in given {
         let text = word.to_string_lossy();
-        let has_key =
-            words.get(1).is_some_and(|verb| verb == "get" || verb == "put" || verb == "delete");
+        let has_key = words.get(1).is_some_and(|verb| VERBS.iter().any(|it| verb == it));
         nodes = match nodes {
-            _ if text.starts_with('-') => (has_key && text == "--node").then_some(0),
+            _ if text.starts_with('-') && text != "-" => (has_key && text == "--node").then_some(0),
             Some(count) if count == 0 || is_node(&text) => Some(count + 1),
             Some(_) => {
                 words.push(END_OF_NODES.into());
@@ -143,6 +156,17 @@ pub fn main() -> ExitCode {
             BAD_USAGE.into()
         }
     }
+}
+
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// Catches Ctrl-C from now on. Long work must call [`is_interrupted`] regularly and stop.
+fn heed_interruptions() -> anyhow::Result<()> {
+    Ok(ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed))?)
+}
+
+fn is_interrupted() -> bool {
+    INTERRUPTED.load(Ordering::Relaxed)
 }
 
 /// The error sentence of clap, without the usage text that follows.

@@ -5,6 +5,7 @@
 
 use super::faults::FaultConfig;
 use crate::wire::resolve;
+use crate::wire::seal::{Role, Secrets};
 use anyhow::{Result, anyhow, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
@@ -41,8 +42,13 @@ pub struct NodeConfig {
     /// The address to listen on. By default the node's own address.
     #[serde(default, deserialize_with = "optional_address")]
     pub listen: Option<SocketAddr>,
-    /// Whether to allow an address that other machines can reach. There is no authentication, so set it only
-    /// within a network that you trust.
+    /// The members' file of `dynamo secrets`. In a file, a relative path begins at the folder of that file. Left out,
+    /// datagrams are not sealed.
+    pub secrets: Option<PathBuf>,
+    /// The address at which `dynamo node` serves `/metrics`, `/livez` and `/readyz`.
+    #[serde(default, deserialize_with = "optional_address")]
+    pub metrics: Option<SocketAddr>,
+    /// Whether to allow an address that other machines can reach although there are no secrets.
     #[serde(default)]
     pub allow_remote: bool,
     #[serde(default = "is::<{ Lengths::DEFAULT.request_timeout_ms }>")]
@@ -114,16 +120,36 @@ impl<Id> MemberConfig<Id> {
 impl NodeConfig {
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(file: &Path) -> Result<NodeConfig, BadFile> {
+        NodeConfig::read_allowing(file, false)
+    }
+
+    /// The same, as if the file had `allow-remote = true` if `remote` is.
+    #[inline]
+    pub fn read_allowing(file: &Path, remote: bool) -> Result<NodeConfig, BadFile> {
         let bad = |problem| BadFile { place: file.display().to_string(), problem };
         let text = text::read(file, text::MAX_BYTES)
             .map_err(|error| bad(format!("{}; check --config", error.root_cause())))?;
         let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
         let mut config = file::parse(file, &with_plain_ids(&text), fits)?;
+        config.allow_remote |= remote;
         config.check().map_err(|error| bad(error.to_string()))?;
         // If the path began at the current folder, a start from elsewhere would find an empty disk.
         config.data = file.with_file_name("").join(&config.data);
         config.journal = config.journal.map(|journal| file.with_file_name("").join(journal));
+        config.secrets = config.secrets.map(|secrets| file.with_file_name("").join(secrets));
         Ok(config)
+    }
+
+    pub fn read_secrets(&self) -> Result<Option<Secrets>> {
+        let Some(file) = &self.secrets else { return Ok(None) };
+        let secrets = Secrets::read(file).map_err(|error| anyhow!("{error:#}"))?;
+        let is_member = secrets.role() == Role::Member;
+        ensure!(
+            is_member,
+            "{} is for clients; name the members' file in `secrets`",
+            file.display()
+        );
+        Ok(Some(secrets))
     }
 
     fn founders(&self) -> Vec<Member> {
@@ -229,9 +255,9 @@ impl NodeConfig {
     fn check_addresses(&self) -> Result<()> {
         let listen = self.listen()?;
         ensure!(
-            listen.ip().is_loopback() || self.allow_remote,
-            "{listen} can be reached from other machines, and nothing authenticates them yet; listen on 127.0.0.1, or \
-             set `allow-remote = true` within a network that you trust"
+            listen.ip().is_loopback() || self.secrets.is_some() || self.allow_remote,
+            "{listen} can be reached from other machines, and nothing authenticates them; name a file of `dynamo secrets` \
+             in `secrets`, or within a network that you trust use --insecure or `allow-remote = true`"
         );
         let mut seen = BTreeSet::new();
         let founders = self.nodes.iter().map(|member| (&member.name, member.address));
@@ -359,6 +385,7 @@ address = "127.0.0.1:7401"
             ("\"b\"\ndata", "\"c\"\ndata", "no [[nodes]] entry is called \"c\""),
             ("127.0.0.1:7401", "10.0.0.1:7401", "can be reached from other machines"),
             ("data", "allow-remote = true\nlisten = \"0.0.0.0:1\"\ndata", "fine"),
+            ("data", "secrets = \"s\"\nlisten = \"0.0.0.0:1\"\ndata", "fine"),
             ("127.0.0.1:7401", "localhost:7401", "fine"),
             ("data", "listen = \"localhost:7402\"\ndata", "fine"),
             ("127.0.0.1:7401", "localhost", "node.toml:15: \"localhost\" is no address"),

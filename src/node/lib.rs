@@ -5,7 +5,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `server`, `stop` | the event loop, and how it ends |
+//! | `server`, `stop`, `probe` | the event loop, how it ends, and how it is asked for metrics |
 //! | [`stepped`] | a node that takes one step at a time, for replays |
 //! | `start`, `founding` | checks that the disk belongs to this node and this cluster |
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
@@ -28,6 +28,7 @@ mod founding;
 pub mod local;
 mod lock;
 mod migrate;
+mod probe;
 pub mod promise;
 mod recording;
 mod replace;
@@ -39,6 +40,7 @@ pub mod stepped;
 mod stop;
 pub mod wire;
 
+pub use probe::Probe;
 pub use server::Server;
 pub use stop::Stopper;
 

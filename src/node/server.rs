@@ -5,6 +5,7 @@
 
 use super::NodeError;
 use super::config::NodeConfig;
+use super::probe::Probe;
 use super::recording::{self, RecordedDisk};
 use super::socket::{Received, Socket};
 use super::start;
@@ -41,6 +42,7 @@ pub struct Server {
     pub(crate) poll: Poll,
     clock: Clock,
     stopper: Stopper,
+    probe: Probe,
     /// Whether the socket may hold datagrams that were not read yet.
     readable: bool,
     /// Whether tombstones are removed. Then a node does not run on an old disk.
@@ -73,6 +75,7 @@ impl Server {
     /// Binds the address, opens the disk and starts the core. `bootstrap` says that the node is new.
     pub fn open(config: &NodeConfig, bootstrap: bool) -> Result<Server, NodeError> {
         config.check()?;
+        let secrets = config.read_secrets()?;
         // Bind first: a second process for the same node must fail before it changes the disk.
         let socket = Socket::listen(config)?;
         let protocol = Arc::new(config.protocol()?);
@@ -80,6 +83,9 @@ impl Server {
         let incarnation = Incarnation(rand::random());
         let started = start::start(config, &protocol, bootstrap, incarnation, latest)?;
         let mut server = Server::around(config, protocol, socket, started)?;
+        if let Some(secrets) = secrets {
+            server.shell.seal(secrets, rand::random());
+        }
         server.shell.step(Input::Verify { life: incarnation, latest });
         Ok(server)
     }
@@ -113,6 +119,7 @@ impl Server {
             socket,
             poll,
             clock,
+            probe: Probe::new(waker.clone()),
             stopper: Stopper { stopped: Arc::default(), waker },
             readable: true,
             reaps,
@@ -123,6 +130,10 @@ impl Server {
 
     pub fn stopper(&self) -> Stopper {
         self.stopper.clone()
+    }
+
+    pub fn probe(&self) -> Probe {
+        self.probe.clone()
     }
 
     /// Runs the node until it is stopped, and returns its counters.
@@ -142,6 +153,7 @@ impl Server {
             self.shell.tick(!self.readable);
             self.end_turn()?;
             self.flush_when_due()?;
+            self.probe.answer(&self.shell);
         }
         self.shell.node_mut().store_mut().flush()?;
         tracing::info!("{} stops", self.name);

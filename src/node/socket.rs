@@ -8,7 +8,8 @@ use super::config::NodeConfig;
 use super::faults::{FaultConfig, Faults};
 use dynamo_protocol::ids::NodeId;
 use dynamo_shell::counters::Counters;
-use dynamo_shell::wire::codec::{Datagram, MAX_DATAGRAM_BYTES};
+use dynamo_shell::wire::codec::Datagram;
+use dynamo_shell::wire::seal::MAX_SEALED_BYTES;
 use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr};
@@ -24,7 +25,7 @@ pub(super) struct Socket {
     pub(super) udp: UdpSocket,
     is_v6: bool,
     /// The datagram that was received last.
-    pub(super) buffer: [u8; MAX_DATAGRAM_BYTES + 1],
+    pub(super) buffer: [u8; MAX_SEALED_BYTES + 1],
     faults: Option<Faults>,
     carrier: Option<Carrier>,
 }
@@ -49,7 +50,7 @@ impl Socket {
         if let Err(error) = received.and(buffers.set_send_buffer_size(SOCKET_BUFFER_BYTES)) {
             tracing::debug!("the socket buffers keep their default size: {error}");
         }
-        let buffer = [0; MAX_DATAGRAM_BYTES + 1];
+        let buffer = [0; MAX_SEALED_BYTES + 1];
         Ok(Socket { udp: UdpSocket::from_std(udp), is_v6, buffer, faults: None, carrier: None })
     }
 

@@ -4,10 +4,10 @@
 // Other drivers than ours are written against this.
 #![warn(missing_docs)]
 
-use crate::ids::{ClientId, NodeId, RequestId};
+use crate::ids::{ClientId, Key, NodeId, RequestId};
 use crate::membership::{Command, View};
 use crate::message::{Answer, Message, Request};
-use crate::versions::{Epoch, Incarnation, Stamp};
+use crate::versions::{Epoch, Incarnation, Object, Stamp};
 use alloc::vec::Vec;
 use core::fmt;
 use serde::{Deserialize, Serialize};
@@ -61,6 +61,14 @@ pub enum Input {
     },
     /// From now on the disk as it was until now counts as old: a backup of it will be noticed.
     Mark,
+    /// An operator brings an object from a backup or another cluster. An owner merges it, and notes [`Note::Imported`]. The
+    /// model does not give this input; a scenario can begin with such copies (`[past]`).
+    Import {
+        /// The object's key.
+        key: Key,
+        /// The object, with the versions that it had.
+        object: Object,
+    },
 }
 
 /// How a node's process starts.
@@ -226,6 +234,8 @@ pub enum Note {
     /// A neighbour knows that this node's disk is an old state of it. The node begins a new life on it, as after
     /// [`Start::Restored`].
     OldDisk,
+    /// The node has merged the object of [`Input::Import`].
+    Imported,
 }
 
 /// Why a node has ignored an input.

@@ -1,6 +1,6 @@
 //! Which address belongs to which node, and whether a message really comes from the node that it names.
 //!
-//! There is no authentication, so the sender's address is the only check. A message counts as a member's if
+//! A cluster without secrets has only this check (`wire/seal/mod.rs` has the other). A message counts as a member's if
 //! it comes from an address that a known layout gives this member. While a change moves a member to a new
 //! address, both addresses count, and messages to the member go to both.
 //!
@@ -75,6 +75,13 @@ impl AddressBook {
     /// The addresses of all members and founders. Only these may send large frames.
     pub(crate) fn trusted(&self) -> BTreeSet<SocketAddr> {
         self.members.values().flatten().chain(self.seeds.values()).copied().collect()
+    }
+
+    /// The same addresses, each with its node.
+    pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, NodeId)> {
+        let members =
+            self.members.iter().flat_map(|(node, all)| all.iter().map(move |at| (node, at)));
+        members.chain(&self.seeds).map(|(node, at)| (*at, *node)).collect()
     }
 
     /// Whether to pass a message to the core that claims to be from `node`. Remembers the address of a

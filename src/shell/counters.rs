@@ -60,6 +60,7 @@ pub fn of_note(note: Note) -> &'static str {
         Note::Withdrawn(_) => "withdrawn-changes",
         Note::Dropped => "dropped-copies",
         Note::Rehomed(_) => "rehomed-hints",
+        Note::Imported => "imported",
         Note::OldDisk => "old-disks",
         Note::Ignored(Ignored::NotStarted) => "ignored-not-started",
         Note::Ignored(Ignored::BadStart) => "ignored-bad-start",

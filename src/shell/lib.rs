@@ -8,7 +8,8 @@
 //! | `addresses`, `names` | which address belongs to which member; names for ids |
 //! | [`delays`], [`timers`] | how long the core's delays are, and which timers run |
 //! | [`gossip`] | when to gossip, and with which peer |
-//! | [`counters`] | counts of what the core notes |
+//! | [`admission`] | which requests are refused under load, and how long bulk work waits |
+//! | [`counters`], [`metrics`] | counts of what the core notes; all figures for Prometheus |
 //! | [`log`] | the store: an append-only log |
 //! | [`trees`] | a store whose Merkle trees are in memory |
 //! | [`latency`], [`leg`] | distributions of network latency, for each leg of a request |
@@ -17,6 +18,7 @@
 //! | [`moment`] | points in time |
 
 pub mod addresses;
+pub mod admission;
 pub mod cluster;
 pub mod counters;
 pub mod delays;
@@ -25,6 +27,7 @@ pub mod gossip;
 pub mod latency;
 pub mod leg;
 pub mod log;
+pub mod metrics;
 pub mod moment;
 mod names;
 pub mod node;

@@ -4,6 +4,7 @@ use super::disk::Disk;
 use super::judge::number_of;
 use super::network::uniform;
 use super::places::Place;
+use super::places::{secrets, seed_of};
 use super::queue::Time;
 use super::setup::MAX_SKEW_MS;
 use super::world::{Happening, World};
@@ -22,6 +23,7 @@ use dynamo_shell::node::{About, Now};
 use dynamo_shell::trees::WithTrees;
 use dynamo_shell::wire::codec::{Frame, Header, decode_all};
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
+use dynamo_shell::wire::seal::Role;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -148,7 +150,11 @@ impl World {
         let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);
-        Shell::new(about, (core, effects), random, self.clock(skew))
+        let mut shell = Shell::new(about, (core, effects), random, self.clock(skew));
+        if self.setup.sealed {
+            shell.seal(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
+        }
+        shell
     }
 
     fn random_of(&self, node: u32, process: u32) -> Xoshiro256PlusPlus {

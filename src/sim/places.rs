@@ -6,6 +6,7 @@ use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::message::{Operation, Request};
 use dynamo_shell::wire::codec::{Datagram, Frame};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_shell::wire::seal::{Role, Seal, Secret, Secrets};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// Where a datagram begins or ends.
@@ -52,12 +53,29 @@ impl Default for Line {
     }
 }
 
+pub(super) fn secrets(roles: &[Role]) -> Secrets {
+    let all = roles.iter().map(|&role| Secret::new(role, [role as u8; 32]));
+    Secrets::new(all.collect()).expect("one of each role")
+}
+
+/// The seed of a seal: no secret, but another one for each process.
+pub(super) fn seed_of(sender: u64, process: u32) -> [u8; 32] {
+    let bytes = (u128::from(sender) << 32 | u128::from(process)).to_le_bytes();
+    std::array::from_fn(|place| bytes[place % bytes.len()])
+}
+
 impl World {
     fn line(&mut self, client: u32) -> &mut Line {
-        match client {
+        let line = match client {
             NO_CLIENT => &mut self.console,
             client => &mut self.clients[client as usize].line,
+        };
+        if self.setup.sealed && line.endpoint.seal.is_none() {
+            let me = !u64::from(client);
+            line.endpoint.seal =
+                Some(Box::new(Seal::new(secrets(&[Role::Client]), me, seed_of(me, 0))));
         }
+        line
     }
 
     pub(super) fn send_to_node(&mut self, client: u32, node: u32, frame: &Frame) {

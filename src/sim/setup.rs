@@ -34,6 +34,9 @@ pub struct Setup {
     pub nodes: u32,
     /// The settings of the cluster, as in a node's configuration.
     pub cluster: ClusterTable,
+    /// Whether nodes and clients seal their datagrams.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub sealed: bool,
     /// The lengths of the core's delays.
     #[serde(default)]
     pub timers: Lengths,

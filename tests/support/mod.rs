@@ -1,7 +1,7 @@
 //! Clusters of real processes for the tests of the whole system.
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
 
-use dynamo_node::client::Client;
+use dynamo_node::client::{Bulk, Client, Key, Read, Secrets};
 use dynamo_node::config::{JoinerConfig, NodeConfig};
 use dynamo_node::local::Plan;
 use dynamo_node::wire::caller::Caller;
@@ -9,11 +9,13 @@ use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::settings::Settings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::net::{SocketAddr, UdpSocket};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+
+pub const DYNAMO: &str = env!("CARGO_BIN_EXE_dynamo");
 
 /// Long enough for a loaded machine.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -32,6 +34,8 @@ pub struct Cluster {
     folder: tempfile::TempDir,
     pub configs: Vec<NodeConfig>,
     processes: Vec<Option<Child>>,
+    /// The program with which the next node starts.
+    pub program: PathBuf,
 }
 
 impl Cluster {
@@ -47,14 +51,21 @@ impl Cluster {
 
     /// Starts a new cluster as planned, but on free ports.
     pub fn start_plan(plan: &Plan) -> Cluster {
-        // Another process may take a port before the node does. Then try other ports.
-        (0..10).find_map(|_| Cluster::try_start(plan)).expect("free ports")
+        Cluster::start_changed(plan, &|_| ())
     }
 
-    fn try_start(plan: &Plan) -> Option<Cluster> {
+    /// The same after a change of configurations or program.
+    pub fn start_changed(plan: &Plan, change: &dyn Fn(&mut Cluster)) -> Cluster {
+        // Another process may take a port before the node does. Then try other ports.
+        (0..10).find_map(|_| Cluster::try_start(plan, change)).expect("free ports")
+    }
+
+    fn try_start(plan: &Plan, change: &dyn Fn(&mut Cluster)) -> Option<Cluster> {
         let folder = tempfile::tempdir().unwrap();
         let (configs, _) = plan.on_free_ports(folder.path()).unwrap();
-        let mut cluster = Cluster { folder, processes: Vec::new(), configs };
+        let mut cluster =
+            Cluster { folder, processes: Vec::new(), configs, program: DYNAMO.into() };
+        change(&mut cluster);
         let nodes = usize::from(plan.nodes);
         for node in 0..nodes {
             cluster.write_config(&cluster.configs[node]);
@@ -78,7 +89,64 @@ impl Cluster {
 
     /// A client that only asks `node`.
     pub fn client(&self, node: usize) -> Client {
-        Client::connect(&[self.address(node)]).unwrap()
+        let client = Client::connect(&[self.address(node)]).unwrap();
+        self.secrets().iter().fold(client, Client::with_secrets)
+    }
+
+    pub fn secrets(&self) -> Option<Secrets> {
+        self.configs[0].read_secrets().unwrap()
+    }
+
+    /// Gives secrets to nodes that have not started yet.
+    pub fn seal(&mut self) {
+        self.succeeds("secrets .");
+        let file = self.folder().join("member.secrets");
+        self.configs.iter_mut().for_each(|config| config.secrets = Some(file.clone()));
+    }
+
+    pub fn bulk(&self) -> Bulk {
+        Bulk::connect(&self.addresses(), self.secrets().as_ref(), PATIENCE).unwrap()
+    }
+
+    /// A verb that asks these nodes, in their folder.
+    pub fn command(&self, words: &str) -> Command {
+        let nodes = Vec::from_iter(self.addresses().iter().map(ToString::to_string)).join(",");
+        let mut command = Command::new(DYNAMO);
+        command.args(words.split(' ')).current_dir(self.folder()).stdin(Stdio::null());
+        command.env("DYNAMO_NODES", nodes).env_remove("DYNAMO_SECRETS");
+        command
+    }
+
+    /// The output of a verb that must end with `code`.
+    #[track_caller]
+    pub fn exits(&self, code: i32, words: &str) -> String {
+        let output = self.command(words).output().unwrap();
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{words}: {said}");
+        said
+    }
+
+    #[track_caller]
+    pub fn succeeds(&self, words: &str) -> String {
+        self.exits(0, words)
+    }
+
+    /// The values of a key, sorted.
+    pub fn values(&self, node: usize, key: &str) -> Vec<String> {
+        let mut read = Read::TimedOut;
+        wait_until("a quorum", || {
+            read = self.client(node).get(&Key::from(key)).unwrap();
+            matches!(read, Read::Found { .. } | Read::NotFound { .. })
+        });
+        let Read::Found { siblings, .. } = read else { return Vec::new() };
+        let mut values =
+            Vec::from_iter(siblings.iter().filter_map(|it| Some(it.value.as_ref()?.to_string())));
+        values.sort();
+        values
+    }
+
+    pub fn counter(&self, node: usize, name: &str) -> u64 {
+        self.examine(node, Digests::Layout).counters.get(name).copied().unwrap_or(0)
     }
 
     /// The status of a node, with hashes of all its objects.
@@ -89,7 +157,7 @@ impl Cluster {
     /// The status of a node with these hashes.
     pub fn examine(&self, node: usize, digests: Digests) -> Status {
         let address = self.address(node);
-        let mut caller = Caller::towards(address).unwrap();
+        let mut caller = Caller::towards(address).unwrap().sealed(self.secrets().as_ref());
         let mut status = None;
         wait_until("a status", || {
             status = caller.examine(address, digests, Duration::from_secs(5)).unwrap();
@@ -225,7 +293,7 @@ impl Cluster {
     pub fn spawn(&mut self, node: usize, flags: &[&str]) {
         let log = File::create(self.log_file(node)).unwrap();
         let config = self.folder().join(format!("n{node}.toml"));
-        let child = Command::new(env!("CARGO_BIN_EXE_dynamo"))
+        let child = Command::new(&self.program)
             .args(["node", "--until-stdin-ends", "--config"])
             .arg(config)
             .args(flags)
@@ -265,6 +333,25 @@ impl Drop for Cluster {
 /// A free address on loopback.
 pub fn free_address() -> SocketAddr {
     UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+}
+
+pub fn free_tcp_address() -> SocketAddr {
+    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+}
+
+/// Nodes with N=3 and R=W=2 that wait long for each other, so that a loaded machine fails no request.
+pub fn patient(nodes: u16) -> Plan {
+    Plan { nodes, request_timeout_ms: 2_500, ..Plan::default() }
+}
+
+/// A process that is killed with this value.
+pub struct Running(pub Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
 }
 
 /// Runs a node that should refuse to start. Returns its exit code and error output.

@@ -20,12 +20,12 @@ mod torture;
 mod trace;
 mod web;
 
+use super::{INTERRUPTED, heed_interruptions, is_interrupted};
 use super::{fail, read, say, tell, write};
 use clap::Subcommand;
 use dynamo_models::explore::{Limits, ProcessMemory};
 use std::num::NonZeroUsize;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Verbs that search for runs in which a promise breaks, and those that simulate.
 #[derive(Subcommand)]
@@ -95,17 +95,6 @@ fn judged(is_wrong: bool, is_whole: bool) -> ExitCode {
         (false, false) => INCONCLUSIVE.into(),
         (false, true) => ExitCode::SUCCESS,
     }
-}
-
-static INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-/// Catches Ctrl-C from now on. Long work must call [`is_interrupted`] regularly and stop.
-fn heed_interruptions() -> anyhow::Result<()> {
-    Ok(ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed))?)
-}
-
-fn is_interrupted() -> bool {
-    INTERRUPTED.load(Ordering::Relaxed)
 }
 
 /// Limits of an exploration that Ctrl-C stops, with the default memory limit.

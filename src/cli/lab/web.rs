@@ -1,9 +1,9 @@
 //! `dynamo web`: serves the page of `dynamo-web` to this machine, and answers its questions.
 
 mod engine;
-mod http;
 
 use super::{INTERRUPTED, interruptible, say};
+use crate::http::{self, Request, Response};
 use crate::playground;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
@@ -11,7 +11,6 @@ use dynamo_models::explore::{Limits, Progress};
 use dynamo_web::Work;
 use dynamo_web::cluster::{Clusters, Plan};
 use dynamo_web::page::{Engine, page};
-use http::{Request, Response};
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
@@ -133,21 +132,21 @@ impl Site {
         let (name, port) = host.rsplit_once(':').unwrap_or((host, "80"));
         let is_own = ["127.0.0.1", "localhost"].contains(&name);
         if !is_own || port.parse() != Ok(self.address.port()) {
-            return Response::refusal(403, "This server answers only under its own address.");
+            return Response::plain(403, "This server answers only under its own address.");
         }
         match (&request.method[..], &request.path[..]) {
-            ("GET", "/" | "/index.html") => Response { status: 200, text: self.page.clone() },
+            ("GET", "/" | "/index.html") => Response::html(self.page.clone()),
             ("POST", "/ask") => {
                 // Pages of other sites cannot send this header.
                 let Some(turn) = request.header("Dynamo-Page") else {
-                    return Response::refusal(403, "Only the page itself may ask.");
+                    return Response::plain(403, "Only the page itself may ask.");
                 };
                 match str::from_utf8(&request.body) {
-                    Ok(question) => Response { status: 200, text: self.answer(question, turn) },
-                    Err(_) => Response::refusal(400, "This question is not UTF-8."),
+                    Ok(question) => Response::html(self.answer(question, turn)),
+                    Err(_) => Response::plain(400, "This question is not UTF-8."),
                 }
             }
-            _ => Response::refusal(404, "There is nothing here."),
+            _ => Response::plain(404, "There is nothing here."),
         }
     }
 

@@ -4,11 +4,10 @@ mod change;
 mod plan;
 mod show;
 
-use super::connect::{NODES, TIMEOUT_MS, address, examine, milliseconds};
+use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};
 use super::{fail, is_closed_output, say};
 use anyhow::{Context, Result, anyhow};
 use clap::Subcommand;
-use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::membership::{Command, Step};
 use dynamo_protocol::ring::Member;
@@ -58,6 +57,8 @@ struct Admin {
         value_parser = milliseconds()
     )]
     timeout: Duration,
+    #[command(flatten)]
+    sealing: Sealing,
     /// Print one JSON object
     #[arg(long, global = true)]
     json: bool,
@@ -178,9 +179,10 @@ impl Admin {
 
     /// The status of the node of `--node`, and the members that it knows.
     fn asked(&self, digests: Digests) -> Result<(Status, Members)> {
-        let status = examine(self.node, digests, self.timeout)?.with_context(|| {
-            format!("{} does not answer; name another node with --node", self.node)
-        })?;
+        let status =
+            self.sealing.examine(self.node, digests, self.timeout)?.with_context(|| {
+                format!("{} does not answer; name another node with --node", self.node)
+            })?;
         let members = status.members.clone().context("the cluster was not founded on a layout")?;
         Ok((status, *members))
     }
@@ -203,7 +205,7 @@ impl Admin {
     /// The status of the node at a member's address, which may be another node now.
     fn examine_member(&self, member: &Member) -> Result<Option<Status>> {
         let Ok(address) = member.address.parse() else { return Ok(None) };
-        examine(address, Digests::Nothing, self.timeout)
+        self.sealing.examine(address, Digests::Nothing, self.timeout)
     }
 
     fn print(&self, json: &Value, text: &str) -> Result<ExitCode> {
@@ -215,7 +217,7 @@ impl Admin {
     }
 
     fn tell(&self, command: &Command) -> Result<()> {
-        let mut caller = Caller::towards(self.node).context("cannot make a socket")?;
+        let mut caller = self.sealing.caller(self.node)?;
         let told = caller.command(self.node, command, self.timeout);
         match told.context("cannot ask the node")? {
             Some(Ok(())) => Ok(()),

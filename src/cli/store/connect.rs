@@ -1,9 +1,9 @@
-//! The options that get, put and delete share: the nodes to ask, and the place of contexts.
+//! The options that clients share: the nodes to ask, the secrets, and the place of contexts.
 
 use crate::contexts::Contexts;
 use anyhow::{Context, Result};
 use clap::builder::{RangedU64ValueParser, TypedValueParser};
-use dynamo_node::client::Client;
+use dynamo_node::client::{Bulk, Client, Secrets};
 use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_node::wire::resolve;
 use dynamo_node::wire::status::{Digests, Status};
@@ -19,7 +19,14 @@ pub(super) const NODES: [&str; 5] =
 pub(super) const TIMEOUT_MS: &str = "3000";
 
 #[derive(clap::Args)]
-pub(super) struct ConnectArgs {
+pub(super) struct Sealing {
+    /// A file of `dynamo secrets`, if the nodes have one
+    #[arg(long, value_name = "FILE", env = "DYNAMO_SECRETS", global = true, value_parser = secrets)]
+    pub(super) secrets: Option<Secrets>,
+}
+
+#[derive(clap::Args)]
+pub(super) struct Contact {
     /// Nodes to ask, one after the other until one answers
     #[arg(
         long = "node",
@@ -31,7 +38,18 @@ pub(super) struct ConnectArgs {
         value_parser = address,
         default_values = NODES
     )]
-    nodes: Vec<SocketAddr>,
+    pub(super) nodes: Vec<SocketAddr>,
+    /// Time to wait for an answer, in milliseconds
+    #[arg(long = "timeout-ms", value_name = "MS", default_value = TIMEOUT_MS, value_parser = milliseconds())]
+    pub(super) timeout: Duration,
+    #[command(flatten)]
+    pub(super) sealing: Sealing,
+}
+
+#[derive(clap::Args)]
+pub(super) struct ConnectArgs {
+    #[command(flatten)]
+    contact: Contact,
     /// Quorum of this request: strict counts the key's top N nodes only, sloppy also fallbacks that
     /// stand in for them [default: that of the cluster]
     #[arg(long)]
@@ -39,9 +57,6 @@ pub(super) struct ConnectArgs {
     /// Name the replicas that answered
     #[arg(long, short)]
     pub(super) verbose: bool,
-    /// Time to wait for an answer, in milliseconds
-    #[arg(long = "timeout-ms", value_name = "MS", default_value = TIMEOUT_MS, value_parser = milliseconds())]
-    timeout: Duration,
     /// Print one JSON object
     #[arg(long)]
     pub(super) json: bool,
@@ -66,31 +81,54 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     Ok(address)
 }
 
-/// The status of the node at `address`, or `None` if it does not answer.
-pub(super) fn examine(
-    address: SocketAddr,
-    digests: Digests,
-    timeout: Duration,
-) -> Result<Option<Status>> {
-    let mut caller = Caller::towards(address).context("cannot make a socket")?;
-    // The question or the answer may be lost: ask again until the deadline.
-    let patience = match digests {
-        Digests::Layout | Digests::Nothing => timeout.min(PING_TIMEOUT),
-        Digests::Roots | Digests::Objects => timeout,
-    };
-    let deadline = Instant::now() + timeout;
-    loop {
-        let status = caller.examine(address, digests, patience).context("cannot ask the node")?;
-        if status.is_some() || Instant::now() >= deadline {
-            return Ok(status);
+fn secrets(file: &str) -> Result<Secrets, String> {
+    Secrets::read(file.as_ref()).map_err(|error| format!("{error:#}"))
+}
+
+impl Sealing {
+    pub(super) fn caller(&self, node: SocketAddr) -> Result<Caller> {
+        Ok(Caller::towards(node).context("cannot make a socket")?.sealed(self.secrets.as_ref()))
+    }
+
+    /// The status of the node at `address`, or `None` if it does not answer.
+    pub(super) fn examine(
+        &self,
+        address: SocketAddr,
+        digests: Digests,
+        timeout: Duration,
+    ) -> Result<Option<Status>> {
+        let mut caller = self.caller(address)?;
+        // The question or the answer may be lost: ask again until the deadline.
+        let patience = match digests {
+            Digests::Layout | Digests::Nothing => timeout.min(PING_TIMEOUT),
+            Digests::Roots | Digests::Objects => timeout,
+        };
+        let deadline = Instant::now() + timeout;
+        loop {
+            let status =
+                caller.examine(address, digests, patience).context("cannot ask the node")?;
+            if status.is_some() || Instant::now() >= deadline {
+                return Ok(status);
+            }
         }
+    }
+}
+
+impl Contact {
+    pub(super) fn bulk(&self) -> Result<Bulk> {
+        Bulk::connect(&self.nodes, self.sealing.secrets.as_ref(), self.timeout)
+    }
+
+    pub(super) fn client(&self) -> Result<Client> {
+        let client =
+            Client::connect(&self.nodes).context("cannot connect")?.with_timeout(self.timeout);
+        Ok(self.sealing.secrets.iter().fold(client, Client::with_secrets))
     }
 }
 
 impl ConnectArgs {
     pub(super) fn client(&self) -> Result<Client> {
-        let client = Client::connect(&self.nodes).context("cannot connect")?;
-        let client = client.with_timeout(self.timeout);
+        let client = self.contact.client()?;
         Ok(match self.quorum {
             Some(quorum) => client.with_quorum(quorum),
             None => client,
@@ -99,11 +137,13 @@ impl ConnectArgs {
 
     /// The cluster that the nodes belong to; `None` if none of them says it.
     pub(super) fn cluster(&self) -> Option<String> {
-        let ask = |&node: &SocketAddr| examine(node, Digests::Nothing, PING_TIMEOUT).ok()??.members;
-        Some(self.nodes.iter().find_map(ask)?.membership.cluster().to_string())
+        let ask = |&node: &SocketAddr| {
+            self.contact.sealing.examine(node, Digests::Nothing, PING_TIMEOUT).ok()??.members
+        };
+        Some(self.contact.nodes.iter().find_map(ask)?.membership.cluster().to_string())
     }
 
     pub(super) fn contexts(&self, key: &str) -> Contexts {
-        Contexts::new(self.context.as_deref(), !self.no_context, &self.nodes, key)
+        Contexts::new(self.context.as_deref(), !self.no_context, &self.contact.nodes, key)
     }
 }

@@ -132,7 +132,9 @@ fn print(read: &Read, into: Option<&Path>, verbose: bool) -> Result<()> {
         Read::QuorumUnavailable { got, need } => {
             tell(format_args!("quorum unavailable: {got} of {need} replicas answered"));
         }
-        Read::TimedOut => tell("timed out: no node answered; is the cluster running?"),
+        Read::TimedOut => {
+            tell("timed out: no node answered; is the cluster running, and with the same secrets?")
+        }
     }
     if let Read::Found { replicas, .. } | Read::NotFound { replicas, .. } = read
         && let Some(text) = replicas::worth_telling(replicas, verbose)
@@ -155,14 +157,15 @@ fn write_files(folder: &Path, siblings: &[Written]) -> Result<()> {
     Ok(())
 }
 
-/// The value as one line: control characters and bytes that are no text are escaped.
 fn line(written: &Written) -> String {
-    let Some(value) = &written.value else {
-        return "(deleted)".into();
-    };
-    match std::str::from_utf8(&value.0) {
+    written.value.as_ref().map_or_else(|| "(deleted)".into(), |value| escaped(&value.0))
+}
+
+/// A key or value as one line: control characters and bytes that are no text are escaped.
+pub(super) fn escaped(bytes: &[u8]) -> String {
+    match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains('\\') && visible(text) == text => text.into(),
-        _ => value.0.escape_ascii().to_string(),
+        _ => bytes.escape_ascii().to_string(),
     }
 }
 

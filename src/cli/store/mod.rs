@@ -1,6 +1,8 @@
 //! The verbs of a production node: they run nodes and ask them.
 
 pub(super) mod admin;
+pub(super) mod bench;
+pub(super) mod bulk;
 pub(super) mod cluster;
 mod connect;
 pub(super) mod get;
@@ -8,11 +10,20 @@ mod motion;
 pub(super) mod node;
 pub(super) mod put;
 mod replicas;
+pub(super) mod resp;
 pub(super) mod ring;
+pub(super) mod secrets;
 pub(super) mod status;
 
 use super::{fail, is_closed_output, say, say_bytes, table, tell, visible, write};
 
 fn percent(share: f64) -> String {
     format!("{:.2} %", 100.0 * share)
+}
+
+/// Lets this process open as many files as the system allows. Often it may open 1,024, and each client takes several.
+fn allow_many_files() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let limit = getrlimit(Resource::Nofile);
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
 }

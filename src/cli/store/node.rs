@@ -1,13 +1,18 @@
 //! `dynamo node`: one node of a cluster.
 
-use super::tell;
+mod monitor;
+
+use super::{allow_many_files, tell};
 use anyhow::{Context, Result};
-use dynamo_node::Server;
 use dynamo_node::config::NodeConfig;
 use dynamo_node::disk::Disk;
+use dynamo_node::{NodeError, Server};
+use std::fmt::Display;
 use std::io::Read;
+use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::{Arc, OnceLock};
 
 /// Run one node.
 ///
@@ -35,9 +40,11 @@ Start it with --bootstrap. It serves no clients until `dynamo admin join` and `c
 
 [cluster] has the settings that `dynamo cluster --help` lists. These cannot change after the first
 start: n, r, w, quorum, versioning, strategy, partitions, tokens, and the [[nodes]]. The others can
-change at any start. To change the former, start a new cluster and copy each key:
-  dynamo get KEY --node OLD > value && dynamo put KEY --file value --node NEW
+change at any start. To change the former, start a new cluster and move the data:
+  dynamo export - --node OLD | dynamo import - --node NEW
 
+`secrets = "member.secrets"` seals all datagrams (`dynamo secrets --help`).
+`metrics = "127.0.0.1:9400"` serves /metrics, /livez and /readyz.
 Other keys: listen, allow-remote, request-timeout-ms, straggler-timeout-ms, handoff-ms, retry-ms,
 exchange-ms, reap-ms, flush-ms, reserve-mib, journal, journal-mib, gossip-ms, gossip, settle-ms;
 weight and zone in [[nodes]] and [joiner]; for tests latency, and in [faults] loss, duplicate,
@@ -64,28 +71,50 @@ pub(crate) struct NodeArgs {
     /// Folder for a journal, which `dynamo audit` compares with the core
     #[arg(long, value_name = "DIR")]
     journal: Option<PathBuf>,
+    /// Listen beyond loopback without `secrets`: whoever reaches the port can read and write everything
+    #[arg(long)]
+    insecure: bool,
+    /// Write the log as one JSON object a line
+    #[arg(long)]
+    json: bool,
     /// End with standard input, so that a child does not outlive its parent
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
 }
 
 pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
-    log();
-    let mut config = NodeConfig::read(&args.config)?;
+    log(args.json);
+    allow_many_files();
+    let mut config = NodeConfig::read_allowing(&args.config, args.insecure)?;
     config.journal = args.journal.or(config.journal);
     // `dynamo cluster` prints this once for all of its nodes.
-    if !args.until_stdin_ends {
+    if !args.until_stdin_ends && !args.json {
         let nodes = config.nodes.len() + usize::from(config.joiner.is_some());
         tell(config.cluster.promises(nodes as u32));
         tell(format_args!("to see why: dynamo promises --config {}", args.config.display()));
+    }
+    let failed = |error: &dyn Display| {
+        match args.json {
+            true => tracing::error!(node = config.name(), "{error}"),
+            false => tell(format_args!("error: node {}: {error}", config.name())),
+        }
+        Ok(ExitCode::FAILURE)
+    };
+    let probe = Arc::new(OnceLock::new());
+    if let Some(address) = config.metrics {
+        match TcpListener::bind(address) {
+            Ok(listener) => monitor::serve(listener, probe.clone()),
+            Err(error) => return failed(&NodeError::Listen(address, error)),
+        }
     }
     if args.restored {
         Disk::open(&config.data)?.disown()?;
     }
     let server = match Server::open(&config, args.bootstrap) {
         Ok(server) => server,
-        Err(error) => return Ok(failed(&config, &error)),
+        Err(error) => return failed(&error),
     };
+    probe.get_or_init(|| server.probe());
     let stopper = server.stopper();
     ctrlc::set_handler(move || stopper.stop()).context("cannot listen for Ctrl-C")?;
     if args.until_stdin_ends {
@@ -96,28 +125,22 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
         });
     }
     match server.run() {
-        Ok(counters) => {
-            tell(format_args!("counters {counters}"));
-            Ok(ExitCode::SUCCESS)
-        }
-        Err(error) => Ok(failed(&config, &error)),
+        Ok(counters) if args.json => tracing::info!(node = config.name(), %counters, "ended"),
+        Ok(counters) => tell(format_args!("counters {counters}")),
+        Err(error) => return failed(&error),
     }
-}
-
-fn failed(config: &NodeConfig, error: &dynamo_node::NodeError) -> ExitCode {
-    tell(format_args!("error: node {}: {error}", config.name()));
-    ExitCode::FAILURE
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Logs go to standard error; `DYNAMO_LOG=debug` shows more of them.
-fn log() {
+fn log(json: bool) {
     let level = std::env::var("DYNAMO_LOG").ok().and_then(|level| level.parse().ok());
-    tracing_subscriber::fmt()
+    let log = tracing_subscriber::fmt()
         .with_max_level(level.unwrap_or(tracing_subscriber::filter::LevelFilter::INFO))
         .with_writer(std::io::stderr)
         .with_ansi(false)
         .with_target(false)
         // A closed standard error does not end the node.
-        .log_internal_errors(false)
-        .init();
+        .log_internal_errors(false);
+    if json { log.json().flatten_event(true).init() } else { log.init() }
 }

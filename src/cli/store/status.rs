@@ -1,6 +1,6 @@
 //! `dynamo status`: the state of nodes.
 
-use super::connect::{NODES, TIMEOUT_MS, address, examine, milliseconds};
+use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};
 use super::{say, tell};
 use crate::hex;
 use anyhow::{Result, anyhow};
@@ -45,12 +45,15 @@ pub(crate) struct StatusArgs {
     /// Print one JSON object
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    sealing: Sealing,
 }
 
 pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
     let digests = if args.deep { Digests::Objects } else { Digests::Roots };
-    let ask = |&node: &SocketAddr| anyhow::Ok((node, examine(node, digests, args.timeout)?));
-    let nodes = if args.nodes.is_empty() { members()? } else { args.nodes };
+    let ask =
+        |&node: &SocketAddr| anyhow::Ok((node, args.sealing.examine(node, digests, args.timeout)?));
+    let nodes = if args.nodes.is_empty() { members(&args.sealing)? } else { args.nodes };
     let all: Vec<(SocketAddr, Option<Status>)> = nodes.iter().map(ask).collect::<Result<_>>()?;
     let absent = all.iter().filter(|(_, status)| status.is_none()).count();
     let there = all.iter().filter_map(|(_, status)| status.clone());
@@ -67,7 +70,7 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
 }
 
 /// The addresses of all members, as the first node that answers knows them.
-fn members() -> Result<Vec<SocketAddr>> {
+fn members(sealing: &Sealing) -> Result<Vec<SocketAddr>> {
     let given = std::env::var("DYNAMO_NODES").unwrap_or_default();
     let known = match given.is_empty() {
         true => NODES.to_vec(),
@@ -79,7 +82,7 @@ fn members() -> Result<Vec<SocketAddr>> {
     let known: Vec<SocketAddr> = known.collect::<Result<_>>()?;
     for &node in &known {
         if let Some(Status { members: Some(its), .. }) =
-            examine(node, Digests::Nothing, PING_TIMEOUT)?
+            sealing.examine(node, Digests::Nothing, PING_TIMEOUT)?
         {
             let addresses = its.membership.members().map(|member| member.address.parse());
             return Ok(addresses.collect::<Result<_, _>>()?);

@@ -15,11 +15,15 @@
 // Programs of others are written against this.
 #![warn(missing_docs)]
 
+mod bulk;
 mod outcome;
 mod recorder;
 mod routing;
 mod session;
 
+pub use crate::wire::scan::{Copies, Span};
+pub use crate::wire::seal::Secrets;
+pub use bulk::Bulk;
 pub use dynamo_protocol::config::Quorum;
 pub use dynamo_protocol::ids::{Key, Value};
 pub use dynamo_protocol::versions::Context;
@@ -95,6 +99,13 @@ impl Client {
     #[must_use]
     pub fn with_timeout(mut self, timeout: Duration) -> Client {
         self.timeout = timeout;
+        self
+    }
+
+    /// Seals all datagrams. A cluster with secrets answers no other client, and one without does not answer this one.
+    #[must_use]
+    pub fn with_secrets(mut self, secrets: &Secrets) -> Client {
+        self.caller = self.caller.sealed(Some(secrets));
         self
     }
 
@@ -327,6 +338,12 @@ impl Client {
             routing.compare(node, view, Instant::now());
         }
         Ok(Some(answer))
+    }
+
+    /// Makes the ids of further requests higher than `id`, so that readers can tell which of two siblings came later. Does
+    /// nothing if `id` lies further in the future than nodes allow.
+    pub fn continue_after(&mut self, id: RequestId) {
+        self.session.pass(id.client);
     }
 
     /// The id of the latest request. Reads name a version by the id of its put.

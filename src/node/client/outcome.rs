@@ -60,7 +60,9 @@ pub enum PutError {
     #[error("not applied: {0}")]
     Refused(Refusal),
     /// No node answered a ping, so the put was not sent.
-    #[error("not applied: none of the nodes answers; is the cluster running?")]
+    #[error(
+        "not applied: none of the nodes answers; is the cluster running, and with the same secrets?"
+    )]
     NobodyThere,
     /// The socket failed before the put was sent.
     #[error("not applied: the socket failed: {0}")]

@@ -73,6 +73,14 @@ impl Session {
         }
     }
 
+    /// Continues as a session that is not before `other`, unless nodes would refuse that one.
+    pub(super) fn pass(&mut self, other: ClientId) {
+        let begins = self.now_ms().max(session_started_ms(other) + 1);
+        if self.id.client < other && begins < self.now_ms() + 2 * SPREAD_MS {
+            self.id = RequestId { client: beginning_at(begins), sequence: 0 };
+        }
+    }
+
     /// The corrected time.
     fn now_ms(&self) -> u64 {
         now_ms().saturating_add_signed(self.correction_ms)

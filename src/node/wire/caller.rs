@@ -1,6 +1,7 @@
 //! The socket of a client: sends one request at a time to a node, and waits for the answer.
 
 use super::codec::{Frame, Refused};
+use super::seal::{Seal, Secrets};
 use super::status::{Digests, Status};
 use crate::socket::{Received, Socket};
 use dynamo_protocol::ids::NodeId;
@@ -45,6 +46,14 @@ impl Caller {
         poll.registry().register(&mut socket.udp, Token(0), Interest::READABLE)?;
         let (endpoint, frames) = (Endpoint::new(rand::random(), QUEUE_BYTES), VecDeque::new());
         Ok(Caller { endpoint, socket, poll, started: Instant::now(), frames })
+    }
+
+    /// Seals all datagrams with these secrets, if there are any.
+    #[must_use]
+    pub fn sealed(mut self, secrets: Option<&Secrets>) -> Caller {
+        let seal = |secrets: &Secrets| Seal::new(secrets.clone(), rand::random(), rand::random());
+        self.endpoint.seal = secrets.map(seal).map(Box::new);
+        self
     }
 
     pub fn address(&self) -> Result<SocketAddr> {

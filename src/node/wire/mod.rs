@@ -2,7 +2,7 @@
 
 pub mod caller;
 
-pub use dynamo_shell::wire::{codec, last_session_of, status};
+pub use dynamo_shell::wire::{codec, last_session_of, scan, seal, status};
 
 /// [`dynamo_shell::wire::fragments`], by this machine's clock.
 pub mod fragments {

@@ -129,6 +129,10 @@ impl Node {
             Input::Operator(command) => self.command(command),
             Input::Clock { latest } => sessions::clock_shows(&mut self.base, latest),
             Input::Mark => self.raise_marks(),
+            Input::Import { key, object } => {
+                self.reaper.has_moved(&key, &object);
+                replica::import(&mut self.base, &key, &object);
+            }
         }
         if self.base.incarnation.is_some() && !self.is_verifying() {
             self.advance_change();

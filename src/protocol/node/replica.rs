@@ -1,8 +1,9 @@
 //! What an owner of a key, or a fallback in its place, does for other coordinators (paper §4.5, §4.6).
 
 use super::base::{Base, Place};
-use crate::door::Ignored;
+use crate::door::{Ignored, Note};
 use crate::ids::{Key, NodeId, RequestId};
+use crate::limits::MAX_KEY_BYTES;
 use crate::message::AnyLayout;
 use crate::store::Durability;
 use crate::versions::Object;
@@ -39,4 +40,15 @@ pub(super) fn repair(base: &mut Base, key: &Key, object: &Object) {
         return base.ignore(Ignored::NotAReplica);
     }
     base.merge_sent(Place::Own, key, object, base.usual_durability());
+}
+
+/// An operator brings an object. It is merged like a repair, but durably: no other node may have it.
+pub(super) fn import(base: &mut Base, key: &Key, object: &Object) {
+    if key.0.len() > MAX_KEY_BYTES {
+        base.ignore(Ignored::KeyTooLong);
+    } else if !base.owns(key) {
+        base.ignore(Ignored::NotAReplica);
+    } else if base.merge_sent(Place::Own, key, object, Durability::Durable) {
+        base.note(Note::Imported);
+    }
 }

@@ -231,6 +231,19 @@ impl Object {
         }
     }
 
+    /// Replaces the values of the siblings in their order, and returns the old ones. Tombstones stay. If `values` are too
+    /// few, the other siblings get empty ones.
+    pub fn replace_values(&mut self, values: Vec<Value>) -> Vec<Value> {
+        let siblings: Vec<&mut Written> = match self {
+            Object::Dotted(object) => object.siblings.iter_mut().map(|(_, it)| it).collect(),
+            Object::Clocked(Clocked(siblings)) => siblings.iter_mut().map(|(_, it)| it).collect(),
+            Object::Register(Register(latest)) => latest.iter_mut().map(|(_, it)| it).collect(),
+        };
+        let mut values = values.into_iter();
+        let swap = |old| core::mem::replace(old, values.next().unwrap_or(Value(Vec::new())));
+        siblings.into_iter().filter_map(|written| written.value.as_mut()).map(swap).collect()
+    }
+
     pub fn value_bytes(&self) -> usize {
         self.siblings().filter_map(|written| written.value.as_ref()).map(|v| v.0.len()).sum()
     }

@@ -3,6 +3,7 @@
 //! The id of a client's session holds the time at which it began, by the client's clock, which may be wrong.
 
 use super::Shell;
+use crate::admission::Waiting;
 use crate::wire::codec::{Frame, Refused};
 use crate::wire::{MAX_SESSION_LEAD_MS, last_session_of, session_started_ms};
 use dynamo_protocol::door::Input;
@@ -19,24 +20,31 @@ impl Shell {
         if is_put && self.refuses_session(address, id) {
             return;
         }
-        if !self.node.is_pending(id) {
-            self.clients.insert(id, address);
-        }
-        let input = if self.closes.is_some() || self.endpoint.is_busy(address, is_put) {
-            self.endpoint.counters.count("refused-busy");
-            Input::Overload(request)
-        } else {
-            Input::Client { request, ambient: self.ambient() }
-        };
+        let is_allowed = self.node.is_pending(id)
+            || self.admission.begin(id, address, &request.key, is_put, self.began);
+        let input =
+            if !is_allowed || self.closes.is_some() || self.endpoint.is_busy(address, is_put) {
+                self.endpoint.counters.count("refused-busy");
+                Input::Overload(request)
+            } else {
+                Input::Client { request, ambient: self.ambient() }
+            };
         self.step(input);
         if !self.node.is_pending(id) {
-            self.clients.remove(&id);
+            self.admission.end(id);
         }
     }
 
     /// Answers a client. If the result of a get does not fit into the send queue, the client gets a refusal
     /// instead.
-    pub(super) fn reply(&mut self, address: SocketAddr, id: RequestId, answer: Answer) {
+    pub(super) fn reply(&mut self, id: RequestId, answer: Answer) {
+        let Some(waiting @ Waiting { address, is_put, .. }) = self.admission.end(id) else {
+            return;
+        };
+        self.requests[usize::from(is_put)].count(&answer);
+        if !matches!(answer, Answer::Refused(_)) {
+            self.answered.push(waiting);
+        }
         let is_read = matches!(answer, Answer::Found { .. } | Answer::NotFound { .. });
         let view = self.node.view();
         let reply = Frame::Reply { id, view, answer };
@@ -44,6 +52,15 @@ impl Shell {
         if refused == Some(Refused::QueueFull) && is_read {
             let answer = Answer::Refused(Refusal::Busy);
             self.send_to(address, &Frame::Reply { id, view, answer });
+        }
+    }
+
+    /// The answers of this turn leave now: measures how long they took.
+    pub(super) fn measure_answers(&mut self) {
+        for Waiting { is_put, since, .. } in self.answered.drain(..) {
+            let latency = self.now.at.saturating_sub(since);
+            self.admission.answered(latency);
+            self.requests[usize::from(is_put)].took(latency);
         }
     }
 

@@ -1,6 +1,7 @@
 //! Carries out the effects of the core: queues frames, sets timers, counts notes.
 
 use super::{Shell, chance};
+use crate::admission::MAX_PAUSE;
 use crate::counters;
 use crate::names::debugged;
 use crate::wire::codec::Frame;
@@ -16,11 +17,7 @@ impl Shell {
                     let frame = Frame::Peer { from: self.node.id(), view, message };
                     self.send(to, &frame);
                 }
-                Effect::Reply { id, answer } => {
-                    if let Some(address) = self.clients.remove(&id) {
-                        self.reply(address, id, answer);
-                    }
-                }
+                Effect::Reply { id, answer } => self.reply(id, answer),
                 Effect::SetTimer { timer: Timer::Gossip(peer), .. } => self.gossip.add(peer),
                 Effect::CancelTimer(Timer::Gossip(peer)) => _ = self.gossip.remove(peer),
                 Effect::SetTimer { timer, delay } => self.set_timer(timer, delay),
@@ -33,7 +30,9 @@ impl Shell {
     pub(super) fn set_timer(&mut self, timer: Timer, delay: Delay) {
         let random = &mut self.random;
         let length = self.delays.of(&self.node, timer, delay, || chance(random));
-        self.timers.set(timer, self.now.at + length);
+        // Under load, replicas compare their copies half as often.
+        let yields = delay == Delay::Exchange && self.admission.pause == MAX_PAUSE;
+        self.timers.set(timer, self.now.at + if yields { length * 2 } else { length });
     }
 
     pub(super) fn send(&mut self, to: NodeId, frame: &Frame) {

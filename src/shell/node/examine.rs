@@ -2,13 +2,14 @@
 //! number of records.
 
 use super::Shell;
+use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{DISK_FULL, Digests, Members, Status};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::RangeId;
-use dynamo_protocol::store::{Record, RecordKey, records_from};
+use dynamo_protocol::store::{Record, RecordKey, first_from, records_from};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -30,6 +31,42 @@ pub(super) struct Examination {
 }
 
 impl Shell {
+    /// The figures that need no counting of records.
+    pub fn metrics(&self) -> Metrics {
+        let (node, flag) = (&self.node, f64::from);
+        let reasons = [
+            (self.closes.is_some(), "stopping"),
+            (node.is_verifying(), "starting"),
+            (!node.is_member(), "no member"),
+            (node.is_refilling(), "refilling"),
+            (node.store().is_full(), "disk full"),
+        ];
+        let unready = reasons.into_iter().find(|(is, _)| *is).map(|(_, why)| why);
+        let first = RecordKey::Hint { home: NodeId(0), key: Key::default() };
+        let has_hints =
+            matches!(first_from(node.store(), first), Some((RecordKey::Hint { .. }, _)));
+        let gauges = vec![
+            ("ready", "Whether /readyz succeeds.", flag(unready.is_none())),
+            ("refilling", "Whether the node still fetches copies.", flag(node.is_refilling())),
+            (
+                "disk_full",
+                "Whether puts are refused for want of room.",
+                flag(node.store().is_full()),
+            ),
+            ("has_hints", "Whether writes for other nodes wait here.", flag(has_hints)),
+            ("suspects", "Nodes that did not answer in time.", node.suspects().count() as f64),
+            ("pending_requests", "Requests under way.", node.pending().count() as f64),
+            ("layout_version", "The layout that the node acts on.", node.view().version as f64),
+            ("allowed_requests", "Of one address or key at once.", self.admission.allowance as f64),
+            (
+                "bulk_pause_seconds",
+                "Between two pieces of bulk work.",
+                self.admission.pause.as_secs_f64(),
+            ),
+        ];
+        Metrics { unready, gauges, requests: self.requests, counters: self.counters().clone() }
+    }
+
     /// Begins to answer a status request. Drops it if another one is in progress, or if this turn has begun
     /// one already: the client asks again.
     pub(super) fn examine(&mut self, address: SocketAddr, nonce: u64, digests: Digests) {

@@ -51,7 +51,7 @@ impl Shell {
     /// Another node knows that the disk is old. With `reap = "on"` the node ends instead, and says so then.
     pub(super) fn tell_old_disk(&mut self) {
         // The core has dropped their requests, as in a crash.
-        self.clients.clear();
+        self.admission.end_all();
         if !self.config.settings().reap {
             tracing::warn!(
                 "the data of {} is a restored copy, or new in place of a lost one: another node knows that {0} has answered for more. It keeps its \

@@ -13,26 +13,30 @@
 //! So the shell alone decides what may leave before the commit: nothing that rests on a write. If the commit fails, the
 //! driver ends.
 
+mod bulk;
 mod clients;
 mod commands;
 mod effects;
 mod examine;
+mod frames;
 mod marks;
 mod peers;
 
 use crate::addresses::AddressBook;
+use crate::admission::{Admission, Waiting};
 use crate::counters::Counters;
 use crate::delays::{Delays, Lengths};
 use crate::gossip::{GossipClock, Pace};
+use crate::metrics::Requests;
 use crate::names::named;
 use crate::timers::Timers;
 use crate::wire::codec::{Datagram, Frame};
 use crate::wire::endpoint::Endpoint;
+use crate::wire::seal::{Seal, Secrets};
 use commands::Answers;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Timer};
-use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
@@ -85,8 +89,14 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// Frames of this turn that are not handled yet.
     inbox: VecDeque<(SocketAddr, Frame)>,
     book: AddressBook,
-    /// The address to send each pending request's answer to.
-    clients: BTreeMap<RequestId, SocketAddr>,
+    /// Frames that ask for bulk work, and wait for its pause to end.
+    deferred: VecDeque<(SocketAddr, Frame)>,
+    /// The pending requests of clients.
+    admission: Admission,
+    /// Requests whose answers wait for the commit.
+    answered: Vec<Waiting>,
+    /// The gets and the puts that were answered.
+    requests: [Requests; 2],
     timers: Timers<Duration>,
     delays: Delays,
     gossip: GossipClock<Duration>,
@@ -140,7 +150,10 @@ impl<S: Store> Shell<S> {
             endpoint,
             inbox: VecDeque::new(),
             book,
-            clients: BTreeMap::new(),
+            deferred: VecDeque::new(),
+            admission: Admission::new(Duration::from_millis(lengths.request_timeout_ms)),
+            answered: Vec::new(),
+            requests: Default::default(),
             timers: Timers::default(),
             delays: Delays::new(lengths),
             gossip: GossipClock::new(pace, slow, first),
@@ -203,6 +216,13 @@ impl<S: Store> DerefMut for Shell<S> {
 }
 
 impl Shell {
+    /// Seals every datagram from now on, and refuses others. See [`Seal::new`] for the seed.
+    pub fn seal(&mut self, secrets: Secrets, seed: [u8; 32]) {
+        let mut seal = Seal::new(secrets, self.node.id().0, seed);
+        seal.members = Some(self.book.places());
+        self.endpoint.seal = Some(Box::new(seal));
+    }
+
     pub fn counters(&self) -> &Counters {
         &self.endpoint.counters
     }
@@ -243,13 +263,15 @@ impl Shell {
     /// Handles the oldest frame that waits; `false` if there is none. The order matters: a reaper's question must not
     /// overtake an object.
     pub fn handle_next(&mut self) -> bool {
-        self.inbox.pop_front().map(|(from, frame)| self.frame(from, frame)).is_some()
+        self.inbox.pop_front().map(|(from, frame)| self.admit(from, frame)).is_some()
     }
 
     /// Does what is due. Comes after all datagrams of the turn, so that an answer that has arrived counts although its
     /// timeout has passed. `is_drained` says that no datagram is left to be received.
     pub fn tick(&mut self, is_drained: bool) {
         while self.handle_next() {}
+        self.admission.adjust(self.now.at);
+        self.serve_deferred();
         self.fire_timers(is_drained);
         self.gossip();
         self.examine_on();
@@ -259,6 +281,7 @@ impl Shell {
     /// The turn is committed: lets its frames leave. `at` is the time after the commit.
     pub fn release(&mut self, at: Duration) {
         self.now.at = at;
+        self.measure_answers();
         self.endpoint.release(at);
     }
 
@@ -274,7 +297,8 @@ impl Shell {
         }
         let marks = (!self.node.is_verifying()).then(|| self.marks.deadline());
         let timers = [self.timers.next_deadline(), self.gossip.next_deadline()];
-        let others = [self.endpoint.next_deadline(), self.closes, marks];
+        let bulk = self.deferred.front().map(|_| self.admission.next_bulk);
+        let others = [self.endpoint.next_deadline(), self.closes, marks, bulk];
         timers.into_iter().chain(others).flatten().min()
     }
 
@@ -285,7 +309,7 @@ impl Shell {
 
     /// Whether a node that closes has answered all its clients. `is_drained`: see [`Shell::tick`].
     pub fn has_closed(&self, is_drained: bool) -> bool {
-        let is_done = self.clients.is_empty() && is_drained;
+        let is_done = self.admission.is_idle() && is_drained;
         self.closes.is_some_and(|end| is_done || self.now.at >= end)
     }
 
@@ -325,6 +349,9 @@ impl Shell {
         let was_inside = self.book.is_inside();
         if self.book.learn(membership) {
             self.endpoint.trusted = Some(self.book.trusted());
+            if let Some(seal) = &mut self.endpoint.seal {
+                seal.members = Some(self.book.places());
+            }
             tracing::info!(
                 "{} knows of {}",
                 self.me.name,
@@ -334,39 +361,6 @@ impl Shell {
                 tracing::warn!("{} is no member any more: it refuses requests", self.me.name);
             }
             self.gossip.stir(self.now.at);
-        }
-    }
-
-    fn frame(&mut self, address: SocketAddr, frame: Frame) {
-        match frame {
-            Frame::Request(request) => self.request(address, request),
-            Frame::Peer { from, .. } if from == self.node.id() => {
-                self.endpoint.counters.count("refused-spoofed");
-            }
-            Frame::Peer { from, view, message } => {
-                if !self.book.believes(from, address, &message) {
-                    return self.refuse_address(from, address);
-                }
-                if matches!(message, Message::AnyLayout(AnyLayout::Forward(_))) {
-                    self.endpoint.counters.count("forwarded-puts");
-                }
-                let ambient = self.ambient();
-                self.delays.heard(from, &mut self.timers, self.now.at);
-                self.step(Input::Peer { from, view, message, ambient });
-            }
-            // The node is not there yet: it does not know whether its disk is old.
-            Frame::Ping { .. } | Frame::Examine { .. } | Frame::Command { .. }
-                if self.node.is_verifying() => {}
-            Frame::Ping { nonce } => {
-                let (node, clock_ms) = (self.node.id(), self.now.clock_us / 1000);
-                self.send_to(address, &Frame::Pong { nonce, node, clock_ms });
-            }
-            Frame::Examine { nonce, digests } => self.examine(address, nonce, digests),
-            Frame::Pong { nonce, node, .. } => self.pong(address, nonce, node),
-            Frame::Command { nonce, command } => self.command(address, nonce, *command),
-            Frame::Reply { .. } | Frame::Examined { .. } | Frame::Obeyed { .. } => {
-                self.endpoint.counters.count("refused-unexpected");
-            }
         }
     }
 
@@ -389,7 +383,8 @@ impl Shell {
         let done = self.offers.follow(&effects.0);
         self.perform(effects);
         for home in done {
-            self.timers.bring_forward(Timer::Handoff(home), self.now.at);
+            self.admission.bulk(self.now.at);
+            self.timers.bring_forward(Timer::Handoff(home), self.admission.next_bulk);
         }
     }
 }

@@ -17,15 +17,17 @@
 //! A datagram with `count` 0 is an [`Acknowledgement`] for the frame `message id`: `index` is the first
 //! missing piece, and the bits after the header stand for the pieces after it.
 //!
-//! The checksum finds damage, not forgeries. There is no authentication.
+//! The checksum finds damage, not forgeries. Those are the job of [`super::seal`].
 
+use super::scan::{Page, Scan};
 use super::status::{Digests, Status};
 use crate::leg::Leg;
 use dynamo_protocol::encoding::{self, USUAL_BYTES};
-use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::membership::{Command, View};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Request};
 use dynamo_protocol::named;
+use dynamo_protocol::versions::Object;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
@@ -72,14 +74,54 @@ const MAGIC: [u8; 3] = *b"dyn";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Frame {
     Request(Request),
-    Peer { from: NodeId, view: View, message: Message },
-    Reply { id: RequestId, view: View, answer: Answer },
-    Ping { nonce: u64 },
-    Pong { nonce: u64, node: NodeId, clock_ms: u64 },
-    Examine { nonce: u64, digests: Digests },
-    Examined { nonce: u64, status: Box<Status> },
-    Command { nonce: u64, command: Box<Command> },
-    Obeyed { nonce: u64, result: Result<(), String> },
+    Peer {
+        from: NodeId,
+        view: View,
+        message: Message,
+    },
+    Reply {
+        id: RequestId,
+        view: View,
+        answer: Answer,
+    },
+    Ping {
+        nonce: u64,
+    },
+    Pong {
+        nonce: u64,
+        node: NodeId,
+        clock_ms: u64,
+    },
+    Examine {
+        nonce: u64,
+        digests: Digests,
+    },
+    Examined {
+        nonce: u64,
+        status: Box<Status>,
+    },
+    Command {
+        nonce: u64,
+        command: Box<Command>,
+    },
+    Obeyed {
+        nonce: u64,
+        result: Result<(), String>,
+    },
+    Scan {
+        nonce: u64,
+        scan: Scan,
+    },
+    Scanned {
+        nonce: u64,
+        page: Page,
+    },
+    /// Objects that their owner in `view` is to merge. The answer is [`Frame::Obeyed`].
+    Import {
+        nonce: u64,
+        view: View,
+        objects: Vec<(Key, Object)>,
+    },
 }
 
 impl Frame {
@@ -134,6 +176,19 @@ named! {
         UnknownTransfer = "refused-unknown-transfer",
         /// The bytes are not exactly one frame.
         Malformed = "refused-malformed",
+        /// The receiver has secrets, and the datagram is not sealed.
+        Unsealed = "refused-unsealed",
+        /// It is sealed with a secret that the receiver does not have.
+        OtherSecret = "refused-other-secret",
+        /// Its tag is wrong.
+        Forged = "refused-forged",
+        Replayed = "refused-replayed",
+        /// The receiver has sealed it itself.
+        Reflected = "refused-reflected",
+        /// It was sealed for another address, or for an earlier process.
+        OldChannel = "refused-old-channel",
+        /// Its secret or its sender does not fit its address or its frames.
+        Forbidden = "refused-forbidden",
     }
 }
 

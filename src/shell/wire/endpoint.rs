@@ -7,6 +7,7 @@
 
 use super::codec::{self, Acknowledgement, Datagram, Frame, Header, Packed, Refused, SHARES};
 use super::fragments::{Fragments, Limits};
+use super::seal::{Role, Seal};
 use super::transfers::{self, Room, Transfers};
 use crate::counters::Counters;
 use crate::leg::Leg;
@@ -61,11 +62,18 @@ impl Rooms {
 /// Addresses that are known to read shared datagrams. Beyond, all are forgotten, and learned again.
 const MAX_SHARING: usize = 4096;
 
+/// Addresses that may import at the same time. The oldest is dropped first.
+const MAX_IMPORTERS: usize = 16;
+
 /// All times are since the driver's start.
 #[derive(Debug)]
 pub struct Endpoint {
     /// The addresses of members. They may send large frames. `None` trusts everybody, as a client does.
     pub trusted: Option<BTreeSet<SocketAddr>>,
+    /// Addresses that have imported lately. They may send whole objects, as members do.
+    importers: VecDeque<SocketAddr>,
+    /// With it, nothing unsealed comes in or goes out.
+    pub seal: Option<Box<Seal>>,
     pub counters: Counters,
     from_peers: Fragments<Duration>,
     from_clients: Fragments<Duration>,
@@ -93,6 +101,8 @@ impl Endpoint {
         let (queued, open, sharing, ready) = Default::default();
         Endpoint {
             trusted: None,
+            importers: VecDeque::new(),
+            seal: None,
             counters: Counters::default(),
             from_peers: Fragments::new(PEER_LIMITS),
             from_clients: Fragments::new(CLIENT_LIMITS),
@@ -113,14 +123,51 @@ impl Endpoint {
         self.trusted.as_ref().is_none_or(|trusted| trusted.contains(&address))
     }
 
+    pub(crate) fn admit_importer(&mut self, address: SocketAddr) {
+        self.importers.retain(|other| *other != address);
+        self.importers.push_front(address);
+        self.importers.truncate(MAX_IMPORTERS);
+    }
+
     /// Takes a datagram, and returns the frames that it completes. Counts those that are refused.
     pub fn receive(&mut self, from: SocketAddr, datagram: &[u8], now: Duration) -> Vec<Frame> {
         self.counters.count("received");
-        self.open(from, datagram, now).unwrap_or_else(|why| {
+        self.unseal(from, datagram, now).unwrap_or_else(|why| {
             self.counters.count(why.name());
             tracing::debug!(%from, length = datagram.len(), "{why}");
             Vec::new()
         })
+    }
+
+    fn unseal(
+        &mut self,
+        from: SocketAddr,
+        datagram: &[u8],
+        now: Duration,
+    ) -> Result<Vec<Frame>, Refused> {
+        let Some(seal) = &mut self.seal else { return self.open(from, datagram, now) };
+        let Some((content, role)) = seal.open(from, datagram, now)? else { return Ok(Vec::new()) };
+        let frames = self.open(from, &content, now)?;
+        for frame in frames.iter().filter(|_| role == Role::Client) {
+            match *frame {
+                Frame::Peer { .. } => {}
+                Frame::Command { nonce, .. } | Frame::Import { nonce, .. } => {
+                    let result = Err("clients may not do this; use the members' secrets".into());
+                    self.queue(from, &Frame::Obeyed { nonce, result }, now);
+                }
+                Frame::Request(_)
+                | Frame::Ping { .. }
+                | Frame::Examine { .. }
+                | Frame::Scan { .. }
+                | Frame::Reply { .. }
+                | Frame::Pong { .. }
+                | Frame::Examined { .. }
+                | Frame::Scanned { .. }
+                | Frame::Obeyed { .. } => continue,
+            }
+            return Err(Refused::Forbidden);
+        }
+        Ok(frames)
     }
 
     fn open(
@@ -142,7 +189,7 @@ impl Endpoint {
         if header.count == 1 {
             return codec::decode_all(piece);
         }
-        let is_peer = self.trusts(from);
+        let is_peer = self.trusts(from) || self.importers.contains(&from);
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
         whole.map_or(Ok(Vec::new()), |bytes| Ok(vec![codec::decode(&bytes)?]))
@@ -236,6 +283,18 @@ impl Endpoint {
     /// The next datagram that may leave now. It may be lost, as any may be. Acknowledgements of pieces say nothing about
     /// the disk, so they do not wait for [`Endpoint::release`].
     pub fn next(&mut self, now: Duration) -> Option<Datagram> {
+        loop {
+            if let Some(sealed) = self.seal.as_mut().and_then(|seal| seal.next(now)) {
+                return Some(sealed);
+            }
+            match (self.next_unsealed(now)?, &mut self.seal) {
+                (datagram, Some(seal)) => seal.send(datagram, now),
+                (datagram, None) => return Some(datagram),
+            }
+        }
+    }
+
+    fn next_unsealed(&mut self, now: Duration) -> Option<Datagram> {
         if self.ready.is_empty() {
             self.acknowledge(now);
         }
@@ -273,6 +332,7 @@ impl Endpoint {
         let has_incomplete = !self.from_peers.is_empty() || !self.from_clients.is_empty();
         let expiry = has_incomplete.then_some(self.next_expiry);
         let transfers = [&self.to_peers, &self.to_clients].map(Transfers::next_deadline);
-        transfers.into_iter().chain([expiry]).flatten().min()
+        let hello = self.seal.as_ref().and_then(|seal| seal.next_deadline());
+        transfers.into_iter().chain([expiry, hello]).flatten().min()
     }
 }

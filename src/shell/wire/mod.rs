@@ -7,11 +7,14 @@
 //! | [`transfers`] | sends frames that are larger than a datagram, and repeats lost pieces |
 //! | [`fragments`] | receives such frames |
 //! | `window` | congestion control |
-//! | [`status`] | the content of a status answer |
+//! | [`seal`] | encrypts and authenticates datagrams |
+//! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
 
 pub mod codec;
 pub mod endpoint;
 pub mod fragments;
+pub mod scan;
+pub mod seal;
 pub mod status;
 pub mod transfers;
 mod window;

@@ -99,6 +99,18 @@ fn large_values_and_slow_disks_break_no_promise() {
     }
 }
 
+#[test]
+fn sealed_nodes_break_no_promise() {
+    let setup = usual(|setup| setup.sealed = true);
+    let outcome = all(&setup, 20);
+    for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
+        assert_eq!(outcome.violations.get(&property), None);
+    }
+    for name in ["refused-replayed", "refused-old-channel"] {
+        assert!(outcome.counts.get(name) > Some(&10), "{name}: {:?}", outcome.counts);
+    }
+}
+
 /// Tombstones are removed while faults happen, and no deleted value returns.
 #[test]
 fn no_deleted_value_returns_while_tombstones_are_removed() {
@@ -276,7 +288,7 @@ fn each_property_can_be_violated() {
     let truncated = "n = 3\nr = 1\nw = 1\nversioning = \"vector-clock\"\nclock-limit = 1";
     let cases: [(Property, u64, &str, &Setup); 5] = [
         (Property::NoLostWrite, 22, "W = 1, and a disk is lost", &lost),
-        (Property::NoResurrection, 22, "a late copy outlives what replaced it", &lost),
+        (Property::NoResurrection, 92, "a late copy outlives what replaced it", &lost),
         (Property::Converges, 0, "nothing brings replicas together", &apart),
         (
             Property::NoLostWrite,

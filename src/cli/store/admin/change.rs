@@ -1,7 +1,7 @@
 //! The verbs that stage a change of the layout, and those that control a change under way.
 
 use super::{Admin, find, member_called};
-use crate::cli::store::connect::{address, examine};
+use crate::cli::store::connect::address;
 use anyhow::{Context, Result, bail};
 use dynamo_node::wire::status::{Digests, Members};
 use dynamo_protocol::ids::NodeId;
@@ -167,7 +167,7 @@ impl Admin {
 
     /// The answer of the node at `address` about itself, or `None` if no node answers.
     fn who_is_at(&self, address: SocketAddr) -> Result<Option<Members>> {
-        let Some(status) = examine(address, Digests::Nothing, self.timeout)? else {
+        let Some(status) = self.sealing.examine(address, Digests::Nothing, self.timeout)? else {
             return Ok(None);
         };
         let members = status.members.context("the node there has no layout")?;

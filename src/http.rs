@@ -1,49 +1,59 @@
-//! A small HTTP server for a page that only this machine reads: one thread and one request a connection. `httparse` reads
+//! A small HTTP server for the page of `dynamo web` and for metrics: one thread and one request a connection. `httparse` reads
 //! the head. The usual small servers do not fit: one allocates as many bytes as a request announces, the other writes
 //! to the terminal each time that a reader leaves.
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::thread::{Builder, ScopedJoinHandle};
+use std::time::{Duration, Instant};
 
 const MAX_HEAD_BYTES: usize = 64 << 10;
 const MAX_HEADERS: usize = 100;
 
+/// Further connections are closed at once: they must not use up the files of a node.
+const MAX_CONNECTIONS: usize = 128;
+
+/// How long a connection may take for the head of its request, and for leaving after the answer.
+const MAX_TIME: Duration = Duration::from_secs(10);
+
 /// How long a connection may send or take nothing, and how long the end of the server waits for one.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// How much of a refused request is read, so that its sender sees the answer.
-const MAX_IGNORED_BYTES: u64 = 64 << 20;
-
-pub(super) struct Request {
-    pub(super) method: String,
-    pub(super) path: String,
+pub(crate) struct Request {
+    pub(crate) method: String,
+    pub(crate) path: String,
     headers: Vec<(String, Vec<u8>)>,
-    pub(super) body: Vec<u8>,
+    pub(crate) body: Vec<u8>,
 }
 
-pub(super) struct Response {
-    pub(super) status: u16,
-    pub(super) text: String,
+pub(crate) struct Response {
+    pub(crate) status: u16,
+    pub(crate) kind: &'static str,
+    pub(crate) text: String,
 }
 
 impl Response {
-    pub(super) fn refusal(status: u16, text: &str) -> Response {
-        Response { status, text: text.into() }
+    pub(crate) fn plain(status: u16, text: &str) -> Response {
+        Response { status, kind: "text/plain", text: text.into() }
+    }
+
+    #[cfg(feature = "lab")]
+    pub(crate) fn html(text: String) -> Response {
+        Response { status: 200, kind: "text/html", text }
     }
 }
 
 impl Request {
     /// The value of a header, if it is text.
-    pub(super) fn header(&self, name: &str) -> Option<&str> {
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
         let found = self.headers.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
         found.and_then(|(_, value)| str::from_utf8(value).ok())
     }
 }
 
 /// Answers requests with bodies of at most `most` bytes until `is_over` is set and one more connection comes.
-pub(super) fn serve(
+pub(crate) fn serve(
     listener: &TcpListener,
     most: usize,
     is_over: &AtomicBool,
@@ -51,13 +61,19 @@ pub(super) fn serve(
 ) {
     let respond = &respond;
     std::thread::scope(|scope| {
+        let mut threads: Vec<ScopedJoinHandle<'_, _>> = Vec::new();
         for stream in listener.incoming() {
             if is_over.load(Ordering::Relaxed) {
                 break;
             }
             // The reader may leave at any time.
             let Ok(stream) = stream else { continue };
-            scope.spawn(move || answer(stream, most, respond));
+            threads.retain(|thread| !thread.is_finished());
+            if threads.len() < MAX_CONNECTIONS {
+                threads.extend(
+                    Builder::new().spawn_scoped(scope, move || answer(stream, most, respond)),
+                );
+            }
         }
     });
 }
@@ -73,8 +89,7 @@ fn answer(
         Ok(request) => respond(&request),
         Err(refusal) => refusal,
     };
-    let Response { status, text } = response;
-    let kind = if status == 200 { "text/html" } else { "text/plain" };
+    let Response { status, kind, text } = response;
     let head = format!(
         "HTTP/1.1 {status} {status}\r\nContent-Type: {kind}; charset=utf-8\r\nContent-Length: {}\r\nCache-Control: no-store\r\n\
          Content-Security-Policy: frame-ancestors 'none'\r\nConnection: close\r\n\r\n",
@@ -84,13 +99,15 @@ fn answer(
     stream.write_all(text.as_bytes())?;
     stream.shutdown(Shutdown::Write)?;
     // To close a connection with unread bytes would take the answer back.
-    io::copy(&mut stream.take(MAX_IGNORED_BYTES), &mut io::sink()).map(drop)
+    let answered = Instant::now();
+    while answered.elapsed() < MAX_TIME && stream.read(&mut [0; 16 << 10])? > 0 {}
+    Ok(())
 }
 
 /// Reads a request, or says why it is refused.
 fn read(stream: &mut TcpStream, most: usize) -> io::Result<Result<Request, Response>> {
-    let refuse = |status, text| Ok(Err(Response::refusal(status, text)));
-    let (mut bytes, mut buffer) = (Vec::new(), [0; 16 << 10]);
+    let refuse = |status, text| Ok(Err(Response::plain(status, text)));
+    let (mut bytes, mut buffer, began) = (Vec::new(), [0; 16 << 10], Instant::now());
     let (mut request, start) = loop {
         match head(&bytes) {
             Ok(Some(found)) => break found,
@@ -99,7 +116,7 @@ fn read(stream: &mut TcpStream, most: usize) -> io::Result<Result<Request, Respo
             Err(_) => return refuse(400, "This is no HTTP request."),
         }
         let count = stream.read(&mut buffer)?;
-        if count == 0 {
+        if count == 0 || began.elapsed() > MAX_TIME {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         bytes.extend(&buffer[..count]);
@@ -150,7 +167,7 @@ mod tests {
         let (listener, is_over) =
             (TcpListener::bind("127.0.0.1:0").unwrap(), AtomicBool::new(false));
         let address = listener.local_addr().unwrap();
-        let count = |request: &Request| Response::refusal(200, &request.body.len().to_string());
+        let count = |request: &Request| Response::plain(200, &request.body.len().to_string());
         std::thread::scope(|scope| {
             scope.spawn(|| serve(&listener, 1000, &is_over, count));
             let mut stream = TcpStream::connect(address).unwrap();

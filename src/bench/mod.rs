@@ -1,0 +1,245 @@
+//! A load generator for this store, Redis and etcd. Each client is a thread with one request at a time.
+//!
+//! In an open loop every operation has its time on a fixed schedule, and its latency counts from then. So a store that stalls
+//! is charged for all that had to wait (no coordinated omission). A closed loop finds the highest rate, and hides stalls.
+
+pub mod etcd;
+pub mod plot;
+pub mod redis;
+pub mod stores;
+mod workload;
+
+pub use workload::{Distribution, Operation, Workload};
+
+use anyhow::{Result, ensure};
+use hdrhistogram::Histogram;
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, Instant};
+use stores::Store;
+use workload::Ranks;
+
+/// All keys begin with it.
+pub const PREFIX: &str = "dynamo-bench:";
+
+const MAX_SCAN: usize = 100;
+
+/// The least time that an open loop gets for operations that are behind at its end.
+const MIN_GRACE: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Debug, clap::Args, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Load {
+    /// The mix of operations: those of YCSB, or inserts
+    #[arg(long, default_value = "a", ignore_case = true)]
+    pub workload: Workload,
+    /// How popular the keys are
+    #[arg(long, default_value = "zipfian")]
+    pub distribution: Distribution,
+    /// Keys that are written before the measurement
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
+    pub keys: u64,
+    /// Bytes of a value
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=1 << 20))]
+    pub value_bytes: u32,
+    /// Clients, each with one request at a time
+    #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=4096))]
+    pub clients: u16,
+    /// Operations a second, in an open loop [default: a closed loop, as fast as the store answers]
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    pub rate: Option<u32>,
+    /// How long to measure
+    #[arg(long, default_value_t = 10.0)]
+    pub seconds: f64,
+    /// The same seed gives the same operations on the same keys
+    #[arg(long, default_value_t = 0)]
+    pub seed: u64,
+}
+
+/// The operations of one kind. Failed ones count in the latencies too.
+pub struct Tally {
+    pub latency_us: Histogram<u64>,
+    pub failed: u64,
+    pub error: Option<String>,
+}
+
+impl Default for Tally {
+    fn default() -> Tally {
+        Tally { latency_us: Histogram::new(2).expect("two digits"), failed: 0, error: None }
+    }
+}
+
+pub struct Outcome {
+    pub seconds: f64,
+    pub tallies: BTreeMap<Operation, Tally>,
+    /// Operations of an open loop that were so far behind that they were never sent.
+    pub unsent: u64,
+}
+
+/// The keys are spread over the order of all keys, so that popular ones are no neighbours.
+fn key(number: u64) -> String {
+    format!("{PREFIX}{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
+}
+
+pub struct Bench<'a> {
+    pub load: &'a Load,
+    pub stop: &'a AtomicBool,
+    /// Counts the operations.
+    pub progress: &'a indicatif::ProgressBar,
+}
+
+impl Bench<'_> {
+    /// Lets each client connect.
+    pub fn warm_up(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
+        let read =
+            |store: &mut dyn Store| store.perform(Operation::Read, &key(rand::random()), &[], 0);
+        in_parallel(clients, &read).into_iter().collect()
+    }
+
+    /// Writes every key once.
+    pub fn fill(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
+        let (next, value) = (AtomicU64::new(0), self.value());
+        let fill = |store: &mut dyn Store| {
+            while let number = next.fetch_add(1, Relaxed)
+                && number < self.load.keys
+            {
+                ensure!(!self.stop.load(Relaxed), "interrupted");
+                let mut write = || store.perform(Operation::Update, &key(number), &value, 0);
+                write().or_else(|_| write())?;
+                self.progress.inc(1);
+            }
+            Ok(())
+        };
+        in_parallel(clients, &fill).into_iter().collect()
+    }
+
+    pub fn measure(&self, clients: &mut [Box<dyn Store>]) -> Outcome {
+        let (load, value, keys) = (self.load, self.value(), Keys::new(self.load));
+        let (next, length) = (AtomicU64::new(0), Duration::from_secs_f64(load.seconds));
+        let (began, longest) = (Instant::now(), length + length.max(MIN_GRACE));
+        let work = |store: &mut dyn Store| {
+            let mut tallies: BTreeMap<Operation, Tally> = BTreeMap::new();
+            loop {
+                let (number, now) = (next.fetch_add(1, Relaxed), began.elapsed());
+                let due = load.rate.map_or(now, |rate| Duration::from_secs(number) / rate);
+                if due >= length || now >= longest || !self.wait_until(began + due) {
+                    return tallies;
+                }
+                let random = &mut SmallRng::seed_from_u64(load.seed.rotate_left(40) ^ number);
+                let operation = load.workload.draw(random);
+                let key = keys.draw(operation, random);
+                let result =
+                    store.perform(operation, &key, &value, random.random_range(1..=MAX_SCAN));
+                let tally = tallies.entry(operation).or_default();
+                tally.latency_us += (began + due).elapsed().as_micros() as u64;
+                if let Err(error) = result {
+                    (tally.failed, tally.error) = (tally.failed + 1, Some(format!("{error:#}")));
+                }
+                self.progress.inc(1);
+            }
+        };
+        let mut tallies: BTreeMap<Operation, Tally> = BTreeMap::new();
+        for (operation, its) in in_parallel(clients, &work).into_iter().flatten() {
+            let all = tallies.entry(operation).or_default();
+            all.latency_us += its.latency_us;
+            (all.failed, all.error) = (all.failed + its.failed, all.error.take().or(its.error));
+        }
+        let is_whole = self.wait_until(began + length);
+        let due = f64::from(load.rate.filter(|_| is_whole).unwrap_or(0)) * load.seconds;
+        let unsent =
+            (due as u64).saturating_sub(tallies.values().map(|it| it.latency_us.len()).sum());
+        Outcome { seconds: began.elapsed().as_secs_f64(), tallies, unsent }
+    }
+
+    /// Returns false if it is interrupted.
+    fn wait_until(&self, due: Instant) -> bool {
+        while !self.stop.load(Relaxed) {
+            let Some(left) = due.checked_duration_since(Instant::now()) else { return true };
+            std::thread::sleep(left.min(Duration::from_millis(100)));
+        }
+        false
+    }
+
+    fn value(&self) -> Vec<u8> {
+        vec![b'v'; self.load.value_bytes as usize]
+    }
+}
+
+struct Keys<'a> {
+    load: &'a Load,
+    ranks: Ranks,
+    /// Each run inserts other keys: a second blind put would be a sibling.
+    first_new: u64,
+    inserted: AtomicU64,
+}
+
+impl Keys<'_> {
+    fn new(load: &Load) -> Keys<'_> {
+        let (ranks, first_new) =
+            (Ranks::new(load.distribution, load.keys), rand::random::<u64>() / 2);
+        Keys { load, ranks, first_new, inserted: AtomicU64::new(0) }
+    }
+
+    fn draw(&self, operation: Operation, random: &mut SmallRng) -> String {
+        if operation == Operation::Insert {
+            return key(self.first_new + self.inserted.fetch_add(1, Relaxed));
+        }
+        // In workload D the latest keys are the most popular. The very latest may be on their way yet.
+        let new = if self.load.workload == Workload::D { self.inserted.load(Relaxed) } else { 0 };
+        let rank = self.ranks.draw(random);
+        key(if rank < new { self.first_new + new - 1 - rank } else { rank - new })
+    }
+}
+
+fn in_parallel<T: Send>(
+    clients: &mut [Box<dyn Store>],
+    work: &(dyn Fn(&mut dyn Store) -> T + Sync),
+) -> Vec<T> {
+    std::thread::scope(|scope| {
+        let threads =
+            Vec::from_iter(clients.iter_mut().map(|store| scope.spawn(|| work(&mut **store))));
+        threads.into_iter().map(|thread| thread.join().expect("a client does not panic")).collect()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Stalls at its first request.
+    struct Stalling(Duration);
+
+    impl Store for Stalling {
+        fn perform(&mut self, _: Operation, _: &str, _: &[u8], _: usize) -> Result<()> {
+            std::thread::sleep(std::mem::take(&mut self.0));
+            Ok(())
+        }
+    }
+
+    /// A lower bound, which no slow machine can break.
+    #[test]
+    fn an_open_loop_charges_a_stall_to_all_that_had_to_wait() {
+        let (workload, distribution) = (Workload::C, Distribution::Uniform);
+        let load = &Load {
+            workload,
+            distribution,
+            keys: 1,
+            value_bytes: 1,
+            clients: 1,
+            rate: Some(1000),
+            seconds: 0.1,
+            seed: 0,
+        };
+        let bench = Bench {
+            load,
+            stop: &AtomicBool::new(false),
+            progress: &indicatif::ProgressBar::hidden(),
+        };
+        let outcome = bench.measure(&mut [Box::new(Stalling(Duration::from_millis(200)))]);
+        let reads = &outcome.tallies[&Operation::Read].latency_us;
+        assert!(reads.len() + outcome.unsent == 100 && reads.min() >= 99_000);
+    }
+}

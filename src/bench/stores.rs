@@ -1,0 +1,136 @@
+//! The clients of `dynamo bench`.
+
+use super::{Operation, PREFIX};
+use anyhow::{Context as _, Result, bail, ensure};
+use dynamo_node::client::{Bulk, Client, Context, Key, Read, Span, Value};
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
+
+pub trait Store: Send {
+    /// `count` is the number of keys that a scan reads.
+    fn perform(
+        &mut self,
+        operation: Operation,
+        key: &str,
+        value: &[u8],
+        count: usize,
+    ) -> Result<()>;
+}
+
+/// This store. An update is a get and a put, because a put replaces only what was read.
+pub struct Dynamo {
+    pub client: Client,
+    pub bulk: Option<Bulk>,
+}
+
+impl Dynamo {
+    fn read(&mut self, key: &Key) -> Result<Context> {
+        match self.client.get(key)? {
+            Read::Found { context, .. } | Read::NotFound { context, .. } => Ok(context),
+            Read::QuorumUnavailable { .. } | Read::TimedOut => bail!("too few nodes answer"),
+        }
+    }
+
+    fn scan(&mut self, from: Key, mut count: usize) -> Result<()> {
+        let (bulk, mut next) =
+            (self.bulk.as_mut().context("this client does not scan")?, Some(from));
+        while let Some(from) = next.filter(|_| count > 0) {
+            let copies = bulk.scan(&Span { from, count, ..Span::of(PREFIX.into()) })?;
+            (next, count) = (copies.next, count.saturating_sub(copies.objects.len()));
+        }
+        Ok(())
+    }
+}
+
+impl Store for Dynamo {
+    fn perform(
+        &mut self,
+        operation: Operation,
+        key: &str,
+        value: &[u8],
+        count: usize,
+    ) -> Result<()> {
+        let key = Key::from(key);
+        let context = match operation {
+            Operation::Read => return self.read(&key).map(drop),
+            Operation::Scan => return self.scan(key, count),
+            Operation::Insert => None,
+            Operation::Update | Operation::ReadModifyWrite => Some(self.read(&key)?),
+        };
+        self.client.put(&key, Value(value.into()), context)?;
+        Ok(())
+    }
+}
+
+#[derive(Clone, Copy)]
+pub enum Request<'a> {
+    Get,
+    Put(&'a [u8]),
+    Scan(usize),
+}
+
+/// One connection to another store, without I/O.
+pub trait Protocol: Clone + Send {
+    fn request(&mut self, key: &str, request: Request<'_>) -> Result<Vec<u8>>;
+
+    /// Takes what has come from `input`, and appends what must be sent back to `reply`. Whether the request is answered.
+    fn hear(&mut self, input: &mut Vec<u8>, reply: &mut Vec<u8>) -> Result<bool>;
+}
+
+/// Another store. After a failure it connects anew.
+pub struct Remote<P> {
+    address: SocketAddr,
+    timeout: Duration,
+    fresh: P,
+    open: Option<(TcpStream, P, Vec<u8>)>,
+}
+
+impl<P: Protocol> Remote<P> {
+    pub fn new(address: SocketAddr, timeout: Duration, fresh: P) -> Remote<P> {
+        Remote { address, timeout, fresh, open: None }
+    }
+
+    fn connect(&self) -> Result<(TcpStream, P, Vec<u8>)> {
+        let socket = TcpStream::connect_timeout(&self.address, self.timeout);
+        let socket = socket.with_context(|| format!("cannot connect to {}", self.address))?;
+        socket.set_nodelay(true)?;
+        socket.set_read_timeout(Some(self.timeout))?;
+        socket.set_write_timeout(Some(self.timeout))?;
+        Ok((socket, self.fresh.clone(), Vec::new()))
+    }
+
+    fn ask(&mut self, key: &str, request: Request<'_>) -> Result<()> {
+        let (mut socket, mut protocol, mut input) =
+            self.open.take().map_or_else(|| self.connect(), Ok)?;
+        socket.write_all(&protocol.request(key, request)?)?;
+        let (mut buffer, mut is_answered) = ([0; 16 << 10], false);
+        while !is_answered {
+            let (length, mut reply) = (socket.read(&mut buffer).context("no answer")?, Vec::new());
+            ensure!(length > 0, "{} has closed the connection", self.address);
+            input.extend_from_slice(&buffer[..length]);
+            is_answered = protocol.hear(&mut input, &mut reply)?;
+            socket.write_all(&reply)?;
+        }
+        self.open = Some((socket, protocol, input));
+        Ok(())
+    }
+}
+
+impl<P: Protocol> Store for Remote<P> {
+    fn perform(
+        &mut self,
+        operation: Operation,
+        key: &str,
+        value: &[u8],
+        count: usize,
+    ) -> Result<()> {
+        let requests = match operation {
+            Operation::Read => &[Request::Get][..],
+            Operation::Scan => &[Request::Scan(count)],
+            Operation::Insert | Operation::Update => &[Request::Put(value)],
+            Operation::ReadModifyWrite => &[Request::Get, Request::Put(value)],
+        };
+        requests.iter().try_for_each(|request| self.ask(key, *request))
+    }
+}

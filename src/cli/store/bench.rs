@@ -1,0 +1,165 @@
+//! `dynamo bench`: throughput and latency of a running store.
+
+use super::connect::Contact;
+use super::{allow_many_files, fail, say, table, tell, write};
+use crate::bench::etcd::{self, Etcd};
+use crate::bench::redis::Redis;
+use crate::bench::stores::{Dynamo, Remote, Store};
+use crate::bench::{Bench, Load, Outcome, Tally, Workload, plot};
+use crate::cli::{INTERRUPTED, heed_interruptions};
+use anyhow::{Context as _, Result, ensure};
+use dynamo_node::wire::resolve;
+use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::{Value, json};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+const PERCENTILES: [(&str, f64); 4] = [("p50", 0.5), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)];
+
+/// Measure throughput and latency of a cluster, or of a Redis or an etcd.
+///
+/// It writes keys that begin with `dynamo-bench:`, and leaves them. Find the highest rate without --rate. Then measure
+/// latency with a lower --rate: only then does a stall count for all operations that had to wait.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 all operations succeeded, 1 some did not, 64 bad usage or input.
+
+Examples:
+  dynamo bench
+  dynamo bench --workload b --rate 5000 --plot latency.svg
+  dynamo bench --etcd 127.0.0.1:2379 --json")]
+pub(crate) struct BenchArgs {
+    #[command(flatten)]
+    load: Load,
+    /// The keys are there from an earlier run: do not write them first
+    #[arg(long)]
+    no_fill: bool,
+    /// Measure the Redis, or the `dynamo resp`, at this address
+    #[arg(long, value_name = "ADDR", value_parser = resolve, conflicts_with = "etcd")]
+    redis: Option<SocketAddr>,
+    /// Replicas of Redis that each write waits for
+    #[arg(long, value_name = "COUNT", default_value_t = 0, requires = "redis")]
+    wait: u8,
+    /// Measure the etcd at these addresses
+    #[arg(long, value_name = "ADDR", value_parser = resolve, value_delimiter = ',')]
+    etcd: Vec<SocketAddr>,
+    /// Draw latency over percentile, as SVG
+    #[arg(long, value_name = "FILE")]
+    plot: Option<PathBuf>,
+    /// Print one JSON object
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+pub(crate) fn run(args: BenchArgs) -> Result<ExitCode> {
+    let Load { workload, seconds, clients, value_bytes, rate, .. } = args.load;
+    ensure!((0.01..=604_800.0).contains(&seconds), "--seconds is {seconds}; use 0.01 to 604800");
+    ensure!(
+        args.redis.is_none() || workload != Workload::E,
+        "Redis keeps no order of keys; choose another --workload"
+    );
+    let most = etcd::MAX_VALUE_BYTES;
+    ensure!(
+        args.etcd.is_empty() || value_bytes <= most,
+        "for etcd, use --value-bytes up to {most}"
+    );
+    allow_many_files();
+    heed_interruptions()?;
+    let outcome = match measure(&args) {
+        Ok(outcome) => outcome,
+        Err(error) => return fail(&error, args.json),
+    };
+    let kind = rate.map_or("closed loop".into(), |rate| format!("open loop at {rate} a second"));
+    let title = format!("workload {workload:?}, {clients} clients, {kind}");
+    let done: u64 = outcome.tallies.values().map(succeeded).sum();
+    let rate = (done as f64 / outcome.seconds).round();
+    match args.json {
+        true => say(format_args!("{}\n", as_json(&args.load, rate, &outcome)))?,
+        false => print(&format!("{rate} operations a second: {title}"), &outcome)?,
+    }
+    if let Some(file) = &args.plot {
+        write(file, plot::svg(&title, &outcome)?)?;
+    }
+    let is_whole = outcome.unsent == 0 && outcome.tallies.values().all(|tally| tally.failed == 0);
+    Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn measure(args: &BenchArgs) -> Result<Outcome> {
+    let clients = (0..args.load.clients.into()).map(|number| client(args, number));
+    let mut clients: Vec<_> = clients.collect::<Result<_>>()?;
+    let style = ProgressStyle::with_template("{msg}: {human_pos}  {elapsed}")?;
+    let progress = &ProgressBar::new_spinner().with_style(style).with_message("keys written");
+    let bench = Bench { load: &args.load, stop: &INTERRUPTED, progress };
+    bench.warm_up(&mut clients).context("cannot read from the store")?;
+    if !args.no_fill && args.load.workload != Workload::Insert {
+        bench.fill(&mut clients).context("cannot write the keys")?;
+    }
+    progress.reset();
+    progress.set_message("operations");
+    Ok(bench.measure(&mut clients))
+}
+
+fn client(args: &BenchArgs, number: usize) -> Result<Box<dyn Store>> {
+    let contact @ Contact { timeout, .. } = &args.contact;
+    if let Some(address) = args.redis {
+        return Ok(Box::new(Remote::new(address, *timeout, Redis::new(args.wait))));
+    }
+    if let Some(address) = args.etcd.iter().cycle().nth(number) {
+        return Ok(Box::new(Remote::new(*address, *timeout, Etcd::default())));
+    }
+    let mut client = contact.client()?;
+    (0..number % contact.nodes.len()).for_each(|_| client.next_node());
+    let bulk = (args.load.workload == Workload::E).then(|| contact.bulk()).transpose()?;
+    Ok(Box::new(Dynamo { client, bulk }))
+}
+
+fn succeeded(tally: &Tally) -> u64 {
+    tally.latency_us.len() - tally.failed
+}
+
+fn ms(tally: &Tally, share: f64) -> f64 {
+    tally.latency_us.value_at_quantile(share) as f64 / 1e3
+}
+
+fn print(result: &str, outcome: &Outcome) -> Result<()> {
+    let columns = PERCENTILES.map(|(name, _)| format!("{name} ms"));
+    let mut table = table(
+        ["operation", "succeeded", "failed"].into_iter().chain(columns.iter().map(String::as_str)),
+    );
+    for (operation, tally) in &outcome.tallies {
+        let counts =
+            [operation.name().into(), succeeded(tally).to_string(), tally.failed.to_string()];
+        table.add_row(
+            counts
+                .into_iter()
+                .chain(PERCENTILES.map(|(_, share)| format!("{:.2}", ms(tally, share)))),
+        );
+    }
+    say(format_args!("{result}\n{table}\n"))?;
+    for error in outcome.tallies.values().filter_map(|tally| tally.error.as_ref()) {
+        tell(format_args!("one of the failures: {error}"));
+    }
+    if outcome.unsent > 0 {
+        tell(format_args!(
+            "{} operations were never sent, so the latencies are too low; lower --rate",
+            outcome.unsent
+        ));
+    }
+    Ok(())
+}
+
+fn as_json(load: &Load, rate: f64, outcome: &Outcome) -> Value {
+    let mut operations = json!({});
+    for (operation, tally) in &outcome.tallies {
+        let mut its =
+            json!({ "succeeded": succeeded(tally), "failed": tally.failed, "why": tally.error });
+        for (name, share) in PERCENTILES {
+            its[format!("{name}-ms")] = ms(tally, share).into();
+        }
+        operations[operation.name()] = its;
+    }
+    json!({ "load": load, "seconds": outcome.seconds, "rate": rate, "unsent": outcome.unsent, "operations": operations })
+}

@@ -1,0 +1,242 @@
+//! `dynamo keys`, `dynamo export` and `dynamo import`.
+
+use super::connect::Contact;
+use super::get::escaped;
+use super::{fail, is_closed_output, say, tell};
+use crate::cli::{heed_interruptions, is_interrupted};
+use crate::export::{Bytes, Export, Import};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use dynamo_node::client::{Bulk, Key, Span};
+use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::json;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// List the keys that have a value, in their order.
+///
+/// The list has every key that was stored before and is not deleted meanwhile. It needs all but W-1 of the nodes.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 done, 1 too few nodes answer, 64 bad usage or input.
+
+Examples:
+  dynamo keys
+  dynamo keys --prefix cart: | wc -l")]
+pub(crate) struct KeysArgs {
+    /// Only keys that begin with this
+    #[arg(long, default_value = "", hide_default_value = true)]
+    prefix: String,
+    /// Print one JSON object for each key
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+/// Write all keys to a file while clients go on: a backup, as JSON lines.
+///
+/// The file has every write that was acknowledged before the export began, with siblings, contexts and tombstones. It is
+/// no snapshot: of later writes it has some.
+#[derive(clap::Args)]
+#[command(
+    alias = "backup",
+    after_help = "\
+Exit codes: 0 the file is whole, 1 it is not, 64 bad usage or input.
+
+Examples:
+  dynamo export backup.jsonl
+  dynamo export backup.jsonl --resume
+  dynamo export - --prefix cart: | gzip > carts.jsonl.gz"
+)]
+pub(crate) struct ExportArgs {
+    /// A new file; `-` is standard output
+    file: PathBuf,
+    /// Only keys that begin with this
+    #[arg(long, default_value = "", hide_default_value = true)]
+    prefix: String,
+    /// Go on with a file that is not whole
+    #[arg(long)]
+    resume: bool,
+    /// Print the result as one JSON object
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+/// Merge the keys of an export into a cluster: restore a backup, or move data.
+///
+/// An import undoes no later write or delete, and can be repeated. It needs all nodes. Other programs can write the file:
+/// one line {"key":"k","values":["v"]} for each key.
+#[derive(clap::Args)]
+#[command(
+    alias = "restore",
+    after_help = "\
+Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
+
+Examples:
+  dynamo import backup.jsonl
+  dynamo export - | dynamo import - --node 127.0.0.1:7405"
+)]
+pub(crate) struct ImportArgs {
+    /// The file; `-` is standard input
+    file: PathBuf,
+    /// Leave out the keys before this line
+    #[arg(long, value_name = "LINE", default_value_t = 1)]
+    from_line: u64,
+    /// Print the result as one JSON object
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+pub(crate) fn keys(args: KeysArgs) -> Result<ExitCode> {
+    let listed = args.contact.bulk().and_then(|mut cluster| {
+        let mut next = Some(Key::default());
+        while let Some(from) = next {
+            let copies = cluster.scan(&Span {
+                from,
+                values: false,
+                ..Span::of(args.prefix.as_str().into())
+            })?;
+            let found =
+                copies.objects.iter().filter(|(_, it)| it.siblings().any(|it| it.value.is_some()));
+            let lines = found.map(|(key, _)| match args.json {
+                true => format!("{}\n", json!({ "key": Bytes::of(&key.0) })),
+                false => escaped(&key.0) + "\n",
+            });
+            say(lines.collect::<String>())?;
+            next = copies.next;
+        }
+        tell_missed(&cluster);
+        Ok(())
+    });
+    exit(listed, args.json)
+}
+
+pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
+    let (is_piped, name) = (args.file == Path::new("-"), args.file.display());
+    ensure!(!(is_piped && (args.resume || args.json)), "--resume and --json need a file");
+    ensure!(
+        is_piped || args.resume || !args.file.exists(),
+        "{name} exists; name a new file, or go on with --resume"
+    );
+    let mut cluster = match args.contact.bulk() {
+        Ok(cluster) => cluster,
+        Err(error) => return fail(&error, args.json),
+    };
+    let mut export = Export::new(&args.prefix);
+    let file = (!is_piped).then(|| open(&args.file, &mut export)).transpose();
+    let file = file.with_context(|| format!("cannot export to {name}"))?;
+    let progress = progress()?;
+    let mut work = || {
+        while let Some(lines) = export.step(&mut cluster)? {
+            match file.as_ref() {
+                Some(mut file) => file.write_all(lines.as_bytes())?,
+                None => progress.suspend(|| say(lines))?,
+            }
+            progress.set_position(export.keys);
+            ensure!(!is_interrupted(), "interrupted");
+        }
+        Ok(file.iter().try_for_each(File::sync_all)?)
+    };
+    let done = work();
+    progress.finish_and_clear();
+    tell_missed(&cluster);
+    match done {
+        Ok(()) if args.json => {
+            say(format_args!("{}\n", json!({ "keys": export.keys, "without": cluster.missed() })))?
+        }
+        Ok(()) => tell(format_args!("keys exported: {}", export.keys)),
+        Err(error) if is_piped => return exit(Err(error), false),
+        Err(error) => {
+            return fail(
+                &anyhow!("{name} is not whole: {error:#}; go on with --resume"),
+                args.json,
+            );
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Opens the file of an export after its last whole line.
+fn open(path: &Path, export: &mut Export) -> Result<File> {
+    let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
+    file.try_lock().ok().context("another export writes it")?;
+    file.set_len(export.resume(&mut BufReader::new(&file))?)?;
+    // The name must outlive a power cut, too.
+    File::open(path.with_file_name("."))?.sync_all()?;
+    Ok(file)
+}
+
+pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
+    let name = args.file.display();
+    let file: Box<dyn BufRead> = match args.file == Path::new("-") {
+        true => Box::new(std::io::stdin().lock()),
+        false => Box::new(BufReader::new(
+            File::open(&args.file).with_context(|| format!("cannot read {name}"))?,
+        )),
+    };
+    let (versioning, mut cluster) =
+        match args.contact.bulk().and_then(|mut it| Ok((it.versioning()?, it))) {
+            Ok(found) => found,
+            Err(error) => return fail(&error, args.json),
+        };
+    let (mut import, progress) = (Import::new(file, versioning, args.from_line), progress()?);
+    loop {
+        let line = args.from_line.max(import.lines + 1);
+        let (objects, has_more) = import.step();
+        let merged =
+            if is_interrupted() { Err(anyhow!("interrupted")) } else { cluster.import(&objects) };
+        if let Err(error) = merged {
+            progress.finish_and_clear();
+            return fail(&anyhow!("{error:#}; go on with --from-line {line}"), args.json);
+        }
+        progress.inc(objects.len() as u64);
+        let keys = progress.position();
+        if !has_more
+            .map_err(|error| anyhow!("{name}, {error:#} (keys imported before it: {keys})"))?
+        {
+            break;
+        }
+    }
+    let keys = progress.position();
+    progress.finish_and_clear();
+    // A failed export at the other end of a pipe must not look like a success.
+    ensure!(
+        import.lines >= args.from_line.max(1),
+        "{name} has {} lines: nothing is imported",
+        import.lines
+    );
+    match args.json {
+        true => say(format_args!("{}\n", json!({ "keys": keys })))?,
+        false => tell(format_args!("keys imported: {keys}")),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Counts keys on a terminal. From now on Ctrl-C stops after a page.
+fn progress() -> Result<ProgressBar> {
+    heed_interruptions()?;
+    Ok(ProgressBar::new_spinner()
+        .with_style(ProgressStyle::with_template("{human_pos} keys  {elapsed}")?))
+}
+
+fn tell_missed(cluster: &Bulk) {
+    for name in cluster.missed() {
+        tell(format_args!(
+            "read without {name}, which is down or refilling: other nodes have its acknowledged writes"
+        ));
+    }
+}
+
+fn exit(result: Result<()>, json: bool) -> Result<ExitCode> {
+    match result {
+        Err(error) if !is_closed_output(&error) => fail(&error, json),
+        other => other.map(|()| ExitCode::SUCCESS),
+    }
+}

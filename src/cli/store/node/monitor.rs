@@ -1,0 +1,35 @@
+//! `/metrics`, `/livez` and `/readyz` of a node.
+
+use crate::http::{self, Request, Response};
+use dynamo_node::Probe;
+use std::net::TcpListener;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+/// A node that ends no turn for so long does not live.
+const STUCK: Duration = Duration::from_secs(5);
+
+/// Serves until the process ends. `probe` is empty while the node reads its data.
+pub(super) fn serve(listener: TcpListener, probe: Arc<OnceLock<Probe>>) {
+    let respond = move |request: &Request| respond(request, probe.get());
+    std::thread::spawn(move || http::serve(&listener, 0, &AtomicBool::new(false), respond));
+}
+
+fn respond(request: &Request, probe: Option<&Probe>) -> Response {
+    let path = request.path.split('?').next().unwrap_or_default();
+    if request.method != "GET" || !["/metrics", "/livez", "/readyz"].contains(&path) {
+        return Response::plain(404, "GET /metrics, /livez or /readyz\n");
+    }
+    let Some(probe) = probe else {
+        return Response::plain(if path == "/livez" { 200 } else { 503 }, "starting\n");
+    };
+    let Some(metrics) = probe.metrics(STUCK) else { return Response::plain(503, "stuck\n") };
+    match (path, metrics.unready) {
+        ("/metrics", _) => {
+            Response { status: 200, kind: "text/plain; version=0.0.4", text: metrics.text() }
+        }
+        ("/readyz", Some(why)) => Response::plain(503, &format!("{why}\n")),
+        _ => Response::plain(200, "ok\n"),
+    }
+}

@@ -1,0 +1,92 @@
+//! `dynamo resp`: a gateway for the clients of Redis.
+
+use super::connect::{Contact, milliseconds};
+use super::{allow_many_files, fail, tell};
+use anyhow::{Context as _, Result, ensure};
+use dynamo_node::wire::resolve;
+use dynamo_resp::{Gateway, Settings};
+use dynamo_shell::text;
+use std::net::{SocketAddr, TcpListener};
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// Let redis-cli and the Redis libraries of any language use a cluster.
+///
+/// The gateway speaks RESP 2 and 3: GET, SET, DEL, EXISTS, MGET and SCAN, and DYNAMO.GET, DYNAMO.SET and DYNAMO.DEL with
+/// contexts and siblings. It keeps no data, so run one beside each program. docs/redis.md says what differs from Redis.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Exit codes: 0 ended by Ctrl-C, 1 it cannot listen, 64 bad usage or input.
+
+Examples:
+  dynamo resp
+  dynamo resp --listen 0.0.0.0:6379 --password-file pw --tls-cert cert.pem --tls-key key.pem")]
+pub(crate) struct RespArgs {
+    /// The address for clients. Beyond loopback it needs a password and TLS
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:6379", value_parser = resolve)]
+    listen: SocketAddr,
+    /// A file whose first line is the password
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// The certificate chain, in PEM. Needs a build with `--features tls`
+    #[arg(long, value_name = "FILE", requires = "tls_key")]
+    tls_cert: Option<PathBuf>,
+    /// Its private key, in PEM
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<PathBuf>,
+    /// Listen beyond loopback without a password or TLS
+    #[arg(long)]
+    insecure: bool,
+    /// Further connections are refused
+    #[arg(long, value_name = "COUNT", default_value = "1024")]
+    max_connections: NonZeroUsize,
+    /// Time for a client to log in, to finish a command, and to take a reply, in milliseconds
+    #[arg(long = "patience-ms", value_name = "MS", default_value = "10000", value_parser = milliseconds())]
+    patience: Duration,
+    #[command(flatten)]
+    contact: Contact,
+}
+
+pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
+    let RespArgs { listen, patience, contact: Contact { nodes, timeout, sealing }, .. } = args;
+    let (password, tls) =
+        (args.password_file.map(password).transpose()?, args.tls_cert.zip(args.tls_key));
+    ensure!(
+        listen.ip().is_loopback() || args.insecure || (password.is_some() && tls.is_some()),
+        "{listen} can be reached from other machines; give --password-file, --tls-cert and --tls-key, or within a \
+         network that you trust --insecure"
+    );
+    let (secrets, max_connections) = (sealing.secrets, args.max_connections.get());
+    let gateway = Gateway::new(Settings {
+        nodes,
+        secrets,
+        timeout,
+        patience,
+        max_connections,
+        password,
+        tls,
+    })?;
+    let listener = match TcpListener::bind(listen) {
+        Ok(listener) => listener,
+        Err(error) => {
+            return fail(
+                &anyhow::anyhow!("cannot listen on {listen}: {error}; choose another --listen"),
+                false,
+            );
+        }
+    };
+    allow_many_files();
+    ctrlc::set_handler(|| std::process::exit(0))?;
+    tell(format_args!("Redis clients can connect to {}", listener.local_addr()?));
+    gateway.serve(&listener)
+}
+
+fn password(file: PathBuf) -> Result<String> {
+    let text = text::read(&file, text::MAX_BYTES)?;
+    let first = text.lines().next().filter(|line| !line.is_empty());
+    first
+        .map(Into::into)
+        .with_context(|| format!("the first line of {} has no password", file.display()))
+}

@@ -1,0 +1,71 @@
+//! `dynamo secrets`: makes and rotates the secrets of a cluster.
+
+use super::say;
+use anyhow::{Context as _, Result, ensure};
+use dynamo_node::wire::seal::{MAX_LIVE, Role, Secret, Secrets};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// Make the secrets with which nodes and clients seal their datagrams.
+///
+/// FOLDER/member.secrets is for nodes (`secrets` in their files) and operators. FOLDER/client.secrets lets a program read
+/// and write, and nothing else. To rotate them: --add, give both files out and restart all that use them, one after the
+/// other; then the same with --retire.
+#[derive(clap::Args)]
+#[command(after_help = "\
+Examples:
+  dynamo secrets private
+  dynamo get cart --secrets private/client.secrets
+  dynamo secrets private --add")]
+pub(crate) struct SecretsArgs {
+    /// The folder for the two files
+    folder: PathBuf,
+    /// Add new secrets beside the old ones
+    #[arg(long)]
+    add: bool,
+    /// Remove the old ones
+    #[arg(long, conflicts_with = "add")]
+    retire: bool,
+}
+
+pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
+    let [member, client] = ["member.secrets", "client.secrets"].map(|name| args.folder.join(name));
+    let (name, rotates) = (member.display(), args.add || args.retire);
+    for file in [&member, &client] {
+        ensure!(
+            rotates || !file.exists(),
+            "{} exists; rotate with --add, or name another folder",
+            file.display()
+        );
+    }
+    let old = rotates.then(|| Secrets::read(&member)).transpose()?;
+    let lines = |role| {
+        let mut live: Vec<Secret> = old.iter().flat_map(|old| old.of(role)).collect();
+        if args.retire {
+            ensure!(live.len() == MAX_LIVE, "{name} has no new secrets; use --add first");
+            live.remove(0);
+        } else {
+            ensure!(live.len() < MAX_LIVE, "{name} has new secrets already; use --retire first");
+            live.push(Secret::new(role, rand::random()));
+        }
+        Ok(live.iter().map(Secret::line).collect::<String>())
+    };
+    let of_clients = lines(Role::Client)?;
+    // The members' file comes last: until it is written, the same command can be repeated.
+    for (file, text) in [(&client, &of_clients), (&member, &(lines(Role::Member)? + &of_clients))] {
+        replace(&args.folder, file, text)
+            .with_context(|| format!("cannot write {}", file.display()))?;
+    }
+    say(format_args!("for nodes and operators: {name}\nfor clients: {}\n", client.display()))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Writes a file in one step. Only its owner can read it.
+fn replace(folder: &Path, file: &Path, text: &str) -> std::io::Result<()> {
+    std::fs::create_dir_all(folder)?;
+    let mut fresh = tempfile::NamedTempFile::new_in(folder)?;
+    fresh.write_all(text.as_bytes())?;
+    fresh.as_file().sync_all()?;
+    fresh.persist(file).map(drop).map_err(Into::into)
+}

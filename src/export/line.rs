@@ -1,0 +1,163 @@
+//! One line of an export: the head, a key with its siblings, or the end (`docs/export.md`).
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
+use dynamo_protocol::limits::{MAX_KEY_BYTES, MAX_SIBLINGS, MAX_VALUE_BYTES};
+use dynamo_protocol::message::Refusal;
+use dynamo_protocol::versions::{
+    Actor, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
+};
+use serde::{Deserialize, Serialize};
+
+const FORMAT: u64 = 1;
+
+/// Text if it is UTF-8.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(untagged, expecting = "a key or value must be a string, or {\"base64\": \"...\"}")]
+pub enum Bytes {
+    Text(String),
+    Binary { base64: String },
+}
+
+impl Bytes {
+    pub fn of(bytes: &[u8]) -> Bytes {
+        match str::from_utf8(bytes) {
+            Ok(text) => Bytes::Text(text.into()),
+            Err(_) => Bytes::Binary { base64: BASE64_STANDARD.encode(bytes) },
+        }
+    }
+
+    fn decode(self) -> Result<Vec<u8>> {
+        match self {
+            Bytes::Text(text) => Ok(text.into()),
+            Bytes::Binary { base64 } => BASE64_STANDARD.decode(base64).context("`base64` is wrong"),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(super) enum Line {
+    Head { prefix: String },
+    Entry(Entry),
+    End { keys: u64 },
+}
+
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) key: Key,
+    /// `None` is a tombstone.
+    values: Vec<Option<Value>>,
+    /// The object without its values in postcard, then a checksum over it, the key and the values.
+    context: Option<Vec<u8>>,
+}
+
+/// The fields of all kinds of lines.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+struct Fields {
+    key: Option<Bytes>,
+    values: Option<Vec<Option<Bytes>>>,
+    context: Option<String>,
+    dynamo_export: Option<u64>,
+    prefix: Option<String>,
+    end: Option<u64>,
+}
+
+impl Line {
+    pub(super) fn parse(text: &[u8]) -> Result<Line> {
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text).trim_ascii();
+        ensure!(
+            !text.starts_with(&[0x1f, 0x8b]),
+            "it is compressed; use `zcat FILE | dynamo import -`"
+        );
+        ensure!(str::from_utf8(text).is_ok() && !text.contains(&0), "it is no UTF-8 text");
+        let is_object = text.starts_with(b"{") && text.ends_with(b"}");
+        ensure!(is_object, "it is not one whole JSON object, as `jq -c` writes them");
+        let fields = serde_json::from_slice(text);
+        Ok(match fields.map_err(|error| anyhow!(error.to_string().replace("line 1 ", "")))? {
+            Fields { key: Some(key), values: Some(values), context, .. } => {
+                let key = Key(key.decode()?);
+                ensure!(key.0.len() <= MAX_KEY_BYTES, Refusal::KeyTooLong);
+                let values =
+                    values.into_iter().map(|it| it.map(|it| it.decode().map(Value)).transpose());
+                let values: Vec<_> = values.collect::<Result<_>>()?;
+                let fit = values.iter().flatten().all(|value| value.0.len() <= MAX_VALUE_BYTES);
+                ensure!(fit, Refusal::ValueTooLong);
+                let context = context.map(|it| BASE64_STANDARD.decode(it).unwrap_or_default());
+                Line::Entry(Entry { key, values, context })
+            }
+            Fields { dynamo_export: Some(FORMAT), prefix, .. } => {
+                Line::Head { prefix: prefix.unwrap_or_default() }
+            }
+            Fields { dynamo_export: Some(other), .. } => {
+                bail!("the format is {other}; use a later version")
+            }
+            Fields { end: Some(keys), .. } => Line::End { keys },
+            _ => bail!("it needs `key` and `values`, as in {{\"key\":\"k\",\"values\":[\"v\"]}}"),
+        })
+    }
+
+    pub(super) fn text(&self) -> Result<String> {
+        use serde_json::to_string as json;
+        Ok(match self {
+            Line::Head { prefix } => {
+                format!("{{\"dynamo-export\":{FORMAT},\"prefix\":{}}}\n", json(prefix)?)
+            }
+            Line::Entry(Entry { key, values, context }) => {
+                let values = values.iter().map(|it| it.as_ref().map(|value| Bytes::of(&value.0)));
+                let (key, values) = (json(&Bytes::of(&key.0))?, json(&Vec::from_iter(values))?);
+                let context = BASE64_STANDARD.encode(context.as_deref().unwrap_or_default());
+                format!("{{\"key\":{key},\"values\":{values},\"context\":\"{context}\"}}\n")
+            }
+            Line::End { keys } => format!("{{\"end\":{keys}}}\n"),
+        })
+    }
+}
+
+impl Entry {
+    pub(super) fn of(key: Key, mut object: Object) -> Result<Entry> {
+        let values = object.siblings().map(|written| written.value.clone()).collect();
+        object.replace_values(Vec::new());
+        let (entry, mut context) =
+            (Entry { key, values, context: None }, postcard::to_allocvec(&object)?);
+        context.extend(entry.checksum(&context)?);
+        Ok(Entry { context: Some(context), ..entry })
+    }
+
+    fn checksum(&self, versions: &[u8]) -> Result<[u8; 4]> {
+        let content = postcard::to_allocvec(&(&self.key, &self.values))?;
+        Ok(crc32fast::hash(&[versions, &content].concat()).to_le_bytes())
+    }
+
+    /// The object for a cluster with this versioning. It keeps its versions if they are of that.
+    pub(super) fn object(&self, versioning: Versioning) -> Result<Object> {
+        let Some(context) = &self.context else { return self.with_new_versions(versioning) };
+        let changed = "it was changed or damaged; to import it as it is, remove its `context`";
+        let (versions, checksum) = context.split_last_chunk().context(changed)?;
+        ensure!(self.checksum(versions)? == *checksum, changed);
+        let mut object: Object = postcard::from_bytes(versions).context(changed)?;
+        object.replace_values(self.values.iter().flatten().cloned().collect());
+        if versioning.admits(&object) { Ok(object) } else { self.with_new_versions(versioning) }
+    }
+
+    /// Each value as a blind put of an actor that is its hash. So a second import adds nothing.
+    fn with_new_versions(&self, versioning: Versioning) -> Result<Object> {
+        let (count, empty) = (self.values.len(), versioning.empty_object());
+        let most = if versioning == Versioning::LastWriterWins { 1 } else { MAX_SIBLINGS };
+        ensure!(count > 0, "`values` is empty");
+        ensure!(count <= most, "it has {count} values, and this cluster keeps {most}; merge them");
+        self.values.iter().try_fold(empty.clone(), |all, value| {
+            let hash = blake3::hash(&postcard::to_allocvec(&(&self.key, value))?);
+            let part = |place: usize| u64::from_le_bytes(hash.as_bytes().as_chunks().0[place]);
+            let actor =
+                Actor { node: NodeId(part(0)), incarnation: Incarnation(part(1)), epoch: Epoch(0) };
+            let new = NewVersion::new(Dot { actor, counter: 1 }, Stamp(0));
+            let written = Written {
+                by: RequestId { client: ClientId(0), sequence: part(2) },
+                value: value.clone(),
+            };
+            Ok(all.merge(&versioning.put(&empty, &empty.context(), actor.node, new, written)))
+        })
+    }
+}

@@ -1,0 +1,143 @@
+//! Exports a cluster to JSON lines, and imports them. Both hold one page in memory, and can go on after an interruption.
+//!
+//! Each `step` does one page, so that the caller can show progress and stop.
+
+mod line;
+
+pub use line::Bytes;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use dynamo_node::client::{Bulk, Key, Span};
+use dynamo_node::wire::scan::{MAX_BYTES, MAX_OBJECTS};
+use dynamo_protocol::versions::{Object, Versioning};
+use line::{Entry, Line};
+use std::io::{BufRead, Read as _};
+
+/// The longest line: the largest object that nodes can send, with room for escapes.
+const MAX_LINE_BYTES: u64 = 256 << 20;
+
+/// The next line with its line feed, if it has one; empty at the end.
+fn next_line(from: &mut dyn BufRead) -> Result<Vec<u8>> {
+    let mut line = Vec::new();
+    let length = from.take(MAX_LINE_BYTES + 1).read_until(b'\n', &mut line)?;
+    ensure!(length as u64 <= MAX_LINE_BYTES, "it is longer than {} MiB", MAX_LINE_BYTES >> 20);
+    Ok(line)
+}
+
+pub struct Export {
+    /// The prefix, until the head is written.
+    head: Option<String>,
+    /// `None` when the end is written.
+    span: Option<Span>,
+    pub keys: u64,
+}
+
+impl Export {
+    pub fn new(prefix: &str) -> Export {
+        Export { head: Some(prefix.into()), span: Some(Span::of(Key::from(prefix))), keys: 0 }
+    }
+
+    /// Goes on after the whole lines of an earlier export. Returns their length; what follows must be cut off.
+    pub fn resume(&mut self, file: &mut dyn BufRead) -> Result<u64> {
+        let mut length = 0;
+        while let Some(span) = &mut self.span {
+            let text = next_line(file)?;
+            match (Line::parse(&text).ok().filter(|_| text.ends_with(b"\n")), &self.head) {
+                _ if text.is_empty() => break,
+                (Some(Line::Head { prefix }), Some(asked)) => {
+                    ensure!(prefix == *asked, "it was begun with --prefix {prefix:?}");
+                    self.head = None;
+                }
+                (_, Some(_)) => bail!("it is no export"),
+                (Some(Line::Entry(entry)), None) if entry.key >= span.from => {
+                    // The smallest key after this one.
+                    (span.from.0, self.keys) = ([entry.key.0, vec![0]].concat(), self.keys + 1);
+                }
+                (Some(Line::End { keys }), None) if keys == self.keys => self.span = None,
+                (None, None) if !text.ends_with(b"\n") => break,
+                _ => bail!("line {} is damaged, or lines were changed", self.keys + 2),
+            }
+            length += text.len() as u64;
+        }
+        ensure!(next_line(file)?.is_empty(), "it has lines after its end");
+        Ok(length)
+    }
+
+    /// The next lines; `None` after the last.
+    pub fn step(&mut self, cluster: &mut Bulk) -> Result<Option<String>> {
+        let Some(span) = &mut self.span else { return Ok(None) };
+        let copies = cluster.scan(span)?;
+        let mut lines = Vec::from_iter(self.head.take().map(|prefix| Line::Head { prefix }));
+        for (key, object) in copies.objects {
+            lines.push(Line::Entry(Entry::of(key, object)?));
+            self.keys += 1;
+        }
+        match copies.next {
+            Some(next) => span.from = next,
+            None => {
+                self.span = None;
+                lines.push(Line::End { keys: self.keys });
+            }
+        }
+        lines.iter().map(Line::text).collect::<Result<_>>().map(Some)
+    }
+}
+
+pub struct Import {
+    file: Box<dyn BufRead>,
+    versioning: Versioning,
+    /// The first line whose key is imported.
+    first: u64,
+    /// Lines that were read.
+    pub lines: u64,
+    /// Keys since a head whose end has not come yet.
+    since_head: Option<u64>,
+}
+
+impl Import {
+    pub fn new(file: Box<dyn BufRead>, versioning: Versioning, first: u64) -> Import {
+        Import { file, versioning, first, lines: 0, since_head: None }
+    }
+
+    /// The next objects, and whether more follow. If a line is wrong, the objects before it and the error.
+    pub fn step(&mut self) -> (Vec<(Key, Object)>, Result<bool>) {
+        let (mut objects, mut bytes) = (Vec::new(), 0);
+        for _ in 0..MAX_OBJECTS {
+            match self.read(&mut objects).with_context(|| format!("line {}", self.lines + 1)) {
+                Ok(0) => return (objects, Ok(false)),
+                Ok(length) => (self.lines, bytes) = (self.lines + 1, bytes + length),
+                Err(error) => return (objects, Err(error)),
+            }
+            if bytes >= MAX_BYTES {
+                break;
+            }
+        }
+        (objects, Ok(true))
+    }
+
+    /// Reads a line, and returns its length.
+    fn read(&mut self, objects: &mut Vec<(Key, Object)>) -> Result<usize> {
+        let (text, is_open) = (next_line(&mut self.file)?, self.since_head.is_some());
+        let incomplete = "the export ends early, and keys are missing";
+        ensure!(!(text.is_empty() && is_open), incomplete);
+        if text.trim_ascii().is_empty() {
+            return Ok(text.len());
+        }
+        match Line::parse(&text) {
+            Ok(Line::Head { .. }) => ensure!(self.since_head.replace(0).is_none(), incomplete),
+            Ok(Line::End { keys }) => {
+                let found = self.since_head.take().unwrap_or(keys);
+                ensure!(found == keys, "the export had {keys} keys, and this file has {found}");
+            }
+            line => {
+                self.since_head = self.since_head.map(|keys| keys + 1);
+                if self.lines + 1 >= self.first
+                    && let Line::Entry(entry) = line?
+                {
+                    objects.push((entry.key.clone(), entry.object(self.versioning)?));
+                }
+            }
+        }
+        Ok(text.len())
+    }
+}

@@ -1,0 +1,247 @@
+//! Lists, reads and imports many keys at once.
+//!
+//! **A scan** asks every member for the same span of keys, and merges their copies. An acknowledged write is on W nodes, as an
+//! object or as a hint. A hint only ever moves to its home, so the scan asks for hints first: it cannot miss a write that moves
+//! meanwhile. All pages must be of one view, because old owners drop their copies when a change of the layout ends.
+//!
+//! **An import** gives each object to all of its owners, which merge it. So it can be repeated, and undoes no later write.
+
+use crate::wire::caller::{Caller, PING_TIMEOUT};
+use crate::wire::codec::Frame;
+use crate::wire::scan::{Copies, MAX_OBJECTS, Scan, Span};
+use crate::wire::seal::Secrets;
+use crate::wire::status::Digests;
+use anyhow::{Context as _, Result, bail, ensure};
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::membership::{Membership, Phase};
+use dynamo_protocol::ring::Ring;
+use dynamo_protocol::versions::{Object, Versioning};
+use dynamo_shell::addresses::of_layouts;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// When a question is repeated first. The time doubles.
+const REPEAT_AFTER: Duration = Duration::from_millis(100);
+
+/// A client of all members of a cluster.
+#[derive(Debug)]
+pub struct Bulk {
+    caller: Caller,
+    timeout: Duration,
+    membership: Arc<Membership>,
+    ring: Ring,
+    /// Members that gave no whole page. The scan waits for them only if it cannot do without them.
+    absent: BTreeSet<NodeId>,
+    missed: BTreeSet<String>,
+    versioning: Option<Versioning>,
+}
+
+impl Bulk {
+    /// Learns the members from one of `nodes`. Later it waits up to `timeout` for each answer.
+    ///
+    /// # Errors
+    /// None of `nodes` answers.
+    pub fn connect(
+        nodes: &[SocketAddr],
+        secrets: Option<&Secrets>,
+        timeout: Duration,
+    ) -> Result<Bulk> {
+        let mut caller =
+            Caller::towards(*nodes.first().context("no node is named")?)?.sealed(secrets);
+        let deadline = Instant::now() + timeout;
+        while Instant::now() < deadline {
+            for &node in nodes {
+                if let Some(membership) = membership_at(&mut caller, node) {
+                    let ring = Ring::new(membership.current());
+                    let (absent, missed, versioning) = Default::default();
+                    return Ok(Bulk {
+                        caller,
+                        timeout,
+                        membership,
+                        ring,
+                        absent,
+                        missed,
+                        versioning,
+                    });
+                }
+            }
+        }
+        bail!("none of the nodes answers; is the cluster running, and with the same secrets?")
+    }
+
+    /// The members without which some page was read. It lacks only what the loss of their disks would lose.
+    pub fn missed(&self) -> &BTreeSet<String> {
+        &self.missed
+    }
+
+    /// The versioning of the cluster. Imported objects must be of it.
+    ///
+    /// # Errors
+    /// As [`Bulk::scan`].
+    pub fn versioning(&mut self) -> Result<Versioning> {
+        self.scan(&Span { count: 1, values: false, ..Span::of(Key::default()) })?;
+        self.versioning.context("no member answers")
+    }
+
+    /// The first objects of `span`, tombstones included. They hold every write that was acknowledged before the call, or
+    /// what has replaced it.
+    ///
+    /// # Errors
+    /// W or more members do not answer, or refill.
+    pub fn scan(&mut self, span: &Span) -> Result<Copies> {
+        let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
+        loop {
+            let copies = self.scan_once(span)?;
+            let names = self.absent.iter().map(|node| self.name(*node)).collect::<Vec<_>>();
+            if let Some(copies) = copies {
+                self.missed.extend(names);
+                return Ok(copies);
+            }
+            let has_changed = self.refresh();
+            ensure!(
+                has_changed || !waits_for_all || Instant::now() < deadline,
+                "writes could be missing, because these nodes are down, refilling or of an earlier version: {}; see `dynamo status`",
+                names.join(" ")
+            );
+            (self.absent, waits_for_all) = (BTreeSet::new(), true);
+            std::thread::sleep(REPEAT_AFTER);
+        }
+    }
+
+    /// `None` if too many members are absent, or one knows of a later layout.
+    fn scan_once(&mut self, span: &Span) -> Result<Option<Copies>> {
+        let (mut copies, mut holders, view) = (Copies::default(), 0, self.membership.view());
+        let (members, mut absent) = (self.members(), BTreeSet::new());
+        for hints in [true, false] {
+            let nonce = rand::random();
+            let frame = Frame::Scan { nonce, scan: Scan { span: span.clone(), hints } };
+            let asked = members.keys().map(|node| (*node, frame.clone())).collect();
+            let mut answers = self.ask(nonce, asked)?;
+            for &node in members.keys() {
+                let mut is_whole = false;
+                if let Some(Frame::Scanned { page, .. }) = answers.remove(&node)
+                    && page.node == node
+                {
+                    if view.is_before(&page.view) {
+                        return Ok(None);
+                    }
+                    if page.view == view {
+                        (holders, self.versioning) = (page.holders, Some(page.versioning));
+                        is_whole = !page.lacks;
+                        copies.merge(page.copies);
+                    }
+                }
+                absent.extend((!is_whole).then_some(node));
+            }
+            self.absent.clone_from(&absent);
+        }
+        Ok((absent.len() < holders.into()).then_some(copies))
+    }
+
+    /// Merges objects into the copies of all their owners, durably. Needs the secrets of a member. Give it about
+    /// [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at a time.
+    ///
+    /// # Errors
+    /// An owner refuses or does not answer. Some objects may be merged then.
+    pub fn import(&mut self, objects: &[(Key, Object)]) -> Result<()> {
+        self.absent.clear();
+        objects.chunks(MAX_OBJECTS).try_for_each(|objects| {
+            self.import_once(objects).or_else(|error| match self.refresh() {
+                true => self.import_once(objects),
+                false => Err(error),
+            })
+        })
+    }
+
+    fn import_once(&mut self, objects: &[(Key, Object)]) -> Result<()> {
+        let mut shares: BTreeMap<NodeId, Vec<(Key, Object)>> = BTreeMap::new();
+        for entry in objects {
+            for owner in self.ring.preference_list(&entry.0).primaries() {
+                shares.entry(*owner).or_default().push(entry.clone());
+            }
+        }
+        // A node takes frames of more than 2 MiB only from an address that has imported before.
+        let nothing = shares.keys().map(|owner| (*owner, Vec::new())).collect();
+        if objects.iter().map(|(_, object)| object.value_bytes()).sum::<usize>() > 1 << 19 {
+            self.give(nothing)?;
+        }
+        self.give(shares)
+    }
+
+    fn give(&mut self, shares: BTreeMap<NodeId, Vec<(Key, Object)>>) -> Result<()> {
+        let (nonce, view, owners) =
+            (rand::random(), self.membership.view(), Vec::from_iter(shares.keys().copied()));
+        let frame = |(owner, objects)| (owner, Frame::Import { nonce, view, objects });
+        let answers = self.ask(nonce, shares.into_iter().map(frame).collect())?;
+        for owner in owners {
+            match answers.get(&owner) {
+                Some(Frame::Obeyed { result: Ok(()), .. }) => {}
+                Some(Frame::Obeyed { result: Err(why), .. }) => {
+                    bail!("{} refuses: {why}", self.name(owner))
+                }
+                _ => bail!("{} does not answer, and an import needs all owners", self.name(owner)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends each member its frame until it answers or the time is over. Does not wait for absent members.
+    fn ask(
+        &mut self,
+        asked: u64,
+        mut open: BTreeMap<NodeId, Frame>,
+    ) -> Result<BTreeMap<NodeId, Frame>> {
+        let (members, mut answers) = (self.members(), BTreeMap::new());
+        let (mut repeat, mut patience) = (Instant::now(), REPEAT_AFTER);
+        let deadline = repeat + self.timeout;
+        while open.keys().any(|node| !self.absent.contains(node)) && Instant::now() < deadline {
+            if repeat <= Instant::now() {
+                for (node, frame) in &open {
+                    // A full queue still has the last copy.
+                    members[node].iter().for_each(|address| _ = self.caller.queue(*address, frame));
+                }
+                (repeat, patience) = (Instant::now() + patience, patience * 2);
+            }
+            if let Some((from, frame)) = self.caller.receive(repeat.min(deadline))?
+                && matches!(frame, Frame::Scanned { nonce, .. } | Frame::Obeyed { nonce, .. } if nonce == asked)
+                && let Some(&node) = open.keys().find(|node| members[node].contains(&from))
+            {
+                open.remove(&node);
+                answers.insert(node, frame);
+            }
+        }
+        Ok(answers)
+    }
+
+    /// The members of the live layouts, with their addresses.
+    fn members(&self) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
+        let change =
+            self.membership.change().filter(|_| self.membership.view().phase != Phase::Settled);
+        of_layouts([self.membership.current()].into_iter().chain(change.map(|it| &it.layout)))
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        let member = self.membership.members().find(|member| member.id == node);
+        member.map_or_else(|| node.to_string(), |member| member.name.clone())
+    }
+
+    /// Asks the members for a later layout. Returns whether there is one.
+    fn refresh(&mut self) -> bool {
+        for address in self.members().into_values().flatten() {
+            if let Some(its) = membership_at(&mut self.caller, address)
+                && its.cluster() == self.membership.cluster()
+                && self.membership.view().is_before(&its.view())
+            {
+                (self.ring, self.membership) = (Ring::new(its.current()), its);
+                return true;
+            }
+        }
+        false
+    }
+}
+
+fn membership_at(caller: &mut Caller, node: SocketAddr) -> Option<Arc<Membership>> {
+    Some(caller.examine(node, Digests::Layout, PING_TIMEOUT).ok()??.members?.membership)
+}

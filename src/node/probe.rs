@@ -1,0 +1,43 @@
+//! Asks a node for its metrics from another thread. The event loop answers, so an answer also shows that it runs.
+
+use dynamo_shell::metrics::Metrics;
+use mio::Waker;
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+/// Asks a [`Server`](super::Server) for its metrics.
+#[derive(Clone)]
+pub struct Probe {
+    shared: Arc<(Mutex<Question>, Condvar)>,
+    waker: Arc<Waker>,
+}
+
+#[derive(Default)]
+struct Question {
+    is_open: bool,
+    answer: Option<Metrics>,
+}
+
+impl Probe {
+    pub(super) fn new(waker: Arc<Waker>) -> Probe {
+        Probe { shared: Arc::default(), waker }
+    }
+
+    /// `None` if the node ends no turn in time.
+    pub fn metrics(&self, timeout: Duration) -> Option<Metrics> {
+        let mut question = self.shared.0.lock().ok()?;
+        question.is_open = true;
+        self.waker.wake().ok()?;
+        let (question, _) =
+            self.shared.1.wait_timeout_while(question, timeout, |it| it.is_open).ok()?;
+        question.answer.clone().filter(|_| !question.is_open)
+    }
+
+    pub(super) fn answer(&self, shell: &dynamo_shell::Shell) {
+        let mut question = self.shared.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if question.is_open {
+            *question = Question { is_open: false, answer: Some(shell.metrics()) };
+            self.shared.1.notify_all();
+        }
+    }
+}

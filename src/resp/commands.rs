@@ -1,0 +1,232 @@
+//! The commands, and the state of a connection. An error is its text, which begins with its code.
+
+use crate::Gateway;
+use crate::scan::{self, Scanner};
+use crate::store::Store;
+use crate::wire::Reply;
+use std::sync::atomic::Ordering::Relaxed;
+
+pub(crate) type Outcome<T = Reply> = Result<T, String>;
+
+/// The version of Redis whose replies these are. Some libraries choose their commands by it.
+const AS_REDIS: &str = "7.0.0";
+
+const MAX_NAME_BYTES: usize = 256;
+
+/// Name, arguments and summary.
+const COMMANDS: [(&str, &str, &str); 19] = [
+    ("get", "key", "The value of a key; of siblings, the latest."),
+    ("mget", "key [key ...]", "The values of keys, read one after the other."),
+    ("exists", "key [key ...]", "How many of the keys have a value."),
+    ("set", "key value", "Replace what this connection has read, or else what is there."),
+    ("del", "key [key ...]", "Delete keys."),
+    ("scan", "cursor [MATCH pattern] [COUNT count]", "List keys in their order."),
+    ("dynamo.get", "key", "The context of a key, then all siblings."),
+    ("dynamo.set", "key context value", "Replace the siblings that the context covers."),
+    ("dynamo.del", "key context", "Delete the siblings that the context covers."),
+    ("auth", "[default] password", "Log in."),
+    ("hello", "[2|3 [AUTH default password] [SETNAME name]]", "Choose the protocol."),
+    ("client", "SETNAME name|GETNAME|SETINFO name value|ID", "Name this connection."),
+    ("command", "[DOCS|COUNT]", "List the commands."),
+    ("config", "GET pattern [pattern ...]", "Settings that tools ask for."),
+    ("info", "[section]", "Figures of this gateway."),
+    ("ping", "[text]", "Answer without asking the cluster."),
+    ("echo", "text", "Answer with the text."),
+    ("select", "0", "There is one database."),
+    ("quit", "", "Close the connection."),
+];
+
+pub(crate) struct Connection<'a> {
+    gateway: &'a Gateway,
+    id: usize,
+    name: Option<Vec<u8>>,
+    pub(crate) version: usize,
+    pub(crate) is_logged_in: bool,
+    pub(crate) has_quit: bool,
+    /// Whether the client believes that it is in a transaction. Its commands must not be applied one by one.
+    is_after_multi: bool,
+    store: Option<Store>,
+    scanner: Scanner,
+}
+
+impl Connection<'_> {
+    pub(crate) fn new(gateway: &Gateway) -> Connection<'_> {
+        Connection {
+            gateway,
+            id: gateway.counts.accepted.fetch_add(1, Relaxed) + 1,
+            name: None,
+            version: 2,
+            is_logged_in: gateway.settings.password.is_none(),
+            has_quit: false,
+            is_after_multi: false,
+            store: None,
+            scanner: Scanner::default(),
+        }
+    }
+
+    pub(crate) fn obey(&mut self, words: &[Vec<u8>]) -> Reply {
+        self.gateway.counts.commands.fetch_add(1, Relaxed);
+        let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+        let name =
+            words[0][..words[0].len().min(32)].to_ascii_lowercase().escape_ascii().to_string();
+        let outcome = self.command(&name, &words[1..]);
+        outcome.unwrap_or_else(|why| Reply::Error(why.replace(['\r', '\n'], " ")))
+    }
+
+    fn command(&mut self, name: &str, arguments: &[&[u8]]) -> Outcome {
+        match (name, arguments) {
+            ("quit", _) => {
+                self.has_quit = true;
+                Ok(Reply::OK)
+            }
+            ("auth", [password]) => self.log_in(b"default", password),
+            ("auth", [user, password]) => self.log_in(user, password),
+            ("hello", _) => self.hello(arguments),
+            _ if !self.is_logged_in => Err(NO_AUTH.into()),
+            _ if name == "multi" || self.is_after_multi => {
+                self.is_after_multi = !matches!(name, "exec" | "discard");
+                Err("ERR there are no transactions: nothing between MULTI and EXEC is applied"
+                    .into())
+            }
+            ("get", [key]) => self.store()?.get(key),
+            ("mget", [_, ..]) => self.store()?.get_all(arguments),
+            ("exists", [_, ..]) => count(arguments, |key| self.store()?.exists(key)),
+            ("set", [key, value]) => self.store()?.set(key, Some(value)).map(|_| Reply::OK),
+            ("del", [_, ..]) => count(arguments, |key| self.store()?.set(key, None)),
+            ("scan", [cursor, options @ ..]) => self.scanner.scan(self.gateway, cursor, options),
+            ("dynamo.get", [key]) => self.store()?.siblings(key),
+            ("dynamo.set", [key, context, value]) => self.store()?.put(key, context, Some(value)),
+            ("dynamo.del", [key, context]) => self.store()?.put(key, context, None),
+            ("ping", []) => Ok(Reply::Status("PONG")),
+            ("ping" | "echo", [text]) => Ok(Reply::Bytes(text.to_vec())),
+            ("select", [b"0"]) => Ok(Reply::OK),
+            ("info", _) => Ok(self.info()),
+            ("client", [what, name]) if is(what, "setname") => self.rename(name),
+            ("client", [what]) if is(what, "getname") => {
+                Ok(self.name.clone().map_or(Reply::Nil, Reply::Bytes))
+            }
+            ("client", [what]) if is(what, "id") => Ok(Reply::Number(self.id)),
+            ("client", [what, _, _]) if is(what, "setinfo") => Ok(Reply::OK),
+            ("command", []) => Ok(Reply::List(Vec::new())),
+            ("command", [what]) if is(what, "count") => Ok(Reply::Number(COMMANDS.len())),
+            ("command", [what, names @ ..]) if is(what, "docs") => Ok(documents(names)),
+            ("config", [what, patterns @ ..]) if is(what, "get") => Ok(config(patterns)),
+            _ => Err(usage(name)),
+        }
+    }
+
+    /// Made at the first use, so that a stranger's connection costs no further socket.
+    fn store(&mut self) -> Outcome<&mut Store> {
+        match &mut self.store {
+            Some(store) => Ok(store),
+            none => Ok(none.insert(Store::new(&self.gateway.settings, self.id)?)),
+        }
+    }
+
+    fn log_in(&mut self, user: &[u8], password: &[u8]) -> Outcome {
+        let right =
+            self.gateway.settings.password.as_ref().ok_or("ERR this gateway has no password")?;
+        // Hashes are compared in constant time.
+        if blake3::hash(password) != blake3::hash(right.as_bytes()) || user != b"default" {
+            self.gateway.counts.wrong_passwords.fetch_add(1, Relaxed);
+            self.has_quit = !self.is_logged_in;
+            return Err("WRONGPASS invalid username-password pair or user is disabled.".into());
+        }
+        self.is_logged_in = true;
+        Ok(Reply::OK)
+    }
+
+    fn rename(&mut self, name: &[u8]) -> Outcome {
+        if name.len() > MAX_NAME_BYTES {
+            return Err(format!("ERR the name is longer than {MAX_NAME_BYTES} bytes"));
+        }
+        self.name = Some(name.into());
+        Ok(Reply::OK)
+    }
+
+    fn hello(&mut self, arguments: &[&[u8]]) -> Outcome {
+        let (version, mut options) = match arguments {
+            [] => (self.version, arguments),
+            [b"2", options @ ..] => (2, options),
+            [b"3", options @ ..] => (3, options),
+            _ => return Err("NOPROTO unsupported protocol version".into()),
+        };
+        while !options.is_empty() {
+            (_, options) = match options {
+                [what, user, password, rest @ ..] if is(what, "auth") => {
+                    (self.log_in(user, password)?, rest)
+                }
+                [what, name, rest @ ..] if is(what, "setname") => (self.rename(name)?, rest),
+                _ => return Err(usage("hello")),
+            };
+        }
+        if !self.is_logged_in {
+            return Err(NO_AUTH.into());
+        }
+        self.version = version;
+        Ok(Reply::Map(vec![
+            ("server", Reply::text("dynamo")),
+            ("version", Reply::text(AS_REDIS)),
+            ("proto", Reply::Number(version)),
+            ("id", Reply::Number(self.id)),
+            ("mode", Reply::text("standalone")),
+            ("role", Reply::text("master")),
+            ("modules", Reply::List(Vec::new())),
+        ]))
+    }
+
+    fn info(&self) -> Reply {
+        let (counts, version) = (&self.gateway.counts, env!("CARGO_PKG_VERSION"));
+        let figures = [
+            ("connected_clients", &counts.connected),
+            ("total_connections_received", &counts.accepted),
+            ("rejected_connections", &counts.rejected),
+            ("dropped_connections", &counts.dropped),
+            ("acl_access_denied_auth", &counts.wrong_passwords),
+            ("total_commands_processed", &counts.commands),
+        ];
+        let figures =
+            figures.map(|(name, count)| format!("{name}:{}\r\n", count.load(Relaxed))).concat();
+        Reply::text(format!(
+            "# Server\r\nredis_version:{AS_REDIS}\r\ndynamo_version:{version}\r\nredis_mode:standalone\r\nrole:master\r\n\
+             loading:0\r\n\r\n# Stats\r\n{figures}"
+        ))
+    }
+}
+
+const NO_AUTH: &str = "NOAUTH Authentication required.";
+
+pub(crate) fn is(word: &[u8], name: &str) -> bool {
+    word.eq_ignore_ascii_case(name.as_bytes())
+}
+
+pub(crate) fn usage(name: &str) -> String {
+    match COMMANDS.iter().find(|(known, ..)| *known == name) {
+        Some((_, arguments, _)) => {
+            format!("ERR this store has only {} {arguments}", name.to_uppercase())
+        }
+        None => format!("ERR unknown command '{name}'; COMMAND DOCS lists those of this store"),
+    }
+}
+
+fn count(keys: &[&[u8]], mut counts: impl FnMut(&[u8]) -> Outcome<bool>) -> Outcome {
+    keys.iter().map(|key| counts(key).map(usize::from)).sum::<Outcome<usize>>().map(Reply::Number)
+}
+
+fn documents(names: &[&[u8]]) -> Reply {
+    let asked = COMMANDS
+        .iter()
+        .filter(|(name, ..)| names.is_empty() || names.iter().any(|it| is(it, name)));
+    let document = |&(name, _, summary)| {
+        let fields = [("summary", summary), ("since", "0.1.0"), ("group", "generic")];
+        (name, Reply::Map(fields.map(|(field, text)| (field, Reply::text(text))).into()))
+    };
+    Reply::Map(asked.map(document).collect())
+}
+
+fn config(patterns: &[&[u8]]) -> Reply {
+    let all = [("save", ""), ("appendonly", "yes"), ("databases", "1")].into_iter();
+    let asked =
+        all.filter(|(name, _)| patterns.iter().any(|it| scan::matches(it, name.as_bytes())));
+    Reply::Map(asked.map(|(name, value)| (name, Reply::text(value))).collect())
+}

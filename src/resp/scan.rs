@@ -1,0 +1,121 @@
+//! `SCAN`. A cursor of Redis is a number and ours is a key, so the gateway remembers the key of each number.
+
+use crate::commands::{Outcome, is, usage};
+use crate::store::shown;
+use crate::wire::Reply;
+use crate::{Gateway, Settings};
+use dynamo_node::client::{Bulk, Key, Span};
+use dynamo_protocol::limits::MAX_KEY_BYTES;
+use std::collections::VecDeque;
+use std::str::FromStr;
+use std::sync::PoisonError;
+
+/// Cursors that are remembered. The oldest is dropped first.
+const MAX_CURSORS: usize = 16 * 1024;
+
+/// The cursors of all connections: a pool sends the next `SCAN` on any of them.
+pub(crate) type Cursors = VecDeque<(u64, Key)>;
+
+#[derive(Default)]
+pub(crate) struct Scanner(Option<Bulk>);
+
+impl Scanner {
+    pub(crate) fn scan(&mut self, gateway: &Gateway, cursor: &[u8], options: &[&[u8]]) -> Outcome {
+        let (mut span, mut pattern) =
+            (Span { values: false, ..Span::of(Key::default()) }, &b"*"[..]);
+        for option in options.chunks(2) {
+            match option {
+                [what, given] if is(what, "match") && given.len() <= MAX_KEY_BYTES => {
+                    pattern = given
+                }
+                [what, given] if is(what, "count") => span.count = number(given)?,
+                _ => return Err(usage("scan")),
+            }
+        }
+        span.prefix.0.extend(pattern.iter().take_while(|byte| !b"*?[\\".contains(byte)));
+        let cursors = || gateway.cursors.lock().unwrap_or_else(PoisonError::into_inner);
+        if let cursor @ 1.. = number::<u64>(cursor)? {
+            let known = cursors().iter().find(|(known, _)| *known == cursor).cloned();
+            span.from = known.ok_or("ERR invalid cursor: it is old, or of another gateway")?.1;
+        }
+        let Settings { nodes, secrets, timeout, .. } = &gateway.settings;
+        let down = |error| format!("CLUSTERDOWN {error}");
+        let bulk =
+            self.0.take().map_or_else(|| Bulk::connect(nodes, secrets.as_ref(), *timeout), Ok);
+        let copies = self.0.insert(bulk.map_err(down)?).scan(&span).map_err(down)?;
+        let next = copies.next.map_or(0, |key| {
+            // JavaScript has 53 bits.
+            let (cursor, mut cursors) = (rand::random_range(1..1 << 53), cursors());
+            cursors.push_front((cursor, key));
+            cursors.truncate(MAX_CURSORS);
+            cursor
+        });
+        let all = copies.objects.into_iter();
+        let found =
+            all.filter(|(key, it)| shown(it.siblings()).is_some() && matches(pattern, &key.0));
+        let keys = Reply::List(found.map(|(key, _)| Reply::Bytes(key.0)).collect());
+        Ok(Reply::List(vec![Reply::text(next.to_string()), keys]))
+    }
+}
+
+fn number<T: FromStr>(word: &[u8]) -> Outcome<T> {
+    str::from_utf8(word).ok().and_then(|it| it.parse().ok()).ok_or_else(|| usage("scan"))
+}
+
+/// Whether `text` fits a pattern of Redis: `*`, `?`, `[a-z]`, `[^a]` and `\`. Only the last star is tried again, so the time is
+/// at most the product of the lengths.
+pub(crate) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
+    let mut retry = None;
+    while let [byte, rest @ ..] = text {
+        if let [b'*', after @ ..] = pattern {
+            (retry, pattern) = (Some((pattern, rest)), after);
+        } else if let Some(next) = after_match(pattern, *byte).map(|after| (after, rest)).or(retry)
+        {
+            (pattern, text) = next;
+        } else {
+            return false;
+        }
+    }
+    pattern.iter().all(|byte| *byte == b'*')
+}
+
+/// The rest of the pattern if its first element fits `byte`.
+fn after_match(pattern: &[u8], byte: u8) -> Option<&[u8]> {
+    let (wanted, mut class) = match pattern {
+        [] => return None,
+        [b'?', rest @ ..] => return Some(rest),
+        [b'[', b'^', class @ ..] => (false, class),
+        [b'[', class @ ..] => (true, class),
+        [b'\\', one, rest @ ..] | [one, rest @ ..] => return (*one == byte).then_some(rest),
+    };
+    let mut is_inside = false;
+    loop {
+        let (low, high, rest) = match class {
+            [b']', rest @ ..] | rest @ [] => return (is_inside == wanted).then_some(rest),
+            [b'\\', one, rest @ ..] => (one, one, rest),
+            [low, b'-', high, rest @ ..] => (low.min(high), low.max(high), rest),
+            [one, rest @ ..] => (one, one, rest),
+        };
+        (is_inside, class) = (is_inside || (*low..=*high).contains(&byte), rest);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn patterns_are_those_of_redis() {
+        for (pattern, fits, does_not) in [
+            ("h?llo", "hallo", "hllo"),
+            ("h*llo*", "hlllo", "helo"),
+            ("h[ae]llo", "hello", "hillo"),
+            ("h[^e]llo", "hallo", "hello"),
+            ("h[a-b]llo", "hbllo", "hcllo"),
+            ("a\\*", "a*", "ab"),
+            ("", "", "a"),
+            ("*a*a*a*a*a*a*a*b", "aaaaaaaab", &"a".repeat(1000)),
+        ] {
+            let matches = |text: &str| super::matches(pattern.as_bytes(), text.as_bytes());
+            assert!(matches(fits) && !matches(does_not), "{pattern}");
+        }
+    }
+}

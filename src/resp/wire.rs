@@ -1,0 +1,151 @@
+//! Commands and replies as bytes. `redis-protocol` writes the replies. It does not read the commands: its decoder recurses
+//! without a limit, so nested arrays from a stranger would overflow the stack.
+
+use redis_protocol::resp2::types::{OwnedFrame as Two, Resp2Frame as _};
+use redis_protocol::resp3::types::{OwnedFrame as Three, Resp3Frame as _};
+use redis_protocol::{resp2, resp3};
+use std::io::{BufRead, Error, ErrorKind, Read as _, Result};
+
+/// The longest command. Key, value and context at their limits fit.
+pub(crate) const MAX_BYTES: u64 = 2 << 20;
+
+/// The longest command before the password.
+pub(crate) const MAX_BYTES_OF_STRANGER: u64 = 4096;
+
+const MAX_WORDS: u64 = 16 * 1024;
+
+/// The words of the next command: an array of strings, or a line as one types it.
+pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Vec<Vec<u8>>> {
+    let from = &mut from.take(most);
+    let first = line(from)?;
+    if !first.starts_with(b"*") {
+        demand(!first.contains(&b'"') && !first.contains(&b'\''), "a line must have no quotes")?;
+        // Any web page can make a browser post commands to this port.
+        demand(!first.ends_with(b" HTTP/1.1"), "this is no web server")?;
+        let words = first.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+        demand(words.clone().count() as u64 <= MAX_WORDS, TOO_LONG)?;
+        return Ok(words.map(Vec::from).collect());
+    }
+    let word = |_| {
+        let (length, mut word) = (length(&line(from)?, "$", from.limit())?, Vec::new());
+        from.take(length).read_to_end(&mut word)?;
+        demand(line(from)?.is_empty(), "a string is longer than it says").map(|()| word)
+    };
+    (0..length(&first, "*", MAX_WORDS)?).map(word).collect()
+}
+
+const TOO_LONG: &str = "the command is too long";
+
+fn line(from: &mut dyn BufRead) -> Result<Vec<u8>> {
+    let mut line = Vec::new();
+    from.read_until(b'\n', &mut line)?;
+    demand(line.pop() == Some(b'\n'), "the command is too long, or ends early")?;
+    line.pop_if(|last| *last == b'\r');
+    Ok(line)
+}
+
+fn length(line: &[u8], sign: &str, most: u64) -> Result<u64> {
+    let length = str::from_utf8(line).ok().and_then(|it| it.strip_prefix(sign)?.parse().ok());
+    let length = length.ok_or_else(|| {
+        Error::new(ErrorKind::InvalidData, format!("expected '{sign}' and a length"))
+    })?;
+    demand(length <= most, TOO_LONG).map(|()| length)
+}
+
+fn demand(holds: bool, otherwise: &str) -> Result<()> {
+    if holds { Ok(()) } else { Err(Error::new(ErrorKind::InvalidData, otherwise)) }
+}
+
+#[derive(Debug)]
+pub(crate) enum Reply {
+    Status(&'static str),
+    Error(String),
+    Number(usize),
+    Bytes(Vec<u8>),
+    Nil,
+    List(Vec<Reply>),
+    Map(Vec<(&'static str, Reply)>),
+}
+
+impl Reply {
+    pub(crate) const OK: Reply = Reply::Status("OK");
+
+    pub(crate) fn text(text: impl Into<String>) -> Reply {
+        Reply::Bytes(text.into().into())
+    }
+
+    pub(crate) fn encode(self, version: usize) -> Result<Vec<u8>> {
+        let mut bytes;
+        let length = if version == 3 {
+            let frame = self.three();
+            bytes = vec![0; frame.encode_len(false)];
+            resp3::encode::complete::encode(&mut bytes, &frame, false)
+        } else {
+            let frame = self.two();
+            bytes = vec![0; frame.encode_len(false)];
+            resp2::encode::encode(&mut bytes, &frame, false)
+        };
+        bytes.truncate(length.map_err(|error| Error::other(error.to_string()))?);
+        Ok(bytes)
+    }
+
+    fn two(self) -> Two {
+        match self {
+            Reply::Status(text) => Two::SimpleString(text.into()),
+            Reply::Error(text) => Two::Error(text),
+            Reply::Number(number) => Two::Integer(number as i64),
+            Reply::Bytes(bytes) => Two::BulkString(bytes),
+            Reply::Nil => Two::Null,
+            Reply::List(all) => Two::Array(all.into_iter().map(Reply::two).collect()),
+            Reply::Map(all) => {
+                let flat = all.into_iter().flat_map(|(name, value)| [Reply::text(name), value]);
+                Reply::List(flat.collect()).two()
+            }
+        }
+    }
+
+    fn three(self) -> Three {
+        let attributes = None;
+        match self {
+            Reply::Status(text) => Three::SimpleString { data: text.into(), attributes },
+            Reply::Error(data) => Three::SimpleError { data, attributes },
+            Reply::Number(number) => Three::Number { data: number as i64, attributes },
+            Reply::Bytes(data) => Three::BlobString { data, attributes },
+            Reply::Nil => Three::Null,
+            Reply::List(all) => {
+                Three::Array { data: all.into_iter().map(Reply::three).collect(), attributes }
+            }
+            Reply::Map(all) => {
+                let pairs =
+                    all.into_iter().map(|(name, it)| (Reply::text(name).three(), it.three()));
+                Three::Map { data: pairs.collect(), attributes }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_is_read_whole_or_not_at_all() {
+        let good = b"*2\r\n$3\r\nGET\r\n$3\r\na\r\n\r\n";
+        assert_eq!(read(&mut &good[..], good.len() as u64).unwrap(), [b"GET", b"a\r\n"]);
+        assert!(read(&mut &good[..], good.len() as u64 - 1).is_err());
+        assert!((0..good.len()).all(|length| read(&mut &good[..length], 99).is_err()));
+        let words = |count| format!("*{count}\r\n{}", "$0\r\n\r\n".repeat(count as usize));
+        assert!(read(&mut words(MAX_WORDS).as_bytes(), MAX_BYTES).is_ok());
+        let (many, nested) = (words(MAX_WORDS + 1), "*1\r\n".repeat(100_000));
+        for bad in [
+            &many,
+            &nested,
+            "*-1\r\n",
+            "*1\r\n$99999999999\r\n",
+            "*1\r\n$1\r\nab\r\n",
+            "POST / HTTP/1.1\r\n",
+        ] {
+            assert!(read(&mut bad.as_bytes(), MAX_BYTES).is_err(), "{bad:.30}");
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Admission control by the latency of clients' requests (paper §6.5).
+//!
+//! Ten times a second the node looks at the requests that it has answered, and adjusts two values:
+//!
+//! - the *allowance*: how many requests one address, or one key, may have under way. It halves while most requests miss the
+//!   target latency. So a greedy client or a hot key hears `Busy` at once, and others are served.
+//! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import, and batches of hints. It doubles
+//!   while requests are slower than without such work. It has a bound, so that the work ends under any load.
+//!
+//! Both only refuse and delay, which the model allows at any time.
+
+use dynamo_protocol::ids::{Key, RequestId};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+const WINDOW: Duration = Duration::from_millis(100);
+
+/// With fewer answers in a window, the node counts as idle.
+const MIN_ANSWERS: u32 = 10;
+
+pub const MIN_ALLOWANCE: usize = 32;
+pub const MAX_ALLOWANCE: usize = 1024;
+
+const MIN_PAUSE: Duration = Duration::from_millis(1);
+pub const MAX_PAUSE: Duration = Duration::from_millis(16);
+
+/// Keys are counted in so many groups, by their hashes. One key in 1,024 shares the fate of a hot one.
+const KEY_GROUPS: u32 = 1024;
+
+/// A client's request that has no answer yet.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Waiting {
+    pub(crate) address: SocketAddr,
+    pub(crate) is_put: bool,
+    pub(crate) since: Duration,
+    group: u32,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Window {
+    began: Duration,
+    answers: u32,
+    slow: u32,
+    /// Each counts up to the target: a timeout says nothing about the load.
+    latencies: Duration,
+    has_bulk: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Admission {
+    target: Duration,
+    waiting: BTreeMap<RequestId, Waiting>,
+    of_address: BTreeMap<SocketAddr, usize>,
+    of_group: Vec<u16>,
+    window: Window,
+    /// The mean latency without bulk work, smoothed.
+    usual: Option<Duration>,
+    pub(crate) allowance: usize,
+    pub(crate) pause: Duration,
+    /// When the next piece of bulk work may begin.
+    pub(crate) next_bulk: Duration,
+}
+
+impl Admission {
+    /// The target latency is a twentieth of the timeout: by default the paper's 50 ms.
+    pub(crate) fn new(request_timeout: Duration) -> Admission {
+        Admission {
+            target: request_timeout / 20,
+            waiting: BTreeMap::new(),
+            of_address: BTreeMap::new(),
+            of_group: vec![0; KEY_GROUPS as usize],
+            window: Window::default(),
+            usual: None,
+            allowance: MAX_ALLOWANCE,
+            pause: Duration::ZERO,
+            next_bulk: Duration::ZERO,
+        }
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    /// Counts a request until it ends. Returns whether its address and its key are within the allowance.
+    pub(crate) fn begin(
+        &mut self,
+        id: RequestId,
+        address: SocketAddr,
+        key: &Key,
+        is_put: bool,
+        since: Duration,
+    ) -> bool {
+        self.end(id);
+        let group = crc32fast::hash(&key.0) % KEY_GROUPS;
+        self.waiting.insert(id, Waiting { address, is_put, since, group });
+        let of_address = self.of_address.entry(address).or_default();
+        let of_key = &mut self.of_group[group as usize];
+        (*of_address, *of_key) = (*of_address + 1, *of_key + 1);
+        usize::from(*of_key).max(*of_address) <= self.allowance
+    }
+
+    pub(crate) fn end(&mut self, id: RequestId) -> Option<Waiting> {
+        let waiting = self.waiting.remove(&id)?;
+        self.of_group[waiting.group as usize] -= 1;
+        match self.of_address.get_mut(&waiting.address) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => _ = self.of_address.remove(&waiting.address),
+        }
+        Some(waiting)
+    }
+
+    pub(crate) fn end_all(&mut self) {
+        Vec::from_iter(self.waiting.keys().copied()).into_iter().for_each(|id| _ = self.end(id));
+    }
+
+    pub(crate) fn answered(&mut self, latency: Duration) {
+        self.window.answers += 1;
+        self.window.slow += u32::from(latency > self.target);
+        self.window.latencies += latency.min(self.target);
+    }
+
+    /// A piece of bulk work begins.
+    pub(crate) fn bulk(&mut self, now: Duration) {
+        (self.window.has_bulk, self.next_bulk) = (true, now + self.pause);
+    }
+
+    pub(crate) fn adjust(&mut self, now: Duration) {
+        if now < self.window.began + WINDOW {
+            return;
+        }
+        let window =
+            std::mem::replace(&mut self.window, Window { began: now, ..Window::default() });
+        let mean = (window.answers >= MIN_ANSWERS).then(|| window.latencies / window.answers);
+        let is_congested = mean.is_some() && window.slow > window.answers / 2;
+        self.allowance = match is_congested {
+            true => MIN_ALLOWANCE.max(self.allowance / 2),
+            false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
+        };
+        // If the bulk work began before the clients did, nothing is known, and the clients go first.
+        let is_disturbed = window.has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
+        self.pause = match is_congested || is_disturbed {
+            true => (self.pause * 2).clamp(MIN_PAUSE, MAX_PAUSE),
+            false => self.pause.saturating_sub(MIN_PAUSE),
+        };
+        if let Some(mean) = mean.filter(|_| !window.has_bulk) {
+            self.usual = Some((self.usual.unwrap_or(mean) * 7 + mean) / 8);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::ids::ClientId;
+
+    /// Four seconds in which requests take so long.
+    fn serve(
+        node: &mut Admission,
+        answers: u32,
+        latency_ms: u64,
+        has_bulk: bool,
+    ) -> (usize, Duration) {
+        for _ in 0..40 {
+            (0..answers).for_each(|_| node.answered(Duration::from_millis(latency_ms)));
+            node.window.has_bulk = has_bulk;
+            node.adjust(node.window.began + WINDOW);
+        }
+        (node.allowance, node.pause)
+    }
+
+    #[test]
+    fn bulk_work_yields_only_while_it_slows_clients() {
+        let (node, free) =
+            (&mut Admission::new(Duration::from_secs(1)), (MAX_ALLOWANCE, Duration::ZERO));
+        assert_eq!(serve(node, 100, 4, false), free);
+        assert_eq!(serve(node, 100, 5, true), free);
+        assert_eq!(serve(node, 100, 6, true), (MAX_ALLOWANCE, MAX_PAUSE));
+        assert_eq!(serve(node, 100, 51, false), (MIN_ALLOWANCE, MAX_PAUSE));
+        assert_eq!(serve(node, 0, 0, true), free);
+    }
+
+    #[test]
+    fn a_greedy_address_and_a_hot_key_leave_room_for_others() {
+        let id = |number: usize| RequestId { client: ClientId(number as u64), sequence: 1 };
+        for (latency_ms, allowed) in [(50, MAX_ALLOWANCE), (51, MIN_ALLOWANCE)] {
+            let mut node = Admission::new(Duration::from_secs(1));
+            serve(&mut node, 100, latency_ms, false);
+            let mut ask = |number, port, key| {
+                let address = ([127, 0, 0, 1], port).into();
+                node.begin(id(number), address, &Key::from(key), true, Duration::ZERO)
+            };
+            assert!((0..allowed).all(|number| ask(number, 1, "hot")));
+            assert!(!ask(allowed, 1, "cold") && !ask(allowed + 1, 2, "hot"));
+            assert!(ask(allowed + 2, 2, "cold"));
+            (0..allowed + 3).for_each(|number| _ = node.end(id(number)));
+            assert!(node.of_address.is_empty() && node.of_group.iter().all(|count| *count == 0));
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The latencies of a node's answers, and all its figures in the text format of Prometheus.
+
+use crate::counters::Counters;
+use dynamo_protocol::message::Answer;
+use std::fmt::{Display, Write as _};
+use std::time::Duration;
+
+/// The upper bounds of the buckets, in microseconds.
+const BOUNDS_US: [u64; 14] = [
+    100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
+    1_000_000, 2_500_000,
+];
+
+const OPERATIONS: [&str; 2] = ["get", "put"];
+const RESULTS: [&str; 3] = ["ok", "refused", "failed"];
+
+/// The requests of one operation that this node has answered.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Requests {
+    results: [u64; RESULTS.len()],
+    buckets: [u64; BOUNDS_US.len() + 1],
+    sum: Duration,
+}
+
+impl Requests {
+    pub(crate) fn count(&mut self, answer: &Answer) {
+        self.results[match answer {
+            Answer::Stored { .. } | Answer::Found { .. } | Answer::NotFound { .. } => 0,
+            Answer::Refused(_) => 1,
+            Answer::QuorumUnavailable { .. } | Answer::TimedOut | Answer::OtherSession { .. } => 2,
+        }] += 1;
+    }
+
+    pub(crate) fn took(&mut self, latency: Duration) {
+        let us = latency.as_micros() as u64;
+        self.buckets[BOUNDS_US.partition_point(|bound| *bound < us)] += 1;
+        self.sum += latency;
+    }
+}
+
+/// A node at one moment.
+#[derive(Clone, Debug)]
+pub struct Metrics {
+    /// Why the node is not ready; `None` if it is.
+    pub unready: Option<&'static str>,
+    /// Name, help text and value.
+    pub(crate) gauges: Vec<(&'static str, &'static str, f64)>,
+    pub(crate) requests: [Requests; OPERATIONS.len()],
+    pub(crate) counters: Counters,
+}
+
+impl Metrics {
+    pub fn text(&self) -> String {
+        let mut out = Text::default();
+        for (name, help, value) in &self.gauges {
+            out.family(name, "gauge", help);
+            out.sample("", value);
+        }
+        out.family("events_total", "counter", "The counters that docs/formats.md explains.");
+        for (event, count) in self.counters.iter() {
+            out.sample(&format!("{{event=\"{event}\"}}"), &count);
+        }
+        let requests =
+            || OPERATIONS.iter().map(|it| format!("operation=\"{it}\"")).zip(&self.requests);
+        out.family("requests_total", "counter", "Answers to clients. A failed put may be applied.");
+        for (label, requests) in requests() {
+            for (result, count) in RESULTS.iter().zip(&requests.results) {
+                out.sample(&format!("{{{label},result=\"{result}\"}}"), count);
+            }
+        }
+        let help = "From reading a request to sending its answer, refusals left out.";
+        out.family("request_duration_seconds", "histogram", help);
+        for (label, requests) in requests() {
+            let bounds = BOUNDS_US.iter().map(|us| (*us as f64 / 1e6).to_string());
+            let mut count = 0;
+            for (bound, more) in bounds.chain(["+Inf".into()]).zip(requests.buckets) {
+                count += more;
+                out.sample(&format!("_bucket{{{label},le=\"{bound}\"}}"), &count);
+            }
+            out.sample(&format!("_sum{{{label}}}"), &requests.sum.as_secs_f64());
+            out.sample(&format!("_count{{{label}}}"), &count);
+        }
+        out.lines
+    }
+}
+
+#[derive(Default)]
+struct Text {
+    lines: String,
+    family: &'static str,
+}
+
+impl Text {
+    fn family(&mut self, name: &'static str, kind: &str, help: &str) {
+        self.family = name;
+        let _ = writeln!(self.lines, "# HELP dynamo_{name} {help}\n# TYPE dynamo_{name} {kind}");
+    }
+
+    fn sample(&mut self, suffix: &str, value: &dyn Display) {
+        let _ = writeln!(self.lines, "dynamo_{}{suffix} {value}", self.family);
+    }
+}

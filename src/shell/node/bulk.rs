@@ -1,0 +1,78 @@
+//! Serves pages of copies (`dynamo keys`, `dynamo export`), and merges imported objects.
+
+use super::Shell;
+use crate::wire::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::membership::{Phase, View};
+use dynamo_protocol::message::Refusal;
+use dynamo_protocol::store::{Missing, Record, RecordKey, first_from, records_from};
+use dynamo_protocol::versions::Object;
+
+impl Shell {
+    pub(super) fn page(&self, Scan { span, hints }: &Scan) -> Page {
+        let mut copies = if *hints { self.hints(span) } else { self.copies(None, span) };
+        if !span.values {
+            copies.objects.values_mut().for_each(|object| _ = object.replace_values(Vec::new()));
+        }
+        // Copies that a node gains by a change are still with their old owners.
+        let refill = self.node.store().get(&RecordKey::Refill);
+        let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
+        let (holders, versioning) = (self.config.settings().w, self.config.versioning());
+        Page { node: self.node.id(), view: self.node.view(), lacks, holders, versioning, copies }
+    }
+
+    /// The node's own copies, or its hints for `home`.
+    fn copies(&self, home: Option<NodeId>, span: &Span) -> Copies {
+        let key = (&span.from).max(&span.prefix).clone();
+        let first = match home {
+            Some(home) => RecordKey::Hint { home, key },
+            None => RecordKey::Object(key),
+        };
+        let mut sorted = records_from(self.node.store(), first).map_while(|record| {
+            let (of, key, object) = match record {
+                (RecordKey::Object(key), Record::Object(object)) => (None, key, object),
+                (RecordKey::Hint { home, key }, Record::Object(object)) => {
+                    (Some(home), key, object)
+                }
+                _ => return None,
+            };
+            (of == home && key.0.starts_with(&span.prefix.0)).then_some((key, object))
+        });
+        Copies::first(&mut sorted, span.count)
+    }
+
+    fn hints(&self, span: &Span) -> Copies {
+        let first = |id| RecordKey::Hint { home: NodeId(id), key: Key::default() };
+        let (mut all, mut id) = (Copies::default(), Some(0));
+        while let Some((RecordKey::Hint { home, .. }, _)) =
+            id.and_then(|id| first_from(self.node.store(), first(id)))
+        {
+            all.merge(self.copies(Some(home), span));
+            id = home.0.checked_add(1);
+        }
+        let Copies { objects, next } = Copies::first(&mut all.objects.into_iter(), span.count);
+        Copies { objects, next: next.or(all.next) }
+    }
+
+    /// Merges objects durably. Not while data moves: a new owner may have copied their keys already.
+    pub(super) fn import(&mut self, view: View, objects: Vec<(Key, Object)>) -> Result<(), String> {
+        if view != self.node.view() || view.phase != Phase::Settled {
+            return Err(
+                "the layout changes; wait until `dynamo admin status` shows no change".into()
+            );
+        }
+        if self.node.store().is_full() {
+            return Err(Refusal::DiskFull.to_string());
+        }
+        if objects.len() > MAX_OBJECTS {
+            return Err(format!("more than {MAX_OBJECTS} objects came at once"));
+        }
+        let expected = self.counters().get("imported") + objects.len() as u64;
+        for (key, object) in objects {
+            self.step(Input::Import { key, object });
+        }
+        let is_whole = self.counters().get("imported") == expected;
+        is_whole.then_some(()).ok_or_else(|| "an object does not fit this node or cluster".into())
+    }
+}

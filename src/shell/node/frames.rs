@@ -1,0 +1,94 @@
+//! Passes each frame to the part that handles it. Bulk work waits for the pause that [`crate::admission`] asks for.
+
+use super::Shell;
+use crate::wire::codec::Frame;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use std::net::SocketAddr;
+
+/// Frames that wait. Beyond, the oldest is served at once.
+const MAX_DEFERRED: usize = 8;
+
+/// Whether the frame asks for bulk work. No object of a peer may wait here: a reaper's question must not overtake it.
+fn is_bulk(frame: &Frame) -> bool {
+    match frame {
+        Frame::Peer { message, .. } => {
+            matches!(message, Message::SameLayout(SameLayout::RefillAsk { .. }))
+        }
+        // Mostly there are no hints, and each page of them is followed by one of objects.
+        Frame::Scan { scan, .. } => !scan.hints,
+        Frame::Import { .. } => true,
+        _ => false,
+    }
+}
+
+impl Shell {
+    pub(super) fn admit(&mut self, from: SocketAddr, frame: Frame) {
+        if !is_bulk(&frame) {
+            return self.frame(from, frame);
+        }
+        self.deferred.push_back((from, frame));
+        self.serve_deferred();
+        if !self.deferred.is_empty() {
+            self.endpoint.counters.count("deferred");
+        }
+    }
+
+    pub(super) fn serve_deferred(&mut self) {
+        while (self.admission.next_bulk <= self.now.at || self.deferred.len() > MAX_DEFERRED)
+            && let Some((from, frame)) = self.deferred.pop_front()
+        {
+            self.admission.bulk(self.now.at);
+            self.frame(from, frame);
+        }
+    }
+
+    pub(super) fn frame(&mut self, address: SocketAddr, frame: Frame) {
+        match frame {
+            Frame::Request(request) => self.request(address, request),
+            Frame::Peer { from, .. } if from == self.node.id() => {
+                self.endpoint.counters.count("refused-spoofed");
+            }
+            Frame::Peer { from, view, message } => {
+                if !self.book.believes(from, address, &message) {
+                    return self.refuse_address(from, address);
+                }
+                if matches!(message, Message::AnyLayout(AnyLayout::Forward(_))) {
+                    self.endpoint.counters.count("forwarded-puts");
+                }
+                let ambient = self.ambient();
+                self.delays.heard(from, &mut self.timers, self.now.at);
+                self.step(Input::Peer { from, view, message, ambient });
+            }
+            // The node is not there yet: it does not know whether its disk is old.
+            Frame::Ping { .. }
+            | Frame::Examine { .. }
+            | Frame::Command { .. }
+            | Frame::Scan { .. }
+            | Frame::Import { .. }
+                if self.node.is_verifying() => {}
+            Frame::Ping { nonce } => {
+                let (node, clock_ms) = (self.node.id(), self.now.clock_us / 1000);
+                self.send_to(address, &Frame::Pong { nonce, node, clock_ms });
+            }
+            Frame::Examine { nonce, digests } => self.examine(address, nonce, digests),
+            Frame::Pong { nonce, node, .. } => self.pong(address, nonce, node),
+            Frame::Command { nonce, command } => self.command(address, nonce, *command),
+            Frame::Scan { nonce, scan } => {
+                self.endpoint.counters.count("scanned-pages");
+                self.send_to(address, &Frame::Scanned { nonce, page: self.page(&scan) });
+            }
+            Frame::Import { nonce, view, objects } => {
+                self.endpoint.admit_importer(address);
+                let result = self.import(view, objects);
+                self.send_to(address, &Frame::Obeyed { nonce, result });
+            }
+            Frame::Reply { .. }
+            | Frame::Examined { .. }
+            | Frame::Scanned { .. }
+            | Frame::Obeyed { .. } => {
+                self.endpoint.counters.count("refused-unexpected");
+            }
+        }
+    }
+}

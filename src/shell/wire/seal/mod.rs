@@ -1,0 +1,287 @@
+//! Encrypts and authenticates datagrams under the secrets of a cluster, and refuses replays. No clock of a peer is trusted.
+//!
+//! Two ends talk in a *channel*. One says a random `hello`. The other answers with a `ticket`, a hash of the hello, of the
+//! address that it came from, and of a salt that only this process knows. It keeps nothing until data arrives with that ticket.
+//!
+//! - A datagram without a secret costs at most one tag, and gets no answer.
+//! - A recorded datagram is refused: by its number within its channel, by its ticket from another address or after a restart.
+//! - An address that has not used a ticket gets no answer larger than its question.
+//! - A member's address counts only with a member's secret, and not with the id of another member.
+//!
+//! A datagram that waits in vain for its channel is lost, as any may be. There is no forward secrecy: a secret opens all
+//! that was ever sealed with it.
+
+mod envelope;
+mod secrets;
+#[cfg(test)]
+mod tests;
+
+pub use envelope::MAX_SEALED_BYTES;
+pub use secrets::{MAX_LIVE, Role, Secret, Secrets};
+
+use super::codec::{Datagram, Refused};
+use crate::leg::Leg;
+use dynamo_protocol::ids::NodeId;
+use envelope::{Cipher, Envelope, Kind, Name, Token};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// Channels that are kept. Beyond, the half that was silent longest is forgotten, and has to say hello again.
+const MAX_CHANNELS: usize = 8192;
+
+/// How many later datagrams may overtake one before it counts as a replay.
+const WINDOW: usize = 1024;
+
+/// Datagrams that wait for one channel. The oldest is dropped first.
+const MAX_WAITING: usize = 64;
+
+/// How long a datagram waits for a channel. It must be far below `reap-ms`.
+const MAX_WAIT: Duration = Duration::from_secs(1);
+
+const HELLO_EVERY: Duration = Duration::from_millis(100);
+
+pub struct Seal {
+    secrets: Secrets,
+    me: u64,
+    /// For a node, the addresses of members, each with the node that is there. For a client, `None`.
+    pub(crate) members: Option<BTreeSet<(SocketAddr, NodeId)>>,
+    random: blake3::OutputReader,
+    /// Tickets depend on it. It changes whenever a channel is forgotten: opened again, that one would repeat its numbers.
+    salt: [u8; 32],
+    /// By the name under which they receive.
+    channels: BTreeMap<Name, Channel>,
+    /// The channel in which to send to each address.
+    current: BTreeMap<SocketAddr, Name>,
+    greetings: BTreeMap<SocketAddr, Greeting>,
+    ready: VecDeque<Datagram>,
+}
+
+struct Channel {
+    address: SocketAddr,
+    inward: Cipher,
+    outward: Cipher,
+    seen: Seen,
+    sent: u64,
+    heard: Duration,
+    /// The datagram sent last, and when. It is sent again if the channel is unknown, so a node's restart costs an idle client
+    /// no request.
+    last: Option<(Duration, Datagram)>,
+}
+
+/// A hello without a welcome.
+struct Greeting {
+    hello: Token,
+    /// When to say it next.
+    due: Duration,
+    waiting: VecDeque<(Duration, Datagram)>,
+}
+
+impl Seal {
+    /// `seed` must come from a generator that is fit for keys, and never be used again.
+    pub fn new(secrets: Secrets, me: u64, seed: [u8; 32]) -> Seal {
+        let mut random = blake3::Hasher::new_keyed(&seed).finalize_xof();
+        let salt = draw(&mut random);
+        let (members, channels, current, greetings, ready) = Default::default();
+        Seal { secrets, me, members, random, salt, channels, current, greetings, ready }
+    }
+
+    /// Seals a datagram that was made at `at`, or keeps it until there is a channel.
+    pub fn send(&mut self, datagram: Datagram, at: Duration) {
+        let Datagram { to, leg, .. } = datagram;
+        // The address may have become a member's since its channel was opened.
+        let name = self.current.get(&to).filter(|name| self.may_be_at(to, name));
+        if let Some(channel) = name.and_then(|name| self.channels.get_mut(name)) {
+            let bytes = channel.outward.seal(channel.sent, &datagram.bytes);
+            (channel.sent, channel.last) = (channel.sent + 1, Some((at, datagram)));
+            return self.ready.push_back(Datagram { to, leg, bytes });
+        }
+        let new = || Greeting { hello: draw(&mut self.random), due: at, waiting: VecDeque::new() };
+        let waiting = &mut self.greetings.entry(to).or_insert_with(new).waiting;
+        if waiting.len() == MAX_WAITING {
+            waiting.pop_front();
+        }
+        waiting.push_back((at, datagram));
+    }
+
+    /// The next datagram that may leave.
+    pub fn next(&mut self, now: Duration) -> Option<Datagram> {
+        if self.ready.is_empty() && self.next_deadline().is_some_and(|due| due <= now) {
+            self.greet(now);
+        }
+        self.ready.pop_front()
+    }
+
+    pub fn next_deadline(&self) -> Option<Duration> {
+        self.greetings.values().map(|greeting| greeting.due).min()
+    }
+
+    /// Says hello under each live secret: during a rotation the other end may know only one.
+    fn greet(&mut self, now: Duration) {
+        let is_young = |(at, _): &(Duration, Datagram)| now < *at + MAX_WAIT;
+        self.greetings.retain(|_, greeting| greeting.waiting.back().is_some_and(is_young));
+        for (&to, greeting) in self.greetings.iter_mut().filter(|(_, it)| it.due <= now) {
+            greeting.due = now + HELLO_EVERY;
+            for secret in self.secrets.of(self.secrets.role()) {
+                let (hello, ticket) = (greeting.hello, Token::default());
+                let name = Name { secret: secret.id, sender: self.me, hello, ticket };
+                self.ready.push_back(signal(to, &secret, Kind::Hello, name));
+            }
+        }
+    }
+
+    /// The content of a datagram and the role of its sender; `None` if it only concerns a channel.
+    pub fn open(
+        &mut self,
+        from: SocketAddr,
+        datagram: &[u8],
+        now: Duration,
+    ) -> Result<Option<(Vec<u8>, Role)>, Refused> {
+        let envelope = Envelope::parse(datagram)?;
+        let Envelope { kind, name, number, .. } = envelope;
+        let secret = self.secrets.find(name.secret).ok_or(Refused::OtherSecret)?;
+        if name.sender == self.me {
+            return Err(Refused::Reflected);
+        }
+        let content = match self.channels.get(&name).filter(|_| kind == Kind::Data) {
+            Some(channel) if !channel.seen.lacks(number) => return Err(Refused::Replayed),
+            Some(channel) => channel.inward.open(&envelope)?,
+            None => Cipher::new(&secret, kind, name).open(&envelope)?,
+        };
+        if !self.may_be_at(from, &name) {
+            return Err(Refused::Forbidden);
+        }
+        let mine = Name { sender: self.me, ..name };
+        match kind {
+            Kind::Hello => {
+                let mine = Name { ticket: self.ticket(from, name), ..mine };
+                self.ready.push_back(signal(from, &secret, Kind::Welcome, mine));
+            }
+            Kind::Welcome if self.awaits(from, name, secret.role) => {
+                self.establish(from, &secret, name, now);
+            }
+            Kind::Unknown if self.current.get(&from) == Some(&name) => {
+                self.current.remove(&from);
+                if let Some((at, last)) = self.channels.get_mut(&name).and_then(|it| it.last.take())
+                {
+                    self.send(last, at);
+                }
+            }
+            // Another copy has come first.
+            Kind::Welcome | Kind::Unknown => {}
+            Kind::Data => {
+                if !self.channels.contains_key(&name) && name.ticket == self.ticket(from, name) {
+                    self.establish(from, &secret, name, now);
+                }
+                let Some(channel) = self.channels.get_mut(&name).filter(|it| it.address == from)
+                else {
+                    self.ready.push_back(signal(from, &secret, Kind::Unknown, mine));
+                    return Err(Refused::OldChannel);
+                };
+                channel.seen.add(number);
+                channel.heard = now;
+                // A node cannot say hello to a client, so it answers where it was asked.
+                self.current.insert(from, name);
+                return Ok(Some((content, secret.role)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether a welcome answers this end's hello.
+    fn awaits(&self, from: SocketAddr, name: Name, role: Role) -> bool {
+        let is_asked = self.greetings.get(&from).is_some_and(|it| it.hello == name.hello);
+        is_asked && role == self.secrets.role() && !self.channels.contains_key(&name)
+    }
+
+    /// Whether the sender of `name` may have this address. Otherwise a router could lead the messages for one member to another.
+    fn may_be_at(&self, address: SocketAddr, name: &Name) -> bool {
+        let role = self.secrets.find(name.secret).map(|secret| secret.role);
+        // With a client's secret, a client could pose as a node to an operator.
+        let Some(members) = &self.members else { return role == Some(self.secrets.role()) };
+        let mut there = members.range((address, NodeId(0))..=(address, NodeId(u64::MAX)));
+        if there.clone().next().is_none() {
+            return true;
+        }
+        let is_sender = |(_, node): &(SocketAddr, NodeId)| node.0 == name.sender;
+        // A node that this one has not heard of may have taken the address over.
+        let is_right = there.any(is_sender) || !members.iter().any(is_sender);
+        is_right && role == Some(Role::Member)
+    }
+
+    fn ticket(&self, from: SocketAddr, name: Name) -> Token {
+        let hello = Name { ticket: Token::default(), ..name }.head(Kind::Hello);
+        let mut hasher = blake3::Hasher::new_keyed(&self.salt);
+        draw(&mut hasher.update(&hello).update(from.to_string().as_bytes()).finalize_xof())
+    }
+
+    /// Opens a channel, and sends what has waited for it.
+    fn establish(&mut self, address: SocketAddr, secret: &Secret, name: Name, now: Duration) {
+        if self.channels.len() >= MAX_CHANNELS {
+            self.forget_half();
+        }
+        let inward = Cipher::new(secret, Kind::Data, name);
+        let outward = Cipher::new(secret, Kind::Data, Name { sender: self.me, ..name });
+        let (seen, heard) = (Seen::default(), now);
+        self.channels
+            .insert(name, Channel { address, inward, outward, seen, sent: 0, heard, last: None });
+        self.current.insert(address, name);
+        let waiting = self.greetings.remove(&address).into_iter().flat_map(|it| it.waiting);
+        for (at, datagram) in waiting.filter(|(at, _)| now < *at + MAX_WAIT) {
+            self.send(datagram, at);
+        }
+    }
+
+    fn forget_half(&mut self) {
+        let mut all = Vec::from_iter(self.channels.iter().map(|(name, it)| (it.heard, *name)));
+        for (_, name) in all.select_nth_unstable(MAX_CHANNELS / 2).0 {
+            self.channels.remove(name);
+        }
+        self.current.retain(|_, name| self.channels.contains_key(name));
+        self.salt = draw(&mut self.random);
+    }
+}
+
+impl fmt::Debug for Seal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a seal with {} channels", self.channels.len())
+    }
+}
+
+/// A datagram without content: the smallest that there is.
+fn signal(to: SocketAddr, secret: &Secret, kind: Kind, name: Name) -> Datagram {
+    Datagram { to, leg: Leg::Acknowledgement, bytes: Cipher::new(secret, kind, name).seal(0, &[]) }
+}
+
+fn draw<const N: usize>(from: &mut blake3::OutputReader) -> [u8; N] {
+    let mut bytes = [0; N];
+    from.fill(&mut bytes);
+    bytes
+}
+
+/// The numbers that a channel has received, in blocks of 64: the block, and a bit for each of its numbers (after RFC 6479).
+#[derive(Default)]
+struct Seen {
+    highest: u64,
+    blocks: [(u64, u64); WINDOW / 64 + 1],
+}
+
+impl Seen {
+    fn lacks(&self, number: u64) -> bool {
+        let (block, bits) = self.blocks[self.place(number)];
+        let is_marked = block == number / 64 && bits >> (number % 64) & 1 == 1;
+        !is_marked && self.highest.saturating_sub(number) <= WINDOW as u64
+    }
+
+    fn add(&mut self, number: u64) {
+        let (block, bits) = self.blocks[self.place(number)];
+        let bits = if block == number / 64 { bits } else { 0 };
+        self.blocks[self.place(number)] = (number / 64, bits | 1 << (number % 64));
+        self.highest = self.highest.max(number);
+    }
+
+    fn place(&self, number: u64) -> usize {
+        (number / 64 % self.blocks.len() as u64) as usize
+    }
+}

@@ -1,0 +1,101 @@
+//! The secrets of a cluster, and their file: one line for each, with its role and 64 hexadecimal digits.
+
+use crate::text;
+use anyhow::{Context as _, Result, bail, ensure};
+use std::fmt;
+use std::path::Path;
+
+/// Secrets of one role that are live at once: the old and the new one of a rotation.
+pub const MAX_LIVE: usize = 2;
+
+/// What the holder of a secret may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Role {
+    /// Read, write, list keys, and ask for the status.
+    Client,
+    /// Also speak as a node, change the layout, and import.
+    Member,
+}
+
+#[derive(Clone, Copy)]
+pub struct Secret {
+    pub role: Role,
+    /// Names the secret in datagrams, so that a receiver tries only one.
+    pub(super) id: [u8; 4],
+    pub(super) bytes: [u8; 32],
+}
+
+impl Secret {
+    /// `bytes` must come from a generator that is fit for keys.
+    pub fn new(role: Role, bytes: [u8; 32]) -> Secret {
+        let [a, b, c, d, ..] = blake3::derive_key("dynamo 2026-12 id of a secret", &bytes);
+        Secret { role, id: [a, b, c, d], bytes }
+    }
+
+    /// The line of this secret in a file.
+    pub fn line(&self) -> String {
+        let role = if self.role == Role::Member { "member" } else { "client" };
+        format!("{role} {}\n", blake3::Hash::from(self.bytes).to_hex())
+    }
+}
+
+/// Leaves the bytes out, so that no log shows them.
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "secret of a {:?}", self.role)
+    }
+}
+
+/// At least one secret, oldest first.
+#[derive(Clone, Debug)]
+pub struct Secrets(Vec<Secret>);
+
+impl Secrets {
+    pub fn new(all: Vec<Secret>) -> Result<Secrets> {
+        ensure!(!all.is_empty(), "it has no secret");
+        for secret in &all {
+            let live = all.iter().filter(|other| other.role == secret.role).count();
+            ensure!(live <= MAX_LIVE, "it has more than {MAX_LIVE} secrets of one role");
+            let equal = all.iter().filter(|other| other.id == secret.id).count();
+            ensure!(equal == 1, "it has the same secret twice");
+        }
+        Ok(Secrets(all))
+    }
+
+    pub fn read(file: &Path) -> Result<Secrets> {
+        let secrets = Secrets::parse(&text::read(file, text::MAX_BYTES)?);
+        secrets.with_context(|| format!("{} is no file of `dynamo secrets`", file.display()))
+    }
+
+    /// Errors never quote the text.
+    pub fn parse(text: &str) -> Result<Secrets> {
+        let mut all = Vec::new();
+        for (line, number) in text.lines().zip(1..) {
+            let line = line.split('#').next().unwrap_or_default();
+            let (role, digits) = match Vec::from_iter(line.split_whitespace())[..] {
+                [] => continue,
+                ["member", digits] => (Role::Member, digits),
+                ["client", digits] => (Role::Client, digits),
+                _ => bail!("line {number} is not `member` or `client` and a secret"),
+            };
+            let Ok(bytes) = blake3::Hash::from_hex(digits) else {
+                bail!("the secret in line {number} does not have 64 hexadecimal digits")
+            };
+            all.push(Secret::new(role, bytes.into()));
+        }
+        Secrets::new(all)
+    }
+
+    pub fn of(&self, role: Role) -> impl Iterator<Item = Secret> + '_ {
+        self.0.iter().copied().filter(move |secret| secret.role == role)
+    }
+
+    /// The highest role that these secrets give.
+    pub fn role(&self) -> Role {
+        self.0.iter().map(|secret| secret.role).fold(Role::Client, Role::max)
+    }
+
+    pub(super) fn find(&self, id: [u8; 4]) -> Option<Secret> {
+        self.0.iter().copied().find(|secret| secret.id == id)
+    }
+}

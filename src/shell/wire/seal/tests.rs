@@ -1,0 +1,206 @@
+use super::*;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
+
+const NOW: Duration = Duration::ZERO;
+
+fn at(node: u64) -> SocketAddr {
+    ([127, 0, 0, 1], node as u16).into()
+}
+
+/// Secrets below 10 are those of members.
+fn secrets(numbers: &[u8]) -> Secrets {
+    let role = |number| if number < 10 { Role::Member } else { Role::Client };
+    Secrets::new(numbers.iter().map(|&n| Secret::new(role(n), [n; 32])).collect()).unwrap()
+}
+
+/// Ends 0 to 2 are members.
+fn end(me: u64, life: u64, numbers: &[u8]) -> Seal {
+    let seed = blake3::hash(format!("{me} {life}").as_bytes()).into();
+    let members = (me < 3).then(|| (0..3).map(|node| (at(node), NodeId(node))).collect());
+    Seal { members, ..Seal::new(secrets(numbers), me, seed) }
+}
+
+fn send(from: &mut Seal, to: u64, content: &[u8], now: Duration) {
+    from.send(Datagram { to: at(to), leg: Leg::Acknowledgement, bytes: content.into() }, now);
+}
+
+fn sealed(from: &mut Seal, to: u64) -> Vec<u8> {
+    send(from, to, b"apples", NOW);
+    from.next(NOW).unwrap().bytes
+}
+
+/// Sends a datagram, and carries all until both are silent. The roles under which it has arrived.
+fn tell(a: &mut Seal, b: &mut Seal) -> Vec<Role> {
+    send(a, b.me, b"pears", NOW);
+    let mut arrived = Vec::new();
+    while let Some(datagram) = a.next(NOW) {
+        if let Ok(Some((content, role))) = b.open(at(a.me), &datagram.bytes, NOW) {
+            assert_eq!(content, b"pears");
+            arrived.push(role);
+        }
+        while let Some(answer) = b.next(NOW) {
+            assert!(answer.bytes.len() <= datagram.bytes.len());
+            let _ = a.open(at(b.me), &answer.bytes, NOW);
+        }
+    }
+    arrived
+}
+
+fn pair() -> (Seal, Seal) {
+    let (mut a, mut b) = (end(0, 0, &[1, 11]), end(1, 0, &[1, 11]));
+    assert_eq!(tell(&mut a, &mut b), [Role::Member]);
+    (a, b)
+}
+
+#[test]
+fn ends_talk_if_they_share_a_secret_that_fits_their_addresses() {
+    for (me, mine, its, expected) in [
+        (7, &[11][..], &[1, 11][..], Some(Role::Client)),
+        (7, &[1, 11], &[1, 11], Some(Role::Member)),
+        (7, &[12], &[1, 11], None),
+        (0, &[11], &[1, 11], None),
+        (0, &[1, 2], &[1], Some(Role::Member)),
+        (0, &[1, 2], &[2], Some(Role::Member)),
+        (0, &[1, 2], &[1, 2], Some(Role::Member)),
+        (0, &[1], &[2], None),
+    ] {
+        let arrived = tell(&mut end(me, 0, mine), &mut end(1, 0, its));
+        assert_eq!(arrived, expected.as_slice(), "{me} {mine:?} {its:?}");
+    }
+    assert_eq!(tell(&mut end(7, 0, &[11]), &mut end(8, 0, &[1, 11])), [], "a client as a node");
+}
+
+#[test]
+fn a_changed_bit_or_length_is_refused_without_an_answer() {
+    let (mut a, mut b) = pair();
+    let (data, hello) = (sealed(&mut a, 1), sealed(&mut end(0, 1, &[1]), 1));
+    assert!(!data.windows(6).any(|part| part == b"apples"));
+    for good in [data, hello] {
+        let flipped = (0..good.len() * 8).map(|bit| {
+            let mut bad = good.clone();
+            bad[bit / 8] ^= 1 << (bit % 8);
+            bad
+        });
+        let cut = (0..good.len()).map(|length| good[..length].to_vec());
+        for bad in flipped.chain(cut).chain([[&good[..], &[0]].concat()]) {
+            assert!(b.open(at(0), &bad, NOW).is_err());
+        }
+        assert_eq!((b.next(NOW), b.channels.len()), (None, 1));
+        assert!(b.open(at(0), &good, NOW).is_ok());
+    }
+}
+
+#[test]
+fn a_recorded_datagram_opens_nowhere_else() {
+    let (mut a, mut b) = pair();
+    let data = sealed(&mut a, 1);
+    assert_eq!(b.open(at(9), &data, NOW), Err(Refused::OldChannel));
+    assert_eq!(b.open(at(2), &data, NOW), Err(Refused::Forbidden));
+    assert_eq!(a.open(at(1), &data, NOW), Err(Refused::Reflected));
+    assert_eq!(end(2, 0, &[1]).open(at(0), &data, NOW), Err(Refused::OldChannel));
+    assert_eq!(end(1, 1, &[1]).open(at(0), &data, NOW), Err(Refused::OldChannel));
+    assert!(b.open(at(0), &data, NOW).is_ok());
+    assert_eq!(b.open(at(0), &data, NOW), Err(Refused::Replayed));
+}
+
+#[test]
+fn a_member_does_not_answer_in_place_of_another() {
+    let (mut a, mut c) = (end(0, 0, &[1]), end(2, 0, &[1]));
+    c.open(at(0), &sealed(&mut a, 1), NOW).unwrap();
+    assert_eq!(a.open(at(1), &c.next(NOW).unwrap().bytes, NOW), Err(Refused::Forbidden));
+}
+
+#[test]
+fn a_datagram_may_be_overtaken_by_a_window_of_others() {
+    let (mut a, mut b) = pair();
+    let all: Vec<Vec<u8>> = (0..WINDOW + 2).map(|_| sealed(&mut a, 1)).collect();
+    assert!(all[1..].iter().rev().all(|data| b.open(at(0), data, NOW).is_ok()));
+    assert!(all.iter().all(|data| b.open(at(0), data, NOW) == Err(Refused::Replayed)));
+}
+
+#[test]
+fn a_restart_of_the_receiver_loses_no_single_datagram() {
+    assert_eq!(tell(&mut pair().0, &mut end(1, 1, &[1])), [Role::Member]);
+}
+
+#[test]
+fn a_forgotten_channel_never_opens_again() {
+    let (mut a, mut b) = pair();
+    let data = sealed(&mut a, 1);
+    b.open(at(0), &data, NOW).unwrap();
+    for client in 1..=MAX_CHANNELS {
+        assert_eq!(b.channels.len(), client);
+        tell(&mut end(10 + client as u64, 0, &[1]), &mut b);
+    }
+    assert_eq!((b.channels.len(), b.current.len()), (MAX_CHANNELS / 2 + 1, MAX_CHANNELS / 2 + 1));
+    assert_eq!(b.open(at(0), &data, NOW), Err(Refused::OldChannel));
+}
+
+#[test]
+fn little_waits_for_a_silent_end_and_not_for_long() {
+    let mut a = end(0, 0, &[1]);
+    (0..=MAX_WAITING).for_each(|_| send(&mut a, 1, b"x", NOW));
+    assert_eq!(a.greetings[&at(1)].waiting.len(), MAX_WAITING);
+    assert!(a.next(NOW).is_some() && a.next(NOW).is_none() && a.next(HELLO_EVERY).is_some());
+    assert_eq!((a.next(MAX_WAIT), a.next_deadline()), (None, None));
+}
+
+/// The network keeps every datagram, and delivers any of them again, to any end and from any address.
+#[test]
+fn no_network_makes_a_datagram_open_twice_or_a_nonce_repeat() {
+    for seed in 0..50 {
+        let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
+        let mut below = |count: usize| random.next_u64() as usize % count;
+        let mut ends = [0, 1, 2].map(|node| end(node, 0, &[1, 2]));
+        let (mut network, mut nonces) = (Vec::<(usize, Datagram)>::new(), BTreeMap::new());
+        let mut opened = BTreeSet::new();
+        for step in 1..2000 {
+            let (now, mut one) = (Duration::from_millis(step), below(3));
+            match below(200) {
+                0 => ends[one] = end(one as u64, step, &[1, 2]),
+                choice if choice < 40 || network.is_empty() => {
+                    let to = (one + 1 + below(2)) % 3;
+                    send(&mut ends[one], to as u64, &[one as u8, to as u8, step as u8], now);
+                }
+                choice => {
+                    let back = below(network.len().min(if choice < 60 { usize::MAX } else { 4 }));
+                    let (from, Datagram { to, bytes, .. }) = &network[network.len() - 1 - back];
+                    let from = if below(8) == 0 { below(3) } else { *from };
+                    one = if below(8) == 0 { one } else { to.port().into() };
+                    if let Ok(Some((content, _))) = ends[one].open(at(from as u64), bytes, now) {
+                        assert_eq!(content[..2], [from as u8, one as u8], "seed {seed}");
+                        assert!(opened.insert(bytes.clone()), "seed {seed}");
+                    }
+                }
+            }
+            while let Some(datagram) = ends[one].next(now) {
+                let (head, rest) = datagram.bytes.split_at(48);
+                assert_eq!(
+                    nonces.entry(head.to_vec()).or_insert(rest.to_vec()),
+                    rest,
+                    "seed {seed}"
+                );
+                network.push((one, datagram));
+            }
+        }
+        assert!(opened.len() > 20, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_file_is_read_or_refused_without_being_quoted() {
+    let line = |number| Secret::new(Role::Member, [number; 32]).line();
+    let file = format!("# ours\r\n\n {}{}", line(0xab), line(2));
+    assert_eq!(Secrets::parse(&file).unwrap().of(Role::Member).count(), 2);
+    for (text, why) in [
+        (String::new(), "no secret"),
+        (file + &line(3), "more than 2"),
+        (line(0xab) + &line(0xab).replace("member", "client"), "twice"),
+        (line(0xab).replace("member ", ""), "line 1 is not"),
+        (line(0xab).replace("ab\n", ""), "64 hexadecimal"),
+    ] {
+        let said = Secrets::parse(&text).unwrap_err().to_string();
+        assert!(said.contains(why) && !said.contains("abab"), "{said}");
+    }
+}

@@ -1,0 +1,66 @@
+//! `dynamo bench` does what it counts.
+
+use crate::resp::gateway;
+use crate::support::{Cluster, Running, free_tcp_address, patient, wait_until};
+use serde_json::Value;
+use std::process::{Command, Stdio};
+
+/// The operations of a short open loop, by name, and how many were inserts.
+fn bench(cluster: &Cluster, flags: &str) -> (String, usize) {
+    let said = cluster
+        .succeeds(&format!("bench --json --keys 30 --clients 4 --rate 1000 --seconds 0.1 {flags}"));
+    let all = serde_json::from_str::<Value>(&said).unwrap()["operations"].take();
+    let count = |it: &Value| it["succeeded"].as_u64().unwrap_or(0) as usize;
+    assert_eq!(all.as_object().unwrap().values().map(count).sum::<usize>(), 100, "{said}");
+    (Vec::from_iter(all.as_object().unwrap().keys().cloned()).join(" "), count(&all["insert"]))
+}
+
+#[test]
+fn each_workload_has_its_operations() {
+    let (mut cluster, mut keys) = (Cluster::start_plan(&patient(3)), 30);
+    let (_gateway, address) = gateway(&cluster, "");
+    for (flags, expected) in [
+        ("a --plot plot.svg", "read update"),
+        ("b --distribution hotspot", "read update"),
+        ("c", "read"),
+        ("d", "insert read"),
+        ("e", "insert scan"),
+        ("f", "read read-modify-write"),
+        (&format!("insert --redis {address}"), "insert"),
+    ] {
+        let (operations, inserts) = bench(&cluster, &format!("--workload {flags}"));
+        keys += inserts;
+        assert_eq!((&*operations, cluster.succeeds("keys").lines().count()), (expected, keys));
+    }
+    assert!(std::fs::read_to_string(cluster.folder().join("plot.svg")).unwrap().contains("update"));
+    let said = cluster
+        .exits(1, &format!("bench --redis {address} --wait 1 --no-fill --rate 100 --seconds 0.2"));
+    assert!(said.contains("one of the failures: ERR unknown command"), "{said}");
+    (0..3).for_each(|node| cluster.kill(node));
+    assert!(cluster.exits(1, "bench").contains("too few nodes answer"));
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn installed_etcd_is_measured() {
+    let (cluster, address) = (Cluster::start(1, 1, 1, 1), free_tcp_address());
+    let [url, peers] = [address, free_tcp_address()].map(|it| format!("http://{it}"));
+    let mut etcd = Command::new("etcd");
+    etcd.args([
+        "--listen-client-urls",
+        &url,
+        "--advertise-client-urls",
+        &url,
+        "--listen-peer-urls",
+        &peers,
+    ]);
+    etcd.args(["--max-request-bytes", "10000"]).current_dir(cluster.folder()).stderr(Stdio::null());
+    let _etcd = Running(etcd.spawn().unwrap());
+    let short = format!("bench --etcd {address} --keys 1 --seconds 0.01");
+    wait_until("etcd", || cluster.command(&short).output().unwrap().status.success());
+    assert_eq!(
+        bench(&cluster, &format!("--etcd {address} --workload e --value-bytes 5000")).0,
+        "insert scan"
+    );
+    assert!(cluster.exits(1, &format!("{short} --value-bytes 16000")).contains("etcd refuses"));
+}

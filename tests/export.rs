@@ -1,0 +1,184 @@
+//! `dynamo keys`, `export` and `import` on real nodes.
+
+use crate::support::{Cluster, PATIENCE, patient, wait_until};
+use dynamo_node::client::{Bulk, Key, Read, Span, Value};
+use dynamo_node::local::Plan;
+use dynamo_protocol::limits::MAX_VALUE_BYTES;
+use dynamo_protocol::ring::Ring;
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::versions::Versioning;
+use std::fs;
+
+/// More than two pages.
+const KEYS: usize = 700;
+
+fn import(cluster: &Cluster, code: i32, text: &str) -> String {
+    fs::write(cluster.folder().join("in"), text).unwrap();
+    cluster.exits(code, "import in --timeout-ms 60000")
+}
+
+fn export(cluster: &Cluster) -> String {
+    let file = cluster.folder().join("out");
+    let _ = fs::remove_file(&file);
+    cluster.succeeds("export out --timeout-ms 60000");
+    fs::read_to_string(file).unwrap()
+}
+
+fn filled(nodes: u16) -> Cluster {
+    let cluster = Cluster::start_plan(&patient(nodes));
+    let lines =
+        (0..KEYS).map(|number| format!("{{\"key\":\"k{number:03}\",\"values\":[\"v\"]}}\n"));
+    import(&cluster, 0, &lines.collect::<String>());
+    cluster
+}
+
+fn replace(cluster: &Cluster, key: &str, value: Option<&str>) {
+    let (mut client, key) = (cluster.client(0), Key::from(key));
+    let Read::Found { context, .. } = client.get(&key).unwrap() else { panic!("{key}") };
+    match value {
+        Some(value) => client.put(&key, value.into(), Some(context)).unwrap(),
+        None => client.delete(&key, Some(context)).unwrap(),
+    };
+}
+
+fn count(bulk: &mut Bulk) -> usize {
+    let (mut next, mut count) = (Some(Key::default()), 0);
+    while let Some(from) = next {
+        let copies = bulk.scan(&Span { from, count: 30, ..Span::of(Key::default()) }).unwrap();
+        (next, count) = (copies.next, count + copies.objects.len());
+    }
+    count
+}
+
+#[test]
+fn data_moves_to_a_cluster_with_other_quorums_and_catches_up() {
+    let (old, mut new) = (filled(4), Cluster::start(2, 1, 1, 1));
+    let mut client = old.client(1).with_timeout(PATIENCE);
+    for key in [&b""[..], b"\xff\0\n", b"k001"] {
+        client.put(&Key(key.into()), Value(b"\xfe\"".into()), None).unwrap();
+    }
+    replace(&old, "k002", None);
+    assert_eq!(
+        old.succeeds("keys --prefix k00"),
+        [0, 1, 3, 4, 5, 6, 7, 8, 9].map(|it| format!("k00{it}\n")).concat()
+    );
+    let first = export(&old);
+    assert!(
+        first.contains(r#"{"key":"k002","values":[null],"#) && first.lines().count() == KEYS + 4
+    );
+    import(&new, 0, &first);
+    new.kill(1);
+    new.restart(1);
+    assert_eq!(export(&new), first);
+    assert_eq!(new.values(0, "k001"), old.values(0, "k001"));
+    // Both go on. No import brings back what either has replaced.
+    replace(&old, "k003", Some("later"));
+    replace(&old, "k004", None);
+    replace(&new, "k005", Some("here"));
+    import(&new, 0, &(export(&old) + &first));
+    assert_eq!(
+        ["k003", "k004", "k005"].map(|key| new.values(0, key).concat()),
+        ["later", "", "here"]
+    );
+}
+
+#[test]
+fn an_object_larger_than_any_put_moves() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    let line = |values: &[String]| format!("{{\"key\":\"k\",\"values\":{values:?}}}");
+    let values = ["a", "b", "c"].map(|letter| letter.repeat(MAX_VALUE_BYTES));
+    import(&cluster, 0, &line(&values));
+    let copies = cluster.bulk().scan(&Span::of("k".into())).unwrap();
+    assert_eq!(copies.objects[&"k".into()].value_bytes(), 3 * MAX_VALUE_BYTES);
+    assert!(import(&cluster, 64, &line(&["a".repeat(MAX_VALUE_BYTES + 1)])).contains("longer"));
+}
+
+#[test]
+fn an_export_goes_on_where_it_was_cut_and_an_import_notices_the_cut() {
+    let cluster = filled(3);
+    let (whole, file) = (export(&cluster), cluster.folder().join("out"));
+    assert!(cluster.exits(64, "export out").contains("exists"));
+    assert!(cluster.exits(64, "export out --resume --prefix k").contains("was begun with"));
+    assert!(cluster.exits(64, "export in --resume").contains("no export"));
+    let last = whole.rfind("{\"end").unwrap();
+    for length in [0, 40, whole.len() / 2, last, whole.len()] {
+        fs::write(&file, &whole[..length]).unwrap();
+        cluster.exits(if length == whole.len() { 0 } else { 64 }, "import out");
+        cluster.succeeds("export out --resume");
+        assert_eq!(fs::read_to_string(&file).unwrap(), whole);
+    }
+    assert_eq!(cluster.succeeds("import out --from-line 602"), "keys imported: 100\n");
+    let second = whole.lines().nth(1).unwrap();
+    for (from, to, why) in [
+        (second, "", "had 700 keys, and this file has 699"),
+        ("[\"v\"]", "[\"w\"]", "line 2: it was changed"),
+        ("export\":1", "export\":2", "line 1: the format is 2"),
+    ] {
+        let said = import(&cluster, 64, &whole.replacen(from, to, 1));
+        assert!(said.contains(why), "{said}");
+    }
+}
+
+#[test]
+fn siblings_reach_another_versioning_or_are_refused() {
+    let old = Cluster::start(1, 1, 1, 1);
+    import(
+        &old,
+        0,
+        "\u{feff}{\"key\":\"a\",\"values\":[\"1\"]}\r\n\r\n{\"key\":\"b\",\"values\":[\"1\",\"2\"]}",
+    );
+    for (versioning, code, both) in
+        [(Versioning::VectorClock { limit: None }, 0, "12"), (Versioning::LastWriterWins, 64, "")]
+    {
+        let new = Cluster::start_with(1, Settings { versioning, ..Settings::new(1, 1, 1) });
+        import(&new, code, &export(&old).repeat(2));
+        assert_eq!(["a", "b"].map(|key| new.values(0, key).concat()), ["1", both]);
+    }
+}
+
+#[test]
+fn a_scan_does_without_one_node_and_not_without_w() {
+    let mut cluster = filled(4);
+    cluster.kill(3);
+    let said = cluster.succeeds("keys --timeout-ms 1500");
+    assert!(said.lines().count() == KEYS + 1 && said.contains("read without n3"), "{said}");
+    assert!(cluster.exits(1, "import in --timeout-ms 1500").contains("go on with --from-line 1"));
+    // It cannot end its refill without the other one.
+    cluster.kill(2);
+    fs::remove_dir_all(&cluster.configs[2].data).unwrap();
+    cluster.restart(2);
+    assert!(cluster.exits(1, "keys --timeout-ms 500").contains("n2 n3;"));
+}
+
+#[test]
+fn a_scan_finds_a_write_that_is_only_a_hint() {
+    let cluster = Settings { handoff: false, ..Settings::new(1, 1, 1) };
+    let mut cluster = Cluster::start_plan(&Plan {
+        nodes: 2,
+        request_timeout_ms: 200,
+        cluster,
+        ..Plan::default()
+    });
+    let (ring, key) = (Ring::new(cluster.members(0).membership.current()), Key::from("k"));
+    let owner = ring.preference_list(&key).primaries()[0].0 as usize;
+    cluster.kill(owner);
+    wait_until("a hint", || cluster.client(1 - owner).put(&key, "v".into(), None).is_ok());
+    cluster.restart(owner);
+    assert_eq!(cluster.status(owner).stored, Some((0, 0)));
+    assert_eq!(cluster.succeeds("keys"), "k\n");
+}
+
+#[test]
+fn scans_are_whole_while_the_only_copies_move() {
+    let mut cluster = Cluster::start(2, 1, 1, 1);
+    import(&cluster, 0, &export(&filled(3)));
+    let (mut busy, mut idle, joiner) = (cluster.bulk(), cluster.bulk(), cluster.start_joiner());
+    cluster.obeyed(0, &["join", "n2", &cluster.address(joiner).to_string()]);
+    cluster.obeyed(0, &["leave", "n1"]);
+    cluster.obeyed(0, &["commit"]);
+    wait_until("the change", || {
+        assert_eq!(count(&mut busy), KEYS);
+        cluster.are_in_layout(&[0, 2], 1)
+    });
+    assert_eq!(count(&mut idle), KEYS);
+}

@@ -1,0 +1,133 @@
+//! What an operator relies on: metrics, probes, logs, fairness, and rolling upgrades.
+
+use crate::support::{Cluster, DYNAMO, PATIENCE, free_tcp_address, patient, wait_until};
+use dynamo_node::client::Key;
+use dynamo_node::local::Plan;
+use dynamo_node::wire::caller::Caller;
+use dynamo_node::wire::codec::Frame;
+use dynamo_node::wire::status::disagreements;
+use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
+use dynamo_protocol::settings::Settings;
+use dynamo_shell::admission::MAX_ALLOWANCE;
+use serde_json::Value;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::time::Instant;
+
+fn http(cluster: &Cluster, path: &str) -> String {
+    let (mut socket, mut text) =
+        (TcpStream::connect(cluster.configs[0].metrics.unwrap()).unwrap(), String::new());
+    let _ = socket.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes());
+    let _ = socket.read_to_string(&mut text);
+    text.split_once("\r\n\r\n")
+        .map_or("closed".into(), |(head, body)| format!("{} {body}", &head[9..12]))
+}
+
+#[test]
+fn metrics_and_probes_say_how_a_node_is() {
+    let mut cluster =
+        Cluster::start_changed(&patient(3), &|it| it.configs[0].metrics = Some(free_tcp_address()));
+    cluster.client(0).put(&"private".into(), "v".into(), None).unwrap();
+    cluster.client(0).put(&Key(vec![0; 1025]), "v".into(), None).unwrap_err();
+    let metrics = http(&cluster, "/metrics");
+    for line in [
+        "dynamo_ready 1",
+        r#"dynamo_requests_total{operation="put",result="ok"} 1"#,
+        r#"dynamo_requests_total{operation="put",result="refused"} 1"#,
+        r#"dynamo_request_duration_seconds_bucket{operation="put",le="+Inf"} 1"#,
+        r#"dynamo_request_duration_seconds_count{operation="get"} 0"#,
+    ] {
+        assert!(
+            metrics.lines().any(|it| it == line) && !metrics.contains("private"),
+            "{line}: {metrics}"
+        );
+    }
+    let dashboard: Value =
+        serde_json::from_str(include_str!("../deploy/grafana/dynamo.json")).unwrap();
+    for panel in dashboard["panels"].as_array().unwrap() {
+        let query = panel["targets"][0]["expr"].as_str().unwrap();
+        let name = query.split(['(', '{']).find(|it| it.starts_with("dynamo_")).unwrap();
+        assert!(metrics.lines().any(|line| line.split([' ', '{']).next() == Some(name)), "{name}");
+    }
+    let silent =
+        [(); 200].map(|()| TcpStream::connect(cluster.configs[0].metrics.unwrap()).unwrap());
+    assert_eq!(cluster.values(0, "private"), ["v"]);
+    wait_until("silent connections are closed", || http(&cluster, "/readyz") == "200 ok\n");
+    drop(silent);
+    (0..2).for_each(|node| cluster.kill(node));
+    std::fs::remove_dir_all(&cluster.configs[0].data).unwrap();
+    cluster.spawn(0, &["--json"]);
+    assert!(cluster.came_up(0));
+    assert_eq!(
+        ["/livez", "/readyz"].map(|path| http(&cluster, path)),
+        ["200 ok\n", "503 refilling\n"]
+    );
+    cluster.signal(0, "-TERM");
+    assert_eq!(cluster.ended(0), Some(0));
+    let log: Vec<Value> =
+        cluster.log(0).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert!(log[0]["level"] == "WARN" && log[log.len() - 1]["message"] == "ended", "{log:?}");
+}
+
+#[test]
+fn a_greedy_client_hears_busy_and_another_is_served() {
+    let plan = Plan {
+        nodes: 2,
+        request_timeout_ms: 600_000,
+        cluster: Settings::new(2, 2, 1),
+        ..Plan::default()
+    };
+    let mut cluster = Cluster::start_plan(&plan);
+    // Now every get waits.
+    cluster.kill(1);
+    let (node, mut greedy) = (cluster.address(0), Caller::towards(cluster.address(0)).unwrap());
+    for number in 0..=MAX_ALLOWANCE as u64 {
+        greedy.ping(node, PATIENCE).unwrap().unwrap();
+        let id = RequestId { client: ClientId(number), sequence: 1 };
+        let request = Request { id, key: "hot".into(), operation: Operation::Get, quorum: None };
+        greedy.send(node, &Frame::Request(request)).unwrap();
+    }
+    let reply = greedy.receive(Instant::now() + PATIENCE).unwrap().unwrap().1;
+    assert!(
+        matches!(reply, Frame::Reply { answer: Answer::Refused(Refusal::Busy), .. }),
+        "{reply:?}"
+    );
+    assert_eq!(cluster.counter(0, "refused-busy"), 1);
+    cluster.client(0).put(&"cold".into(), "v".into(), None).unwrap();
+}
+
+#[test]
+#[ignore = "needs the program of the last release in DYNAMO_RELEASED, which .ci/released builds"]
+fn installed_release_serves_beside_this_version() {
+    let released = std::env::var("DYNAMO_RELEASED").unwrap();
+    // With W = N, every put needs nodes of both versions.
+    let plan = Plan { cluster: Settings::new(3, 3, 3), ..patient(3) };
+    let mut cluster = Cluster::start_changed(&plan, &|it| it.program = (&released).into());
+    cluster.program = DYNAMO.into();
+    let (mut keys, value) = (Vec::new(), "v".repeat(5000));
+    for upgraded in 0..=3 {
+        for node in 0..3 {
+            let key = format!("{upgraded}-{node}");
+            let mut old_client = std::process::Command::new(&released);
+            old_client.args([
+                "put",
+                &key,
+                "old",
+                "--no-context",
+                "--node",
+                &cluster.address(node).to_string(),
+            ]);
+            let output = old_client.output().unwrap();
+            assert!(output.status.success(), "{key}: {output:?}");
+            cluster.client(node).put(&Key::from(&*key), value.as_str().into(), None).unwrap();
+            keys.push(key);
+            keys.iter().for_each(|key| assert_eq!(cluster.values(node, key), ["old", &value]));
+        }
+        assert_eq!(disagreements(&[0, 1, 2].map(|node| cluster.status(node))), []);
+        if upgraded < 3 {
+            cluster.stop(upgraded);
+            cluster.restart(upgraded);
+        }
+    }
+}

@@ -1,0 +1,241 @@
+//! `dynamo resp` in front of real nodes.
+
+use crate::support::{Cluster, PATIENCE, Running, patient, wait_until};
+use redis_protocol::resp2::decode::decode;
+use redis_protocol::resp2::types::{OwnedFrame, Resp2Frame as _};
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::process::{Command, Stdio};
+
+pub(crate) fn gateway(cluster: &Cluster, flags: &str) -> (Running, SocketAddr) {
+    fs::write(cluster.folder().join("password"), "sesame\r\n").unwrap();
+    let mut command = cluster.command(format!("resp --listen 127.0.0.1:0 {flags}").trim());
+    let (mut running, mut said) =
+        (Running(command.stderr(Stdio::piped()).spawn().unwrap()), String::new());
+    BufReader::new(running.0.stderr.as_mut().unwrap()).read_line(&mut said).unwrap();
+    (running, said.split_whitespace().last().unwrap().parse().expect(&said))
+}
+
+struct Line(TcpStream);
+
+impl Line {
+    fn to(address: SocketAddr) -> Line {
+        let socket = TcpStream::connect(address).unwrap();
+        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        Line(socket)
+    }
+
+    /// The strings of the reply, with spaces between them.
+    fn ask(&mut self, command: &str) -> String {
+        fn flat(frame: &OwnedFrame) -> String {
+            match frame {
+                OwnedFrame::Array(all) => Vec::from_iter(all.iter().map(flat)).join(" "),
+                other => other.to_string().unwrap_or("nil".into()),
+            }
+        }
+        let _ = self.0.write_all(format!("{command}\r\n").as_bytes());
+        let (mut input, mut buffer) = (Vec::new(), [0; 4096]);
+        while let Ok(length @ 1..) = self.0.read(&mut buffer) {
+            input.extend(&buffer[..length]);
+            if let Some((frame, _)) = decode(&input).unwrap() {
+                return flat(&frame);
+            }
+        }
+        "closed".into()
+    }
+
+    /// All that comes until the gateway closes the connection.
+    fn rest(mut self) -> String {
+        let mut text = String::new();
+        self.0.read_to_string(&mut text).unwrap();
+        text
+    }
+}
+
+#[test]
+fn commands_answer_as_those_of_redis_or_say_that_they_do_not() {
+    let cluster = Cluster::start_changed(&patient(3), &Cluster::seal);
+    let (_gateway, address) =
+        gateway(&cluster, "--password-file password --secrets client.secrets");
+    let mut line = Line::to(address);
+    for (command, reply) in [
+        ("SET a 0", "NOAUTH …"),
+        ("HELLO 3", "NOAUTH …"),
+        ("AUTH sesame", "OK"),
+        ("GET a", "nil"),
+        ("SET a 1", "OK"),
+        ("set a 2", "OK"),
+        ("SET b 3", "OK"),
+        ("SET a 4 NX", "ERR this store has only SET key value"),
+        ("MULTI", "ERR …"),
+        ("SET a 5", "ERR …"),
+        ("EXEC", "ERR …"),
+        ("MGET a c b", "2 nil 3"),
+        ("EXISTS a b c", "2"),
+        ("SCAN 0 MATCH [b-z]", "0 b"),
+        ("DEL b c b", "1"),
+        ("SCAN 0", "0 a"),
+        ("SCAN 5", "ERR invalid cursor…"),
+        ("DYNAMO.SET a wrong 6", "ERR …"),
+        ("CLIENT SETNAME me", "OK"),
+        ("CLIENT GETNAME", "me"),
+        ("CLIENT SETINFO lib-name x", "OK"),
+        ("CONFIG GET append*", "appendonly yes"),
+        ("COMMAND DOCS get", "get summary …"),
+        ("INCR a", "ERR unknown command …"),
+        ("HELLO 4", "NOPROTO …"),
+    ] {
+        let said = line.ask(command);
+        assert!(
+            reply.strip_suffix('…').map_or(said == reply, |it| said.starts_with(it)),
+            "{command}: {said}"
+        );
+    }
+    assert_eq!(cluster.values(0, "a"), ["2"]);
+    line.0.write_all(b"HELLO 3\r\nGET c\r\nQUIT\r\n").unwrap();
+    let said = line.rest();
+    assert!(said.starts_with("%7\r\n") && said.ends_with("\r\n_\r\n+OK\r\n"), "{said}");
+    assert!(
+        cluster
+            .exits(64, "resp --listen 0.0.0.0:0 --password-file password")
+            .contains("--tls-cert")
+    );
+}
+
+#[test]
+fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
+    let cluster = Cluster::start_plan(&patient(3));
+    let (_gateway, address) = gateway(&cluster, "");
+    let mut pool: Vec<Line> = (0..70).map(|_| Line::to(address)).collect();
+    pool.iter_mut().for_each(|line| assert_eq!(line.ask("GET k"), "nil"));
+    // The oldest session writes last, and the limit of 64 siblings is met.
+    for (line, number) in pool.iter_mut().rev().zip(1..) {
+        assert_eq!(line.ask(&format!("SET k {number}")), "OK");
+        assert_eq!(line.ask("GET k"), number.to_string());
+    }
+    let said = pool[0].ask("DYNAMO.GET k");
+    let (context, siblings) = said.split_once(' ').unwrap();
+    assert_eq!(siblings, "70 69 68 67 66 65");
+    assert_eq!(pool[1].ask(&format!("DYNAMO.SET k {context} merged")), "OK");
+    assert_eq!(cluster.values(0, "k"), ["merged"]);
+    pool[0].ask("SET l 1");
+    let page = pool[0].ask("SCAN 0 COUNT 1");
+    assert_eq!(pool[1].ask(&format!("SCAN {}", page.strip_suffix(" k").unwrap())), "0 l");
+}
+
+#[test]
+fn slow_and_greedy_connections_cost_a_counter() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    cluster.client(0).put(&"large".into(), "v".repeat(1 << 19).as_str().into(), None).unwrap();
+    let (_gateway, address) =
+        gateway(&cluster, "--password-file password --max-connections 5 --patience-ms 2000");
+    let [mut good, mut slow, mut deaf] = [(); 3].map(|()| {
+        let mut line = Line::to(address);
+        assert_eq!(line.ask("AUTH sesame"), "OK");
+        line
+    });
+    let [silent, mut greedy, sixth] = [(); 3].map(|()| Line::to(address));
+    assert!(sixth.rest().contains("max number of clients"));
+    assert!(greedy.ask("*1\r\n$5000").contains("too long"));
+    deaf.0.write_all("GET large\r\n".repeat(200).as_bytes()).unwrap();
+    wait_until("a byte at a time is too slow", || slow.0.write_all(b"x").is_err());
+    assert_eq!(silent.rest(), "");
+    wait_until("all are gone", || good.ask("INFO").contains("connected_clients:1\r"));
+    let mut guesser = Line::to(address);
+    assert!(guesser.ask("AUTH barley").starts_with("WRONGPASS"));
+    assert_eq!(guesser.ask("AUTH sesame"), "closed");
+    let counters =
+        "rejected_connections:1\r\ndropped_connections:4\r\nacl_access_denied_auth:1\r\n";
+    assert!(good.ask("INFO").contains(counters), "{}", good.ask("INFO"));
+}
+
+fn shell(cluster: &Cluster, address: SocketAddr, script: &str) -> Command {
+    let mut command = Command::new("sh");
+    command
+        .args(["-ec", script])
+        .current_dir(cluster.folder())
+        .env("PORT", address.port().to_string());
+    command.stdin(Stdio::null()).stdout(Stdio::null());
+    command
+}
+
+/// Each writes and reads until the key `stop` is there, and fails at the first wrong answer.
+const CLIENTS: [(&str, &str); 4] = [
+    (
+        "cli",
+        r#"r="redis-cli -3 -e -p $PORT"; i=0
+        while [ "$($r exists stop)" = 0 ]; do i=$((i + 1)); $r set cli $i; [ "$($r get cli)" = $i ]; done
+        $r --scan | grep -x cli"#,
+    ),
+    (
+        "benchmark",
+        r#"r="redis-cli -p $PORT"; i=0
+        while [ "$($r exists stop)" = 0 ]; do
+            redis-benchmark -p $PORT -t set,get -n 60 -c 6; i=$((i + 1)); $r set benchmark $i
+        done"#,
+    ),
+    (
+        "python",
+        r#"exec /usr/bin/python3 -c "import redis
+r, i = redis.Redis('127.0.0.1', $PORT, client_name='test'), 0
+while not r.exists('stop'):
+    i += 1
+    assert r.pipeline(transaction=False).set('python', i).get('python').execute() == [True, b'%d' % i]
+assert list(r.scan_iter('py*', 1)) == [b'python'] and r.info()['dynamo_version']""#,
+    ),
+    (
+        "perl",
+        r#"exec perl -MRedis -e '$r = Redis->new(server => "127.0.0.1:$ENV{PORT}");
+        until ($r->exists("stop")) { $r->set(perl => ++$i); $r->get("perl") == $i or die "stale" }'"#,
+    ),
+];
+
+#[test]
+#[ignore = "needs redis-tools, python3-redis and libredis-perl"]
+fn installed_clients_go_on_while_a_node_is_killed() {
+    let mut cluster = Cluster::start_plan(&patient(3));
+    let (_gateway, address) = gateway(&cluster, "");
+    let running =
+        CLIENTS.map(|(_, script)| Running(shell(&cluster, address, script).spawn().unwrap()));
+    let all_advance = |cluster: &Cluster, node| {
+        for (name, _) in CLIENTS {
+            let before = cluster.values(node, name);
+            wait_until(name, || cluster.values(node, name) != before);
+        }
+    };
+    all_advance(&cluster, 0);
+    // Each connection loses its node at least once.
+    for node in 0..3 {
+        cluster.kill(node);
+        all_advance(&cluster, (node + 1) % 3);
+        cluster.restart(node);
+        all_advance(&cluster, node);
+    }
+    assert_eq!(Line::to(address).ask("SET stop now"), "OK");
+    for (mut client, (name, _)) in running.into_iter().zip(CLIENTS) {
+        assert!(client.0.wait().unwrap().success(), "{name}");
+    }
+}
+
+#[test]
+#[ignore = "needs redis-tools and openssl"]
+fn installed_clients_speak_tls() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    let make =
+        "openssl req -x509 -newkey ed25519 -nodes -subj /CN=localhost -keyout key -out cert 2>&1";
+    assert!(shell(&cluster, cluster.address(0), make).status().unwrap().success());
+    assert!(cluster.exits(64, "resp --tls-cert key --tls-key key").contains("has no certificate"));
+    let (_gateway, address) =
+        gateway(&cluster, "--password-file password --tls-cert cert --tls-key key");
+    for (flags, gets_in) in [
+        ("-a sesame", false),
+        ("--tls --cacert cert", false),
+        ("--tls --cacert cert -a sesame", true),
+    ] {
+        shell(&cluster, address, &format!("redis-cli -p $PORT {flags} set k v 2>&1"))
+            .status()
+            .unwrap();
+        assert_eq!(cluster.values(0, "k") == ["v"], gets_in, "{flags}");
+    }
+}
