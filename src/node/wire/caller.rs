@@ -147,15 +147,22 @@ impl Caller {
         timeout: Duration,
         wanted: impl Fn(Frame) -> Option<T>,
     ) -> Result<Option<T>> {
-        let deadline = Instant::now() + timeout;
-        while let Some((from, frame)) = self.receive(deadline)? {
-            if from == node
-                && let Some(found) = wanted(frame)
-            {
-                return Ok(Some(found));
+        let is_open = |it: &Caller| it.endpoint.seal.as_ref().is_none_or(|it| it.has_channel(node));
+        let (mut deadline, mut was_open) = (Instant::now() + timeout, is_open(self));
+        loop {
+            match self.receive(deadline)? {
+                Some((from, frame)) => {
+                    if let Some(found) = wanted(frame).filter(|_| from == node) {
+                        return Ok(Some(found));
+                    }
+                }
+                // The handshake has taken one round trip of the time.
+                None if !was_open && is_open(self) => {
+                    (deadline, was_open) = (deadline + timeout, true)
+                }
+                None => return Ok(None),
             }
         }
-        Ok(None)
     }
 
     /// Returns the next frame with its sender, or `None` if none arrives before `deadline`. Ignores everything

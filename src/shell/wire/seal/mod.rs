@@ -40,6 +40,9 @@ const MAX_WAITING: usize = 64;
 /// How long a datagram waits for a channel. It must be far below `reap-ms`.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
+/// A channel without an answer for so long is given up. The other end may have retired its secret, and then says nothing.
+const MAX_SILENCE: Duration = Duration::from_secs(2);
+
 const HELLO_EVERY: Duration = Duration::from_millis(100);
 
 pub struct Seal {
@@ -65,8 +68,10 @@ struct Channel {
     seen: Seen,
     sent: u64,
     heard: Duration,
+    /// When the first datagram was sent after that.
+    unanswered: Option<Duration>,
     /// The datagram sent last, and when. It is sent again if the channel is unknown, so a node's restart costs an idle client
-    /// no request.
+    /// no request. Its content can so arrive twice, as that of an unsealed datagram can.
     last: Option<(Duration, Datagram)>,
 }
 
@@ -92,11 +97,14 @@ impl Seal {
         let Datagram { to, leg, .. } = datagram;
         // The address may have become a member's since its channel was opened.
         let name = self.current.get(&to).filter(|name| self.may_be_at(to, name));
-        if let Some(channel) = name.and_then(|name| self.channels.get_mut(name)) {
+        if let Some(channel) = name.and_then(|name| self.channels.get_mut(name))
+            && at < *channel.unanswered.get_or_insert(at) + MAX_SILENCE
+        {
             let bytes = channel.outward.seal(channel.sent, &datagram.bytes);
             (channel.sent, channel.last) = (channel.sent + 1, Some((at, datagram)));
             return self.ready.push_back(Datagram { to, leg, bytes });
         }
+        self.current.remove(&to);
         let new = || Greeting { hello: draw(&mut self.random), due: at, waiting: VecDeque::new() };
         let waiting = &mut self.greetings.entry(to).or_insert_with(new).waiting;
         if waiting.len() == MAX_WAITING {
@@ -113,17 +121,21 @@ impl Seal {
         self.ready.pop_front()
     }
 
+    pub fn has_channel(&self, to: SocketAddr) -> bool {
+        self.current.contains_key(&to)
+    }
+
     pub fn next_deadline(&self) -> Option<Duration> {
         self.greetings.values().map(|greeting| greeting.due).min()
     }
 
-    /// Says hello under each live secret: during a rotation the other end may know only one.
+    /// Says hello under each live secret, the newest first: during a rotation the other end may know only one.
     fn greet(&mut self, now: Duration) {
         let is_young = |(at, _): &(Duration, Datagram)| now < *at + MAX_WAIT;
         self.greetings.retain(|_, greeting| greeting.waiting.back().is_some_and(is_young));
         for (&to, greeting) in self.greetings.iter_mut().filter(|(_, it)| it.due <= now) {
             greeting.due = now + HELLO_EVERY;
-            for secret in self.secrets.of(self.secrets.role()) {
+            for secret in self.secrets.of(self.secrets.role()).rev() {
                 let (hello, ticket) = (greeting.hello, Token::default());
                 let name = Name { secret: secret.id, sender: self.me, hello, ticket };
                 self.ready.push_back(signal(to, &secret, Kind::Hello, name));
@@ -161,10 +173,15 @@ impl Seal {
             Kind::Welcome if self.awaits(from, name, secret.role) => {
                 self.establish(from, &secret, name, now);
             }
-            Kind::Unknown if self.current.get(&from) == Some(&name) => {
-                self.current.remove(&from);
-                if let Some((at, last)) = self.channels.get_mut(&name).and_then(|it| it.last.take())
-                {
+            // Another node may have the address now.
+            Kind::Unknown
+                if self
+                    .current
+                    .get(&from)
+                    .is_some_and(|it| Name { sender: self.me, ..*it } == mine) =>
+            {
+                let channel = self.current.remove(&from).and_then(|it| self.channels.get_mut(&it));
+                if let Some((at, last)) = channel.and_then(|it| it.last.take()) {
                     self.send(last, at);
                 }
             }
@@ -180,7 +197,7 @@ impl Seal {
                     return Err(Refused::OldChannel);
                 };
                 channel.seen.add(number);
-                channel.heard = now;
+                (channel.heard, channel.unanswered) = (now, None);
                 // A node cannot say hello to a client, so it answers where it was asked.
                 self.current.insert(from, name);
                 return Ok(Some((content, secret.role)));
@@ -224,8 +241,19 @@ impl Seal {
         let inward = Cipher::new(secret, Kind::Data, name);
         let outward = Cipher::new(secret, Kind::Data, Name { sender: self.me, ..name });
         let (seen, heard) = (Seen::default(), now);
-        self.channels
-            .insert(name, Channel { address, inward, outward, seen, sent: 0, heard, last: None });
+        self.channels.insert(
+            name,
+            Channel {
+                address,
+                inward,
+                outward,
+                seen,
+                sent: 0,
+                heard,
+                unanswered: None,
+                last: None,
+            },
+        );
         self.current.insert(address, name);
         let waiting = self.greetings.remove(&address).into_iter().flat_map(|it| it.waiting);
         for (at, datagram) in waiting.filter(|(at, _)| now < *at + MAX_WAIT) {

@@ -86,7 +86,7 @@ impl Secrets {
         Secrets::new(all)
     }
 
-    pub fn of(&self, role: Role) -> impl Iterator<Item = Secret> + '_ {
+    pub fn of(&self, role: Role) -> impl DoubleEndedIterator<Item = Secret> + '_ {
         self.0.iter().copied().filter(move |secret| secret.role == role)
     }
 

@@ -32,16 +32,20 @@ fn sealed(from: &mut Seal, to: u64) -> Vec<u8> {
 
 /// Sends a datagram, and carries all until both are silent. The roles under which it has arrived.
 fn tell(a: &mut Seal, b: &mut Seal) -> Vec<Role> {
-    send(a, b.me, b"pears", NOW);
+    tell_at(a, b, NOW)
+}
+
+fn tell_at(a: &mut Seal, b: &mut Seal, now: Duration) -> Vec<Role> {
+    send(a, b.me, b"pears", now);
     let mut arrived = Vec::new();
-    while let Some(datagram) = a.next(NOW) {
-        if let Ok(Some((content, role))) = b.open(at(a.me), &datagram.bytes, NOW) {
+    while let Some(datagram) = a.next(now) {
+        if let Ok(Some((content, role))) = b.open(at(a.me), &datagram.bytes, now) {
             assert_eq!(content, b"pears");
             arrived.push(role);
         }
-        while let Some(answer) = b.next(NOW) {
+        while let Some(answer) = b.next(now) {
             assert!(answer.bytes.len() <= datagram.bytes.len());
-            let _ = a.open(at(b.me), &answer.bytes, NOW);
+            let _ = a.open(at(b.me), &answer.bytes, now);
         }
     }
     arrived
@@ -122,6 +126,18 @@ fn a_datagram_may_be_overtaken_by_a_window_of_others() {
 #[test]
 fn a_restart_of_the_receiver_loses_no_single_datagram() {
     assert_eq!(tell(&mut pair().0, &mut end(1, 1, &[1])), [Role::Member]);
+}
+
+#[test]
+fn a_client_outlives_the_secret_and_the_node_of_its_channel() {
+    let (mut client, mut retired) = (end(7, 0, &[11, 12]), end(1, 1, &[2, 12]));
+    assert_eq!(tell(&mut client, &mut end(1, 0, &[1, 11])), [Role::Client]);
+    assert_eq!(tell(&mut client, &mut retired), []);
+    assert_eq!(tell_at(&mut client, &mut retired, MAX_SILENCE), [Role::Client]);
+    let mut successor = end(2, 0, &[2, 12]);
+    successor.open(at(7), &sealed(&mut client, 1), NOW).unwrap_err();
+    client.open(at(1), &successor.next(NOW).unwrap().bytes, NOW).unwrap();
+    assert!(!client.has_channel(at(1)));
 }
 
 #[test]
