@@ -66,8 +66,11 @@ pub(crate) fn serve(
             if is_over.load(Ordering::Relaxed) {
                 break;
             }
-            // The reader may leave at any time.
-            let Ok(stream) = stream else { continue };
+            let Ok(stream) = stream else {
+                // The reader has left, or no file is left.
+                std::thread::sleep(Duration::from_millis(10));
+                continue;
+            };
             threads.retain(|thread| !thread.is_finished());
             if threads.len() < MAX_CONNECTIONS {
                 threads.extend(

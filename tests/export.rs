@@ -69,7 +69,8 @@ fn data_moves_to_a_cluster_with_other_quorums_and_catches_up() {
     import(&new, 0, &first);
     new.kill(1);
     new.restart(1);
-    assert_eq!(export(&new), first);
+    // The first line names the cluster.
+    assert_eq!(export(&new).split_once('\n').unwrap().1, first.split_once('\n').unwrap().1);
     assert_eq!(new.values(0, "k001"), old.values(0, "k001"));
     // Both go on. No import brings back what either has replaced.
     replace(&old, "k003", Some("later"));
@@ -88,6 +89,8 @@ fn an_object_larger_than_any_put_moves() {
     let line = |values: &[String]| format!("{{\"key\":\"k\",\"values\":{values:?}}}");
     let values = ["a", "b", "c"].map(|letter| letter.repeat(MAX_VALUE_BYTES));
     import(&cluster, 0, &line(&values));
+    let more = ["d", "e"].map(|letter| letter.repeat(MAX_VALUE_BYTES));
+    assert!(import(&cluster, 1, &line(&more)).contains("k would have too many or too large"));
     let copies = cluster.bulk().scan(&Span::of("k".into())).unwrap();
     assert_eq!(copies.objects[&"k".into()].value_bytes(), 3 * MAX_VALUE_BYTES);
     assert!(import(&cluster, 64, &line(&["a".repeat(MAX_VALUE_BYTES + 1)])).contains("longer"));
@@ -101,9 +104,15 @@ fn an_export_goes_on_where_it_was_cut_and_an_import_notices_the_cut() {
     assert!(cluster.exits(64, "export out --resume --prefix k").contains("was begun with"));
     assert!(cluster.exits(64, "export in --resume").contains("no export"));
     let last = whole.rfind("{\"end").unwrap();
-    for length in [0, 40, whole.len() / 2, last, whole.len()] {
+    assert!(cluster.exits(64, "export out --resume").contains("whole already"));
+    fs::write(&file, whole[..last].replacen("[\"v", "[\"w", 1)).unwrap();
+    assert!(cluster.exits(64, "export out --resume").contains("line 2 is damaged"));
+    let said =
+        Cluster::start_plan(&patient(3)).exits(64, &format!("export {} --resume", file.display()));
+    assert!(said.contains("another cluster"), "{said}");
+    for length in [0, 100, whole.len() / 2, last] {
         fs::write(&file, &whole[..length]).unwrap();
-        cluster.exits(if length == whole.len() { 0 } else { 64 }, "import out");
+        cluster.exits(64, "import out");
         cluster.succeeds("export out --resume");
         assert_eq!(fs::read_to_string(&file).unwrap(), whole);
     }
@@ -131,7 +140,12 @@ fn siblings_reach_another_versioning_or_are_refused() {
         [(Versioning::VectorClock { limit: None }, 0, "12"), (Versioning::LastWriterWins, 64, "")]
     {
         let new = Cluster::start_with(1, Settings { versioning, ..Settings::new(1, 1, 1) });
-        import(&new, code, &export(&old).repeat(2));
+        assert!(import(&new, 64, &export(&old)).contains("another `versioning`"));
+        import(
+            &new,
+            code,
+            &(fs::read_to_string(old.folder().join("in")).unwrap() + "\n").repeat(2),
+        );
         assert_eq!(["a", "b"].map(|key| new.values(0, key).concat()), ["1", both]);
     }
 }

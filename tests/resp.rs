@@ -125,6 +125,16 @@ fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
 }
 
 #[test]
+fn a_client_may_send_a_long_pipeline_before_it_reads() {
+    let (_gateway, address) = gateway(&Cluster::start(1, 1, 1, 1), "");
+    let (mut line, text) =
+        (Line::to(address), format!("$1000000\r\n{}\r\n", "v".repeat(1_000_000)));
+    let commands = format!("*2\r\n$4\r\nECHO\r\n{text}").repeat(50) + "QUIT\r\n";
+    line.0.write_all(commands.as_bytes()).unwrap();
+    assert!(line.rest() == text.repeat(50) + "+OK\r\n");
+}
+
+#[test]
 fn slow_and_greedy_connections_cost_a_counter() {
     let cluster = Cluster::start(1, 1, 1, 1);
     cluster.client(0).put(&"large".into(), "v".repeat(1 << 19).as_str().into(), None).unwrap();

@@ -9,7 +9,7 @@ use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Operation, Request};
 use dynamo_shell::leg::Leg;
 use std::net::{SocketAddr, UdpSocket};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 fn sealed() -> Cluster {
     Cluster::start_changed(&patient(3), &Cluster::seal)
@@ -112,6 +112,18 @@ fn a_client_reads_and_writes_and_does_nothing_else() {
     let message = AnyLayout::Marked { mark: 1 }.into();
     caller.send(node, &Frame::Peer { from: NodeId(9), view: Default::default(), message }).unwrap();
     assert_eq!(cluster.counter(0, "refused-forbidden"), before + 1);
+}
+
+#[test]
+fn a_burst_before_the_handshake_is_answered() {
+    let cluster = sealed();
+    let node = cluster.address(0);
+    let mut caller = Caller::towards(node).unwrap().sealed(Some(&of_clients(&cluster)));
+    (0..200).for_each(|nonce| caller.queue(node, &Frame::Ping { nonce }).unwrap());
+    for asked in 0..200 {
+        let (_, answer) = caller.receive(Instant::now() + PATIENCE).unwrap().unwrap();
+        assert!(matches!(answer, Frame::Pong { nonce, .. } if nonce == asked), "{answer:?}");
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
-use dynamo_protocol::limits::{MAX_KEY_BYTES, MAX_SIBLINGS, MAX_VALUE_BYTES};
+use dynamo_protocol::limits::{MAX_KEY_BYTES, MAX_OBJECT_BYTES, MAX_SIBLINGS, MAX_VALUE_BYTES};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
@@ -38,9 +38,15 @@ impl Bytes {
 
 #[derive(Debug)]
 pub(super) enum Line {
-    Head { prefix: String },
+    Head(Head),
     Entry(Entry),
     End { keys: u64 },
+}
+
+#[derive(Debug)]
+pub(super) struct Head {
+    pub(super) cluster: String,
+    pub(super) prefix: String,
 }
 
 #[derive(Debug)]
@@ -60,7 +66,10 @@ struct Fields {
     values: Option<Vec<Option<Bytes>>>,
     context: Option<String>,
     dynamo_export: Option<u64>,
-    prefix: Option<String>,
+    #[serde(default)]
+    cluster: String,
+    #[serde(default)]
+    prefix: String,
     end: Option<u64>,
 }
 
@@ -73,7 +82,7 @@ impl Line {
         );
         ensure!(str::from_utf8(text).is_ok() && !text.contains(&0), "it is no UTF-8 text");
         let is_object = text.starts_with(b"{") && text.ends_with(b"}");
-        ensure!(is_object, "it is not one whole JSON object, as `jq -c` writes them");
+        ensure!(is_object, "it is cut short, or is not one JSON object as `jq -c` writes them");
         let fields = serde_json::from_slice(text);
         Ok(match fields.map_err(|error| anyhow!(error.to_string().replace("line 1 ", "")))? {
             Fields { key: Some(key), values: Some(values), context, .. } => {
@@ -87,8 +96,8 @@ impl Line {
                 let context = context.map(|it| BASE64_STANDARD.decode(it).unwrap_or_default());
                 Line::Entry(Entry { key, values, context })
             }
-            Fields { dynamo_export: Some(FORMAT), prefix, .. } => {
-                Line::Head { prefix: prefix.unwrap_or_default() }
+            Fields { dynamo_export: Some(FORMAT), cluster, prefix, .. } => {
+                Line::Head(Head { cluster, prefix })
             }
             Fields { dynamo_export: Some(other), .. } => {
                 bail!("the format is {other}; use a later version")
@@ -101,8 +110,11 @@ impl Line {
     pub(super) fn text(&self) -> Result<String> {
         use serde_json::to_string as json;
         Ok(match self {
-            Line::Head { prefix } => {
-                format!("{{\"dynamo-export\":{FORMAT},\"prefix\":{}}}\n", json(prefix)?)
+            Line::Head(Head { cluster, prefix }) => {
+                format!(
+                    "{{\"dynamo-export\":{FORMAT},\"cluster\":\"{cluster}\",\"prefix\":{}}}\n",
+                    json(prefix)?
+                )
             }
             Line::Entry(Entry { key, values, context }) => {
                 let values = values.iter().map(|it| it.as_ref().map(|value| Bytes::of(&value.0)));
@@ -130,15 +142,24 @@ impl Entry {
         Ok(crc32fast::hash(&[versions, &content].concat()).to_le_bytes())
     }
 
-    /// The object for a cluster with this versioning. It keeps its versions if they are of that.
+    /// The object for a cluster with this versioning.
     pub(super) fn object(&self, versioning: Versioning) -> Result<Object> {
-        let Some(context) = &self.context else { return self.with_new_versions(versioning) };
+        let Some(object) = self.exported()? else { return self.with_new_versions(versioning) };
+        // With new versions, a second import would not replace the values of the first.
+        let other = "it is of another `versioning`; to import it once, remove each `context`";
+        ensure!(versioning.admits(&object), other);
+        Ok(object)
+    }
+
+    /// The object as it was exported; `None` without a context.
+    pub(super) fn exported(&self) -> Result<Option<Object>> {
+        let Some(context) = &self.context else { return Ok(None) };
         let changed = "it was changed or damaged; to import it as it is, remove its `context`";
         let (versions, checksum) = context.split_last_chunk().context(changed)?;
         ensure!(self.checksum(versions)? == *checksum, changed);
         let mut object: Object = postcard::from_bytes(versions).context(changed)?;
         object.replace_values(self.values.iter().flatten().cloned().collect());
-        if versioning.admits(&object) { Ok(object) } else { self.with_new_versions(versioning) }
+        Ok(Some(object))
     }
 
     /// Each value as a blind put of an actor that is its hash. So a second import adds nothing.
@@ -147,6 +168,8 @@ impl Entry {
         let most = if versioning == Versioning::LastWriterWins { 1 } else { MAX_SIBLINGS };
         ensure!(count > 0, "`values` is empty");
         ensure!(count <= most, "it has {count} values, and this cluster keeps {most}; merge them");
+        let bytes: usize = self.values.iter().flatten().map(|value| value.0.len()).sum();
+        ensure!(bytes <= MAX_OBJECT_BYTES, "its values have more than {MAX_OBJECT_BYTES} bytes");
         self.values.iter().try_fold(empty.clone(), |all, value| {
             let hash = blake3::hash(&postcard::to_allocvec(&(&self.key, value))?);
             let part = |place: usize| u64::from_le_bytes(hash.as_bytes().as_chunks().0[place]);

@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_node::client::{Bulk, Key, Span};
 use dynamo_node::wire::scan::{MAX_BYTES, MAX_OBJECTS};
 use dynamo_protocol::versions::{Object, Versioning};
-use line::{Entry, Line};
+use line::{Entry, Head, Line};
 use std::io::{BufRead, Read as _};
 
 /// The longest line: the largest object that nodes can send, with room for escapes.
@@ -25,16 +25,17 @@ fn next_line(from: &mut dyn BufRead) -> Result<Vec<u8>> {
 }
 
 pub struct Export {
-    /// The prefix, until the head is written.
-    head: Option<String>,
+    /// `None` when it is written.
+    head: Option<Head>,
     /// `None` when the end is written.
     span: Option<Span>,
     pub keys: u64,
 }
 
 impl Export {
-    pub fn new(prefix: &str) -> Export {
-        Export { head: Some(prefix.into()), span: Some(Span::of(Key::from(prefix))), keys: 0 }
+    pub fn new(cluster: &Bulk, prefix: &str) -> Export {
+        let head = Head { cluster: cluster.name_of_cluster(), prefix: prefix.into() };
+        Export { head: Some(head), span: Some(Span::of(Key::from(prefix))), keys: 0 }
     }
 
     /// Goes on after the whole lines of an earlier export. Returns their length; what follows must be cut off.
@@ -44,22 +45,29 @@ impl Export {
             let text = next_line(file)?;
             match (Line::parse(&text).ok().filter(|_| text.ends_with(b"\n")), &self.head) {
                 _ if text.is_empty() => break,
-                (Some(Line::Head { prefix }), Some(asked)) => {
-                    ensure!(prefix == *asked, "it was begun with --prefix {prefix:?}");
+                (Some(Line::Head(Head { cluster, prefix })), Some(asked)) => {
+                    ensure!(
+                        cluster == asked.cluster,
+                        "it is of another cluster, or of other members"
+                    );
+                    ensure!(prefix == asked.prefix, "it was begun with --prefix {prefix:?}");
                     self.head = None;
                 }
                 (_, Some(_)) => bail!("it is no export"),
-                (Some(Line::Entry(entry)), None) if entry.key >= span.from => {
+                (Some(Line::Entry(entry)), None)
+                    if entry.key >= span.from && entry.exported().is_ok() =>
+                {
                     // The smallest key after this one.
                     (span.from.0, self.keys) = ([entry.key.0, vec![0]].concat(), self.keys + 1);
                 }
-                (Some(Line::End { keys }), None) if keys == self.keys => self.span = None,
+                (Some(Line::End { keys }), None) if keys == self.keys => {
+                    bail!("it is whole already; name a new file")
+                }
                 (None, None) if !text.ends_with(b"\n") => break,
                 _ => bail!("line {} is damaged, or lines were changed", self.keys + 2),
             }
             length += text.len() as u64;
         }
-        ensure!(next_line(file)?.is_empty(), "it has lines after its end");
         Ok(length)
     }
 
@@ -67,7 +75,7 @@ impl Export {
     pub fn step(&mut self, cluster: &mut Bulk) -> Result<Option<String>> {
         let Some(span) = &mut self.span else { return Ok(None) };
         let copies = cluster.scan(span)?;
-        let mut lines = Vec::from_iter(self.head.take().map(|prefix| Line::Head { prefix }));
+        let mut lines = Vec::from_iter(self.head.take().map(Line::Head));
         for (key, object) in copies.objects {
             lines.push(Line::Entry(Entry::of(key, object)?));
             self.keys += 1;
@@ -90,13 +98,15 @@ pub struct Import {
     first: u64,
     /// Lines that were read.
     pub lines: u64,
-    /// Keys since a head whose end has not come yet.
-    since_head: Option<u64>,
+    /// Keys since the last head or end.
+    keys: u64,
+    /// Whether a head has come, and its end has not.
+    is_open: bool,
 }
 
 impl Import {
     pub fn new(file: Box<dyn BufRead>, versioning: Versioning, first: u64) -> Import {
-        Import { file, versioning, first, lines: 0, since_head: None }
+        Import { file, versioning, first, lines: 0, keys: 0, is_open: false }
     }
 
     /// The next objects, and whether more follow. If a line is wrong, the objects before it and the error.
@@ -117,20 +127,22 @@ impl Import {
 
     /// Reads a line, and returns its length.
     fn read(&mut self, objects: &mut Vec<(Key, Object)>) -> Result<usize> {
-        let (text, is_open) = (next_line(&mut self.file)?, self.since_head.is_some());
+        let (text, is_open) = (next_line(&mut self.file)?, self.is_open);
         let incomplete = "the export ends early, and keys are missing";
         ensure!(!(text.is_empty() && is_open), incomplete);
         if text.trim_ascii().is_empty() {
             return Ok(text.len());
         }
         match Line::parse(&text) {
-            Ok(Line::Head { .. }) => ensure!(self.since_head.replace(0).is_none(), incomplete),
+            Ok(Line::Head(_)) if is_open => bail!(incomplete),
+            Ok(Line::Head(_)) => (self.keys, self.is_open) = (0, true),
             Ok(Line::End { keys }) => {
-                let found = self.since_head.take().unwrap_or(keys);
+                let found = std::mem::take(&mut self.keys);
+                self.is_open = false;
                 ensure!(found == keys, "the export had {keys} keys, and this file has {found}");
             }
             line => {
-                self.since_head = self.since_head.map(|keys| keys + 1);
+                self.keys += 1;
                 if self.lines + 1 >= self.first
                     && let Line::Entry(entry) = line?
                 {

@@ -97,6 +97,7 @@ impl Connection<'_> {
             ("dynamo.get", [key]) => self.store()?.siblings(key),
             ("dynamo.set", [key, context, value]) => self.store()?.put(key, context, Some(value)),
             ("dynamo.del", [key, context]) => self.store()?.put(key, context, None),
+            ("keys", _) => Err(usage("scan")),
             ("ping", []) => Ok(Reply::Status("PONG")),
             ("ping" | "echo", [text]) => Ok(Reply::Bytes(text.to_vec())),
             ("select", [b"0"]) => Ok(Reply::OK),

@@ -22,10 +22,11 @@ mod wire;
 use anyhow::Result;
 use commands::Connection;
 use dynamo_node::client::Secrets;
-use line::{Deadline, Line, Stream};
+use line::{Line, Stream, Terms};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -111,11 +112,12 @@ impl Gateway {
     fn converse(&self, socket: TcpStream) -> io::Result<()> {
         let soon = || Some(Instant::now() + self.settings.patience);
         // A client that is not logged in has this one deadline for everything.
-        let deadline = Deadline::new(soon().into());
-        let mut stream = BufReader::new(self.stream(Line::new(socket, deadline.clone())?)?);
+        let terms = Rc::new(Terms { deadline: soon().into(), ..Terms::default() });
+        let mut stream = BufReader::new(self.stream(Line::new(socket, terms.clone())?)?);
         let mut connection = Connection::new(self);
         while !connection.has_quit {
-            let is_known = connection.is_logged_in;
+            let (is_known, deadline) = (connection.is_logged_in, &terms.deadline);
+            terms.is_logged_in.set(is_known);
             let allow = |until| deadline.set(if is_known { until } else { deadline.get() });
             allow(None);
             match stream.fill_buf() {

@@ -4,10 +4,10 @@
 //!
 //! - the *allowance*: how many requests one address, or one key, may have under way. It halves while most requests miss the
 //!   target latency. So a greedy client or a hot key hears `Busy` at once, and others are served.
-//! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import, and batches of hints. It doubles
-//!   while requests are slower than without such work. It has a bound, so that the work ends under any load.
+//! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import, batches of hints, comparisons of
+//!   Merkle trees. It doubles while requests are slower than without such work. It has a bound, so that the work ends under any load.
 //!
-//! Both only refuse and delay, which the model allows at any time.
+//! Both only refuse, delay and drop, which the model allows at any time.
 
 use dynamo_protocol::ids::{Key, RequestId};
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ const MIN_ANSWERS: u32 = 10;
 pub const MIN_ALLOWANCE: usize = 32;
 pub const MAX_ALLOWANCE: usize = 1024;
 
-const MIN_PAUSE: Duration = Duration::from_millis(1);
+pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(1);
 pub const MAX_PAUSE: Duration = Duration::from_millis(16);
 
 /// Keys are counted in so many groups, by their hashes. One key in 1,024 shares the fate of a hot one.
@@ -56,6 +56,8 @@ pub(crate) struct Admission {
     window: Window,
     /// The mean latency without bulk work, smoothed.
     usual: Option<Duration>,
+    /// Whether the node was not idle in the last window.
+    pub(crate) has_clients: bool,
     pub(crate) allowance: usize,
     pub(crate) pause: Duration,
     /// When the next piece of bulk work may begin.
@@ -72,14 +74,11 @@ impl Admission {
             of_group: vec![0; KEY_GROUPS as usize],
             window: Window::default(),
             usual: None,
+            has_clients: false,
             allowance: MAX_ALLOWANCE,
             pause: Duration::ZERO,
             next_bulk: Duration::ZERO,
         }
-    }
-
-    pub(crate) fn is_idle(&self) -> bool {
-        self.waiting.is_empty()
     }
 
     /// Counts a request until it ends. Returns whether its address and its key are within the allowance.
@@ -120,6 +119,11 @@ impl Admission {
         self.window.latencies += latency.min(self.target);
     }
 
+    /// Bulk work with a schedule of its own goes on.
+    pub(crate) fn has_backlog(&mut self) {
+        self.window.has_bulk = true;
+    }
+
     /// A piece of bulk work begins.
     pub(crate) fn bulk(&mut self, now: Duration) {
         (self.window.has_bulk, self.next_bulk) = (true, now + self.pause);
@@ -132,6 +136,7 @@ impl Admission {
         let window =
             std::mem::replace(&mut self.window, Window { began: now, ..Window::default() });
         let mean = (window.answers >= MIN_ANSWERS).then(|| window.latencies / window.answers);
+        self.has_clients = mean.is_some();
         let is_congested = mean.is_some() && window.slow > window.answers / 2;
         self.allowance = match is_congested {
             true => MIN_ALLOWANCE.max(self.allowance / 2),

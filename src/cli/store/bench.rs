@@ -32,7 +32,7 @@ Examples:
 pub(crate) struct BenchArgs {
     #[command(flatten)]
     load: Load,
-    /// The keys are there from an earlier run: do not write them first
+    /// The keys are there from an earlier run: do not write them first. A read that finds nothing counts as succeeded
     #[arg(long)]
     no_fill: bool,
     /// Measure the Redis, or the `dynamo resp`, at this address

@@ -69,7 +69,8 @@ pub(crate) struct ExportArgs {
 
 /// Merge the keys of an export into a cluster: restore a backup, or move data.
 ///
-/// An import undoes no later write or delete, and can be repeated. It needs all nodes. Other programs can write the file:
+/// An import undoes no later write or delete, and can be repeated. It needs all nodes, and the members' secrets if there are any.
+/// Other programs can write the file:
 /// one line {"key":"k","values":["v"]} for each key.
 #[derive(clap::Args)]
 #[command(
@@ -129,18 +130,18 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
         Ok(cluster) => cluster,
         Err(error) => return fail(&error, args.json),
     };
-    let mut export = Export::new(&args.prefix);
+    let mut export = Export::new(&cluster, &args.prefix);
     let file = (!is_piped).then(|| open(&args.file, &mut export)).transpose();
     let file = file.with_context(|| format!("cannot export to {name}"))?;
-    let progress = progress()?;
+    let progress = progress(&args.file)?;
     let mut work = || {
         while let Some(lines) = export.step(&mut cluster)? {
+            ensure!(!is_interrupted(), "interrupted");
             match file.as_ref() {
                 Some(mut file) => file.write_all(lines.as_bytes())?,
                 None => progress.suspend(|| say(lines))?,
             }
             progress.set_position(export.keys);
-            ensure!(!is_interrupted(), "interrupted");
         }
         Ok(file.iter().try_for_each(File::sync_all)?)
     };
@@ -186,7 +187,8 @@ pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
             Ok(found) => found,
             Err(error) => return fail(&error, args.json),
         };
-    let (mut import, progress) = (Import::new(file, versioning, args.from_line), progress()?);
+    let (mut import, progress) =
+        (Import::new(file, versioning, args.from_line), progress(&args.file)?);
     loop {
         let line = args.from_line.max(import.lines + 1);
         let (objects, has_more) = import.step();
@@ -219,9 +221,11 @@ pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Counts keys on a terminal. From now on Ctrl-C stops after a page.
-fn progress() -> Result<ProgressBar> {
-    heed_interruptions()?;
+/// Counts keys on a terminal. From now on Ctrl-C stops after a page, or at once if a pipe could block.
+fn progress(file: &Path) -> Result<ProgressBar> {
+    if file != Path::new("-") {
+        heed_interruptions()?;
+    }
     Ok(ProgressBar::new_spinner()
         .with_style(ProgressStyle::with_template("{human_pos} keys  {elapsed}")?))
 }

@@ -86,6 +86,8 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     log(args.json);
     allow_many_files();
     let mut config = NodeConfig::read_allowing(&args.config, args.insecure)?;
+    // A wrong file is bad input, and no reason to start the node again.
+    config.read_secrets()?;
     config.journal = args.journal.or(config.journal);
     // `dynamo cluster` prints this once for all of its nodes.
     if !args.until_stdin_ends && !args.json {

@@ -85,7 +85,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
 
 fn password(file: PathBuf) -> Result<String> {
     let text = text::read(&file, text::MAX_BYTES)?;
-    let first = text.lines().next().filter(|line| !line.is_empty());
+    let first = text.lines().next().map(str::trim).filter(|line| !line.is_empty());
     first
         .map(Into::into)
         .with_context(|| format!("the first line of {} has no password", file.display()))

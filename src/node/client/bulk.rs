@@ -76,6 +76,14 @@ impl Bulk {
         &self.missed
     }
 
+    /// A name for the cluster with its present members. Two clusters of the same settings differ by their addresses.
+    pub fn name_of_cluster(&self) -> String {
+        let addresses =
+            self.membership.current().members().iter().map(|member| member.address.as_str());
+        let hash = crc32fast::hash(String::from_iter(addresses).as_bytes());
+        format!("{}-{hash:08x}", self.membership.cluster())
+    }
+
     /// The versioning of the cluster. Imported objects must be of it.
     ///
     /// # Errors

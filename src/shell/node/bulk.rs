@@ -4,6 +4,7 @@ use super::Shell;
 use crate::wire::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::limits::{MAX_OBJECT_BYTES, MAX_SIBLINGS};
 use dynamo_protocol::membership::{Phase, View};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::store::{Missing, Record, RecordKey, first_from, records_from};
@@ -55,6 +56,19 @@ impl Shell {
         Copies { objects, next: next.or(all.next) }
     }
 
+    /// Whether the merge is larger than a put may make it, and than both its parts. Imports could otherwise grow an object
+    /// until no message carries it. An object that a cluster has held stays welcome.
+    fn outgrows_limits(&self, key: &Key, object: &Object) -> bool {
+        let name = RecordKey::Object(key.clone());
+        let Some(Record::Object(copy)) = self.node.store().get(&name) else { return false };
+        let merged = copy.merge(object);
+        let exceeds = |size: fn(&Object) -> usize, limit| {
+            size(&merged) > size(&copy).max(size(object)).max(limit)
+        };
+        exceeds(Object::value_bytes, MAX_OBJECT_BYTES)
+            || exceeds(|it| it.siblings().count(), MAX_SIBLINGS)
+    }
+
     /// Merges objects durably. Not while data moves: a new owner may have copied their keys already.
     pub(super) fn import(&mut self, view: View, objects: Vec<(Key, Object)>) -> Result<(), String> {
         if view != self.node.view() || view.phase != Phase::Settled {
@@ -70,6 +84,11 @@ impl Shell {
         }
         let expected = self.counters().get("imported") + objects.len() as u64;
         for (key, object) in objects {
+            if self.outgrows_limits(&key, &object) {
+                return Err(format!(
+                    "{key} would have too many or too large siblings; merge them first"
+                ));
+            }
             self.step(Input::Import { key, object });
         }
         let is_whole = self.counters().get("imported") == expected;

@@ -1,7 +1,6 @@
 //! Carries out the effects of the core: queues frames, sets timers, counts notes.
 
 use super::{Shell, chance};
-use crate::admission::MAX_PAUSE;
 use crate::counters;
 use crate::names::debugged;
 use crate::wire::codec::Frame;
@@ -30,9 +29,7 @@ impl Shell {
     pub(super) fn set_timer(&mut self, timer: Timer, delay: Delay) {
         let random = &mut self.random;
         let length = self.delays.of(&self.node, timer, delay, || chance(random));
-        // Under load, replicas compare their copies half as often.
-        let yields = delay == Delay::Exchange && self.admission.pause == MAX_PAUSE;
-        self.timers.set(timer, self.now.at + if yields { length * 2 } else { length });
+        self.timers.set(timer, self.now.at + length);
     }
 
     pub(super) fn send(&mut self, to: NodeId, frame: &Frame) {

@@ -24,6 +24,12 @@ fn is_bulk(frame: &Frame) -> bool {
 
 impl Shell {
     pub(super) fn admit(&mut self, from: SocketAddr, frame: Frame) {
+        let frame = if self.admission.has_clients {
+            self.comparisons.keep(from, frame)
+        } else {
+            Some(frame)
+        };
+        let Some(frame) = frame else { return };
         if !is_bulk(&frame) {
             return self.frame(from, frame);
         }

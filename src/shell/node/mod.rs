@@ -16,6 +16,7 @@
 mod bulk;
 mod clients;
 mod commands;
+mod comparisons;
 mod effects;
 mod examine;
 mod frames;
@@ -34,6 +35,7 @@ use crate::wire::codec::{Datagram, Frame};
 use crate::wire::endpoint::Endpoint;
 use crate::wire::seal::{Seal, Secrets};
 use commands::Answers;
+use comparisons::Comparisons;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -91,6 +93,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     book: AddressBook,
     /// Frames that ask for bulk work, and wait for its pause to end.
     deferred: VecDeque<(SocketAddr, Frame)>,
+    comparisons: Comparisons,
     /// The pending requests of clients.
     admission: Admission,
     /// Requests whose answers wait for the commit.
@@ -151,6 +154,7 @@ impl<S: Store> Shell<S> {
             inbox: VecDeque::new(),
             book,
             deferred: VecDeque::new(),
+            comparisons: Comparisons::default(),
             admission: Admission::new(Duration::from_millis(lengths.request_timeout_ms)),
             answered: Vec::new(),
             requests: Default::default(),
@@ -272,6 +276,7 @@ impl Shell {
         while self.handle_next() {}
         self.admission.adjust(self.now.at);
         self.serve_deferred();
+        self.compare_on();
         self.fire_timers(is_drained);
         self.gossip();
         self.examine_on();
@@ -298,7 +303,8 @@ impl Shell {
         let marks = (!self.node.is_verifying()).then(|| self.marks.deadline());
         let timers = [self.timers.next_deadline(), self.gossip.next_deadline()];
         let bulk = self.deferred.front().map(|_| self.admission.next_bulk);
-        let others = [self.endpoint.next_deadline(), self.closes, marks, bulk];
+        let others =
+            [self.endpoint.next_deadline(), self.closes, marks, bulk, self.comparisons.deadline()];
         timers.into_iter().chain(others).flatten().min()
     }
 
@@ -309,8 +315,10 @@ impl Shell {
 
     /// Whether a node that closes has answered all its clients. `is_drained`: see [`Shell::tick`].
     pub fn has_closed(&self, is_drained: bool) -> bool {
-        let is_done = self.admission.is_idle() && is_drained;
-        self.closes.is_some_and(|end| is_done || self.now.at >= end)
+        // Puts that other nodes have forwarded count too.
+        let is_idle = || self.node.pending().all(|id| self.node.is_answered(id));
+        let is_done = || is_drained && !self.endpoint.is_answering() && is_idle();
+        self.closes.is_some_and(|end| is_done() || self.now.at >= end)
     }
 
     /// Stops a timer that fires now, by the choice of a trace. Returns false if it is not set.

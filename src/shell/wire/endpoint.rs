@@ -238,7 +238,8 @@ impl Endpoint {
         {
             return;
         }
-        if self.sharing.contains(&to) {
+        // Every version that seals reads shared datagrams. Unshared, a first burst would overflow the wait for its channel.
+        if self.seal.is_some() || self.sharing.contains(&to) {
             self.open.insert(way, self.queued.len());
         }
         self.queued.push((to, packed));
@@ -257,6 +258,11 @@ impl Endpoint {
     /// Whether a frame of several datagrams is on its way.
     pub fn is_sending(&self) -> bool {
         self.to_peers.bytes() + self.to_clients.bytes() > 0
+    }
+
+    /// The same, to a client.
+    pub(crate) fn is_answering(&self) -> bool {
+        self.to_clients.bytes() > 0
     }
 
     /// Whether a sender of pieces waits for an acknowledgement.

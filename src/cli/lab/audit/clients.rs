@@ -159,6 +159,9 @@ impl Clients {
         match &step.input {
             Input::Start(Start::Restart { .. } | Start::Restored { .. }) => self.restarts += 1,
             Input::Start(Start::Amnesia { .. }) => self.losses += 1,
+            Input::Import { .. } => {
+                return Err(format!("{name} imported values, which no client has written"));
+            }
             Input::Client { request, .. } | Input::Overload(request) => self.call(request)?,
             Input::Peer { from, .. } if !self.nodes.contains_key(from) => {
                 return Err(format!("the journal of {from} is missing"));
