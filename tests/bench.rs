@@ -1,7 +1,7 @@
 //! `dynamo bench` does what it counts.
 
 use crate::resp::gateway;
-use crate::support::{Cluster, Running, free_tcp_address, patient, wait_until};
+use crate::support::{Cluster, DYNAMO, Running, free_tcp_address, patient, wait_until};
 use serde_json::Value;
 use std::process::{Command, Stdio};
 
@@ -63,4 +63,15 @@ fn installed_etcd_is_measured() {
         "insert scan"
     );
     assert!(cluster.exits(1, &format!("{short} --value-bytes 16000")).contains("etcd refuses"));
+}
+
+#[test]
+#[ignore = "needs jq and GNU time"]
+fn installed_tools_run_the_script_of_the_report() {
+    let short =
+        [("DYNAMO", DYNAMO), ("KEYS", "500"), ("TURN", "0.1"), ("TURNS", "1"), ("LOAD", "5")];
+    let output = Command::new("benches/operations.sh").envs(short).output().unwrap();
+    let is_equal =
+        String::from_utf8_lossy(&output.stdout).contains("equal, 500 of 500 keys, 50 with");
+    assert!(output.status.success() && is_equal, "{output:?}");
 }

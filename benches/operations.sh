@@ -1,0 +1,123 @@
+#!/usr/bin/env bash
+# Measures a sealed cluster at work, for reports/operations.md. Needs jq and GNU time.
+#
+#   benches/operations.sh [move] [disks] [replace] [soak]
+#
+# KEYS: keys that are moved. TURN: seconds of one measurement. TURNS: those of the soak. LOAD: percent of the highest rate.
+set -euo pipefail
+dynamo=$(realpath "${DYNAMO:-target/release/dynamo}")
+: "${KEYS:=1000000}" "${TURN:=20}" "${TURNS:=90}" "${LOAD:=70}" "${PORT:=14100}"
+folder=$(mktemp -d)
+trap '{ kill -9 $(jobs -p) || true; wait; } 2>/dev/null; rm -rf "$folder"' EXIT
+cd "$folder"
+"$dynamo" secrets . >/dev/null
+export DYNAMO_SECRETS=member.secrets
+
+address() { echo "127.0.0.1:$((PORT + $1))"; }
+
+# start NODE FIRST_FOUNDER LINES [FLAG]
+start() {
+  {
+    printf '%b\ndata = "n%s"\nsecrets = "member.secrets"\n[cluster]\nn = 3\nr = 2\nw = 2\n' "$3" "$1"
+    for id in "$2" $(($2 + 1)) $(($2 + 2)); do
+      printf '[[nodes]]\nname = "n%s"\nid = %s\naddress = "%s"\n' "$id" "$id" "$(address "$id")"
+    done
+  } >"n$1.toml"
+  "$dynamo" node --config "n$1.toml" "${@:4}" 2>"n$1.log" &
+  process[$1]=$!
+}
+
+await() {
+  until "$dynamo" status --node "$(address "$1")" --timeout-ms 200 >/dev/null 2>&1; do
+    kill -0 "${process[$1]}" || { cat "n$1.log"; exit 1; }
+  done
+}
+
+end() { for node; do kill "${process[node]}"; wait "${process[node]}"; done; }
+
+found() {
+  for node; do start "$node" "$1" "node = 'n$node'" --bootstrap; done
+  for node; do await "$node"; done
+}
+
+# Every tenth key has two siblings, and every fiftieth is deleted.
+fill() {
+  awk -v keys="$KEYS" 'BEGIN { for (i = 0; i < keys; i++) {
+    values = i % 50 == 1 ? "null" : sprintf("\"%0100d\"%s", i, i % 10 ? "" : ",\"a sibling\"")
+    printf "{\"key\":\"key-%012d\",\"values\":[%s]}\n", i, values } }' | "$dynamo" import -
+}
+
+# YCSB A. Failed operations are a result, and no error.
+bench=("$dynamo" bench --json --keys $((KEYS / 100)))
+row() {
+  jq -er --arg name "$1" '"\($name): \(.rate) a second for \(.seconds | round) s, \([.operations[].failed] + [.unsent] | add) failed, " +
+    ([.operations | to_entries[] | "\(.key) p50 \(.value["p50-ms"]) p99 \(.value["p99-ms"]) ms"] | join(", "))' load.json
+}
+turn() { "${bench[@]}" --no-fill --rate "$rate" --seconds "$TURN" >load.json || true; row "$1"; }
+during() {
+  "${bench[@]}" --no-fill --rate "$rate" --seconds 3600 >load.json &
+  local load=$!
+  sleep 1
+  "${@:2}"
+  kill "$load"; wait "$load" || true
+  row "$1"
+}
+timed() { command time -f "$1: %e s, %M KiB" "$dynamo" "$@"; }
+memory() { for node in 0 1 2; do awk '/VmRSS/ { printf "%d ", $2 / 1024 }' "/proc/${process[node]}/status"; done; echo MiB; }
+
+move() {
+  fill
+  turn "usual, $(memory)"
+  during "export" timed export old.jsonl
+  echo "after it, $(memory)"
+  found 4 5 6
+  timed import old.jsonl --node "$(address 4)"
+  timed export new.jsonl --node "$(address 4)"
+  cmp <(tail -n +2 old.jsonl) <(tail -n +2 new.jsonl)
+  echo "equal, $(grep -c '"key-' new.jsonl) of $KEYS keys, $(grep -c 'a sibling' new.jsonl) with siblings"
+  end 4 5 6
+}
+
+# A node does nothing while it commits, so a stopped process is one whose disk hangs.
+disks() {
+  turn "usual"
+  while kill -STOP "${process[2]}"; do sleep 0.2; kill -CONT "${process[2]}"; sleep 0.01; done &
+  local brake=$!
+  turn "slow disk"
+  kill "$brake"; wait "$brake" || true
+  kill -STOP "${process[2]}"
+  turn "dead disk"
+  kill -CONT "${process[2]}"
+  end 2
+  start 2 0 "node = 'n2'\nreserve-mib = 1000000000"
+  await 2
+  turn "full disk"
+}
+
+replace() {
+  fill
+  start 3 0 "joiner = { name = 'n3', address = '$(address 3)' }" --bootstrap
+  await 3
+  turn "usual"
+  "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null
+  during "replacement" "$dynamo" admin commit --wait 2>/dev/null
+  turn "usual"
+  end 3
+}
+
+soak() { for number in $(seq "$TURNS"); do turn "turn $number, $(memory)"; done; }
+
+[ $# -gt 0 ] || set -- move disks replace soak
+for part; do
+  echo "== $part"
+  export DYNAMO_NODES="$(address 0),$(address 1)"
+  # No client asks the node whose disk fails.
+  [ "$part" = disks ] || DYNAMO_NODES+=",$(address 2)"
+  found 0 1 2
+  "${bench[@]}" --seconds "$TURN" >load.json || true
+  row "highest rate"
+  rate=$(jq ".rate * $LOAD / 100 | ceil" load.json)
+  "$part"
+  end 0 1 2
+  rm -r n?
+done
