@@ -153,8 +153,10 @@ impl<F: Files> Log<F> {
 
     /// The first record after `name`, or the first of all.
     pub fn next(&self, name: Option<&RecordKey>) -> Result<Option<(RecordKey, Record)>, Failure> {
-        let found = self.index.after(name).next();
-        found.map(|(name, place)| Ok((name, self.read(place)?))).transpose()
+        let Some((name, place)) = self.index.after(name).next() else { return Ok(None) };
+        // A search for hints that finds none ends at the membership. Decoding that takes as long as a hundred puts.
+        let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
+        Ok(Some((name, record)))
     }
 
     pub fn names_after(&self, name: &RecordKey) -> impl Iterator<Item = RecordKey> {
