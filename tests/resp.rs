@@ -1,6 +1,8 @@
 //! `dynamo resp` in front of real nodes.
 
 use crate::support::{Cluster, PATIENCE, Running, patient, wait_until};
+use dynamo_node::local::Plan;
+use dynamo_protocol::settings::Settings;
 use redis_protocol::resp2::decode::decode;
 use redis_protocol::resp2::types::{OwnedFrame, Resp2Frame as _};
 use std::fs;
@@ -122,6 +124,28 @@ fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
     pool[0].ask("SET l 1");
     let page = pool[0].ask("SCAN 0 COUNT 1");
     assert_eq!(pool[1].ask(&format!("SCAN {}", page.strip_suffix(" k").unwrap())), "0 l");
+}
+
+#[test]
+fn a_put_in_doubt_does_not_undo_a_later_set() {
+    let plan = Plan { nodes: 3, request_timeout_ms: 200, ..Plan::default() };
+    let mut cluster = Cluster::start_plan(&Plan { cluster: Settings::new(3, 1, 2), ..plan });
+    let (_gateway, address) = gateway(&cluster, "");
+    // Connections 1, 2 and 3 ask nodes 1, 2 and 0.
+    let [mut old, _, mut young] = [(); 3].map(|()| {
+        let mut line = Line::to(address);
+        assert_eq!(line.ask("GET other"), "nil");
+        line
+    });
+    (1..3).for_each(|node| cluster.kill(node));
+    let blind = "*4\r\n$10\r\nDYNAMO.SET\r\n$1\r\nk\r\n$0\r\n\r\n$5\r\nfirst";
+    assert!(young.ask(blind).starts_with("MAYBEAPPLIED"));
+    cluster.kill(0);
+    (1..3).for_each(|node| cluster.restart(node));
+    assert_eq!(old.ask("SET k second"), "OK");
+    cluster.restart(0);
+    wait_until("both", || (0..3).all(|node| cluster.values(node, "k") == ["first", "second"]));
+    assert_eq!(old.ask("GET k"), "second");
 }
 
 #[test]

@@ -120,7 +120,7 @@ impl Connection<'_> {
     fn store(&mut self) -> Outcome<&mut Store> {
         match &mut self.store {
             Some(store) => Ok(store),
-            none => Ok(none.insert(Store::new(&self.gateway.settings, self.id)?)),
+            none => Ok(none.insert(Store::new(self.gateway, self.id)?)),
         }
     }
 

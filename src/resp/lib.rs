@@ -50,6 +50,7 @@ pub struct Gateway {
     #[cfg(feature = "tls")]
     tls: Option<tls::Tls>,
     cursors: Mutex<scan::Cursors>,
+    doubted: store::Doubted,
     counts: Counts,
 }
 
@@ -83,6 +84,7 @@ impl Gateway {
             tls: settings.tls.as_ref().map(tls::Tls::read).transpose()?,
             settings,
             cursors: Mutex::default(),
+            doubted: store::Doubted::default(),
             counts: Counts::default(),
         })
     }

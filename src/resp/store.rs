@@ -3,15 +3,18 @@
 //! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only what that has read. Without
 //! one, `SET` replaces what is there. Of siblings, `GET` shows the one with the highest request id. `SET` reads first, and
 //! takes an id above those that it finds: so a `GET` after a `SET` shows its value, whichever connection of a pool has sent it.
+//! It also takes an id above that of each put in doubt, which may yet turn up as a sibling.
 
-use crate::Settings;
+use crate::Gateway;
 use crate::commands::Outcome;
 use crate::wire::Reply;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_node::client::{Client, ClientError, Context, Key, PutError, Read, Value};
+use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A connection remembers the contexts of at least so many keys, and at most twice as many.
@@ -23,8 +26,19 @@ const MAX_REPLY_BYTES: usize = 16 << 20;
 /// The time before a request is tried again. It doubles.
 const BACK_OFF: Duration = Duration::from_millis(2);
 
+/// The highest id of a put that may be applied, among all connections of a gateway.
+#[derive(Clone, Default)]
+pub(crate) struct Doubted(Arc<Mutex<Option<RequestId>>>);
+
+impl Doubted {
+    fn lock(&self) -> MutexGuard<'_, Option<RequestId>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 pub(crate) struct Store {
     client: Client,
+    doubted: Doubted,
     /// How long to try a request again.
     persistence: Duration,
     contexts: BTreeMap<Key, Context>,
@@ -37,7 +51,8 @@ pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Opti
 }
 
 impl Store {
-    pub(crate) fn new(settings: &Settings, connection: usize) -> Outcome<Store> {
+    pub(crate) fn new(gateway: &Gateway, connection: usize) -> Outcome<Store> {
+        let settings = &gateway.settings;
         // Connections begin at different nodes.
         let mut nodes = settings.nodes.clone();
         nodes.rotate_left(connection.checked_rem(settings.nodes.len()).unwrap_or(0));
@@ -48,6 +63,7 @@ impl Store {
         let (client, persistence) = (client.with_timeout(settings.timeout), 2 * settings.timeout);
         Ok(Store {
             client,
+            doubted: gateway.doubted.clone(),
             persistence,
             contexts: BTreeMap::new(),
             older_contexts: BTreeMap::new(),
@@ -162,10 +178,16 @@ impl Store {
         context: Option<Context>,
         value: Option<&[u8]>,
     ) -> Result<(), PutError> {
-        match value {
-            Some(value) => self.client.put(key, Value(value.into()), context).map(drop),
-            None => self.client.delete(key, context).map(drop),
+        self.doubted.lock().iter().for_each(|id| self.client.continue_after(*id));
+        let result = match value {
+            Some(value) => self.client.put(key, Value(value.into()), context),
+            None => self.client.delete(key, context),
+        };
+        if let Err(PutError::MaybeApplied(_)) = result {
+            let mut highest = self.doubted.lock();
+            *highest = highest.max(Some(self.client.last_request()));
         }
+        result.map(drop)
     }
 
     /// Each call waits for the next attempt, or returns false.
