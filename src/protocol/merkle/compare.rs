@@ -63,10 +63,27 @@ pub fn compare<S: Store + ?Sized>(
         }
         (TreeNode::Branch(mine), TreeNode::Branch(theirs)) => {
             let descend = differing(&mine, theirs).filter_map(|nibble| path.child(nibble));
-            let descend = descend.take(MAX_DESCEND).collect();
+            let hashes = theirs.values().map(|child| child.hash);
+            let descend = choose(descend.collect(), MAX_DESCEND, hashes);
             Comparison { descend, ..Comparison::default() }
         }
     }
+}
+
+/// At most `most` of the differences. Puts that are under way look like differences too, and would hide the later ones for
+/// as long as the load lasts. So the choice depends on the `hashes`, which each put changes.
+pub(crate) fn choose<T>(
+    mut differences: Vec<T>,
+    most: usize,
+    hashes: impl Iterator<Item = Hash>,
+) -> Vec<T> {
+    let count = differences.len();
+    if count > most {
+        let turn = hashes.fold(0, |turn, hash| turn ^ hash.0[0]);
+        differences.rotate_left(usize::from(turn) % count);
+        differences.truncate(most);
+    }
+    differences
 }
 
 fn differing(mine: &BTreeMap<u8, Child>, theirs: &BTreeMap<u8, Child>) -> impl Iterator<Item = u8> {

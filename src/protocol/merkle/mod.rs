@@ -21,6 +21,7 @@ mod memory;
 mod path;
 mod tree;
 
+pub(crate) use compare::choose;
 pub use compare::{Comparison, MAX_DESCEND, MAX_KEYS, compare};
 pub use memory::Trees;
 pub use path::{MAX_DEPTH, Path};

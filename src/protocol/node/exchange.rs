@@ -73,7 +73,8 @@ pub(super) fn compare_roots(
     let theirs: BTreeMap<_, _> = roots.iter().copied().filter(spoken_of).filter(shared).collect();
     let both: BTreeMap<RangeId, Hash> = mine.iter().chain(&theirs).map(|(r, h)| (*r, *h)).collect();
     let differ = both.into_keys().filter(|range| mine.get(range) != theirs.get(range));
-    for range in differ.take(limits::MAX_COMPARED_RANGES) {
+    let hashes = theirs.values().copied();
+    for range in merkle::choose(differ.collect(), limits::MAX_COMPARED_RANGES, hashes) {
         send_subtree(base, from, range, Path::ROOT);
     }
 }

@@ -8,6 +8,7 @@ use dynamo_protocol::merkle::{
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
 };
+use std::collections::BTreeSet;
 
 const NONE: Comparison = Comparison { descend: vec![], mine: vec![], theirs: vec![] };
 
@@ -84,11 +85,20 @@ fn every_list_has_its_limit() {
         replica
     };
     let limit = MAX_DESCEND as u8;
-    for (children, descended) in [(0, 0), (1, 1), (limit, limit), (limit + 1, limit)] {
-        let expected: Vec<Path> = (0..descended).map(|nibble| path(&[nibble * 2])).collect();
+    for children in [0, 1, limit] {
+        let expected: Vec<Path> = (0..children).map(|nibble| path(&[nibble * 2])).collect();
         let comparison = compared(&all, &but(children), &[]);
         assert_eq!(comparison, Comparison { descend: expected, ..NONE });
     }
+    // Beyond the limit, puts to the first child hide no other one for long.
+    let (mut busy, mut followed) = (but(limit + 1), BTreeSet::new());
+    for counter in 3..9 {
+        busy.merge(&keys_under(&[0], 1)[0], counter);
+        let comparison = compared(&all, &busy, &[]);
+        assert_eq!(comparison.descend.len(), MAX_DESCEND);
+        followed.extend(comparison.descend);
+    }
+    assert_eq!(followed, (0..=limit).map(|nibble| path(&[nibble * 2])).collect());
     for (lacked, named) in [(MAX_KEYS, MAX_KEYS), (MAX_KEYS + 1, MAX_KEYS)] {
         let comparison = compared(&holding(&keys[..lacked]), &Replica::default(), &[]);
         assert_eq!(comparison.mine.len(), named);
