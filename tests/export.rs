@@ -3,6 +3,7 @@
 use crate::support::{Cluster, PATIENCE, patient, wait_until};
 use dynamo_node::client::{Bulk, Key, Read, Span, Value};
 use dynamo_node::local::Plan;
+use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::settings::Settings;
@@ -129,6 +130,20 @@ fn an_export_goes_on_where_it_was_cut_and_an_import_notices_the_cut() {
 }
 
 #[test]
+fn an_export_is_not_resumed_from_a_cluster_that_was_founded_anew() {
+    let mut cluster = filled(3);
+    let whole = export(&cluster);
+    fs::write(cluster.folder().join("out"), &whole[..whole.len() / 2]).unwrap();
+    (0..3).for_each(|node| cluster.kill(node));
+    for node in 0..3 {
+        fs::remove_dir_all(&cluster.configs[node].data).unwrap();
+        cluster.spawn(node, &["--bootstrap"]);
+    }
+    assert!((0..3).all(|node| cluster.came_up(node)));
+    assert!(cluster.exits(64, "export out --resume").contains("this cluster lacks k3"));
+}
+
+#[test]
 fn siblings_reach_another_versioning_or_are_refused() {
     let old = Cluster::start(1, 1, 1, 1);
     import(
@@ -162,6 +177,15 @@ fn a_scan_does_without_one_node_and_not_without_w() {
     fs::remove_dir_all(&cluster.configs[2].data).unwrap();
     cluster.restart(2);
     assert!(cluster.exits(1, "keys --timeout-ms 500").contains("n2 n3;"));
+}
+
+#[test]
+fn a_scan_needs_all_nodes_if_writes_are_buffered() {
+    let settings = Settings { durability: DurabilityMode::OneDurable, ..Settings::new(3, 2, 2) };
+    let mut cluster = Cluster::start_with(3, settings);
+    cluster.succeeds("keys");
+    cluster.kill(2);
+    assert!(cluster.exits(1, "keys --timeout-ms 500").contains("writes could be missing"));
 }
 
 #[test]

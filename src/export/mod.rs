@@ -39,8 +39,8 @@ impl Export {
     }
 
     /// Goes on after the whole lines of an earlier export. Returns their length; what follows must be cut off.
-    pub fn resume(&mut self, file: &mut dyn BufRead) -> Result<u64> {
-        let mut length = 0;
+    pub fn resume(&mut self, file: &mut dyn BufRead, cluster: &mut Bulk) -> Result<u64> {
+        let (mut length, mut last) = (0, None);
         while let Some(span) = &mut self.span {
             let text = next_line(file)?;
             match (Line::parse(&text).ok().filter(|_| text.ends_with(b"\n")), &self.head) {
@@ -57,6 +57,7 @@ impl Export {
                 (Some(Line::Entry(entry)), None)
                     if entry.key >= span.from && entry.exported().is_ok() =>
                 {
+                    last = entry.exported()?.map(|object| (entry.key.clone(), object));
                     // The smallest key after this one.
                     (span.from.0, self.keys) = ([entry.key.0, vec![0]].concat(), self.keys + 1);
                 }
@@ -67,6 +68,12 @@ impl Export {
                 _ => bail!("line {} is damaged, or lines were changed", self.keys + 2),
             }
             length += text.len() as u64;
+        }
+        // A cluster that was founded anew from the same files has the same name.
+        if let Some((key, object)) = last {
+            let now = cluster.scan(&Span { count: 1, ..Span::of(key.clone()) })?;
+            let is_held = now.objects.get(&key).is_some_and(|now| now.includes(&object));
+            ensure!(is_held, "this cluster lacks {key} as it stands there; name a new file");
         }
         Ok(length)
     }

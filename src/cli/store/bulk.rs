@@ -69,7 +69,7 @@ pub(crate) struct ExportArgs {
 
 /// Merge the keys of an export into a cluster: restore a backup, or move data.
 ///
-/// An import undoes no later write or delete, and can be repeated. It needs all nodes, and the members' secrets if there are any.
+/// An import undoes no later write, nor a delete whose tombstone is still there, and can be repeated. It needs all nodes, and the members' secrets if there are any.
 /// Other programs can write the file:
 /// one line {"key":"k","values":["v"]} for each key.
 #[derive(clap::Args)]
@@ -131,7 +131,7 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
         Err(error) => return fail(&error, args.json),
     };
     let mut export = Export::new(&cluster, &args.prefix);
-    let file = (!is_piped).then(|| open(&args.file, &mut export)).transpose();
+    let file = (!is_piped).then(|| open(&args.file, &mut export, &mut cluster)).transpose();
     let file = file.with_context(|| format!("cannot export to {name}"))?;
     let progress = progress(&args.file)?;
     let mut work = || {
@@ -165,10 +165,10 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
 }
 
 /// Opens the file of an export after its last whole line.
-fn open(path: &Path, export: &mut Export) -> Result<File> {
+fn open(path: &Path, export: &mut Export, cluster: &mut Bulk) -> Result<File> {
     let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
     file.try_lock().ok().context("another export writes it")?;
-    file.set_len(export.resume(&mut BufReader::new(&file))?)?;
+    file.set_len(export.resume(&mut BufReader::new(&file), cluster)?)?;
     // The name must outlive a power cut, too.
     File::open(path.with_file_name("."))?.sync_all()?;
     Ok(file)

@@ -58,6 +58,10 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
     say(format_args!("for nodes and operators: {name}\nfor clients: {}\n", client.display()))?;
+    if rotates {
+        let then = if args.add { "; then use --retire" } else { "" };
+        say(format_args!("Give the files out, and restart each node and client{then}.\n"))?;
+    }
     Ok(ExitCode::SUCCESS)
 }
 

@@ -97,7 +97,7 @@ impl Bulk {
     /// what has replaced it.
     ///
     /// # Errors
-    /// W or more members do not answer, or refill.
+    /// W or more members do not answer, or refill. If writes are buffered, one is enough.
     pub fn scan(&mut self, span: &Span) -> Result<Copies> {
         let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
         loop {

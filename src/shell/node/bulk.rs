@@ -2,6 +2,7 @@
 
 use super::Shell;
 use crate::wire::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
+use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::limits::{MAX_OBJECT_BYTES, MAX_SIBLINGS};
@@ -19,7 +20,9 @@ impl Shell {
         // Copies that a node gains by a change are still with their old owners.
         let refill = self.node.store().get(&RecordKey::Refill);
         let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
-        let (holders, versioning) = (self.config.settings().w, self.config.versioning());
+        // Otherwise a power cut may have left a write on one node only.
+        let (settings, versioning) = (self.config.settings(), self.config.versioning());
+        let holders = if settings.durability == DurabilityMode::Durable { settings.w } else { 1 };
         Page { node: self.node.id(), view: self.node.view(), lacks, holders, versioning, copies }
     }
 

@@ -44,7 +44,7 @@ pub struct Page {
     pub view: View,
     /// Whether the node may lack writes that it has answered for, because it refills.
     pub lacks: bool,
-    /// W: how many nodes hold an acknowledged write.
+    /// How many nodes certainly hold an acknowledged write.
     pub holders: u8,
     pub versioning: Versioning,
     pub copies: Copies,
