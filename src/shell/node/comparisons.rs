@@ -1,6 +1,6 @@
 //! Paces anti-entropy while the node has clients.
 //!
-//! Each compared subtree can lead to sixteen more, so a replica that lacks much would be sent a sixth of all keys at once.
+//! Each compared subtree can lead to four more, so a replica that lacks much would be sent thousands of keys at once.
 //! Subtrees carry no objects, and the next exchange finds what was dropped.
 
 use super::Shell;
@@ -25,20 +25,23 @@ pub(super) struct Comparisons {
     due: Duration,
 }
 
+/// `None` if the frame is no subtree.
+pub(super) fn depth_of_subtree(frame: &Frame) -> Option<usize> {
+    match frame {
+        Frame::Peer { message: Message::SameLayout(SameLayout::Subtree { path, .. }), .. } => {
+            Some(path.nibbles().count())
+        }
+        _ => None,
+    }
+}
+
 impl Comparisons {
-    /// Keeps the frame if it is a subtree, otherwise gives it back.
-    pub(super) fn keep(&mut self, from: SocketAddr, frame: Frame) -> Option<Frame> {
-        let Frame::Peer { message: Message::SameLayout(SameLayout::Subtree { path, .. }), .. } =
-            &frame
-        else {
-            return Some(frame);
-        };
+    pub(super) fn keep(&mut self, depth: usize, from: SocketAddr, frame: Frame) {
         self.arrivals += 1;
-        self.waiting.insert((path.nibbles().count(), self.arrivals), (from, frame));
+        self.waiting.insert((depth, self.arrivals), (from, frame));
         if self.waiting.len() > MAX_WAITING {
             self.waiting.pop_first();
         }
-        None
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
@@ -58,5 +61,22 @@ impl Shell {
         }
         self.endpoint.counters.count("deferred");
         self.admission.has_backlog();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn beyond_the_limit_the_subtree_nearest_to_a_root_is_dropped() {
+        let (mut all, from) = (Comparisons::default(), ([127, 0, 0, 1], 1).into());
+        let mut keep = |depth| {
+            all.keep(depth, from, Frame::Ping { nonce: 0 });
+            (all.waiting.len(), all.waiting.first_key_value().map(|((depth, _), _)| *depth))
+        };
+        (1..MAX_WAITING).for_each(|_| _ = keep(2));
+        assert_eq!(keep(0), (MAX_WAITING, Some(0)));
+        assert_eq!(keep(1), (MAX_WAITING, Some(1)));
     }
 }

@@ -1,6 +1,7 @@
 //! Passes each frame to the part that handles it. Bulk work waits for the pause that [`crate::admission`] asks for.
 
 use super::Shell;
+use super::comparisons::depth_of_subtree;
 use crate::wire::codec::Frame;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
@@ -24,12 +25,12 @@ fn is_bulk(frame: &Frame) -> bool {
 
 impl Shell {
     pub(super) fn admit(&mut self, from: SocketAddr, frame: Frame) {
-        let frame = if self.admission.has_clients {
-            self.comparisons.keep(from, frame)
-        } else {
-            Some(frame)
-        };
-        let Some(frame) = frame else { return };
+        if self.admission.has_clients
+            && let Some(depth) = depth_of_subtree(&frame)
+            && self.trusts(from)
+        {
+            return self.comparisons.keep(depth, from, frame);
+        }
         if !is_bulk(&frame) {
             return self.frame(from, frame);
         }

@@ -391,8 +391,8 @@ impl Shell {
         let done = self.offers.follow(&effects.0);
         self.perform(effects);
         for home in done {
-            self.admission.bulk(self.now.at);
-            self.timers.bring_forward(Timer::Handoff(home), self.admission.next_bulk);
+            self.admission.has_backlog();
+            self.timers.bring_forward(Timer::Handoff(home), self.now.at + self.admission.pause);
         }
     }
 }

@@ -97,8 +97,10 @@ impl Seal {
         let Datagram { to, leg, .. } = datagram;
         // The address may have become a member's since its channel was opened.
         let name = self.current.get(&to).filter(|name| self.may_be_at(to, name));
+        // A node cannot say hello to a client, so it keeps that channel.
+        let is_kept = name.is_some_and(|name| self.role(name) != Some(self.secrets.role()));
         if let Some(channel) = name.and_then(|name| self.channels.get_mut(name))
-            && at < *channel.unanswered.get_or_insert(at) + MAX_SILENCE
+            && (is_kept || at < *channel.unanswered.get_or_insert(at) + MAX_SILENCE)
         {
             let bytes = channel.outward.seal(channel.sent, &datagram.bytes);
             (channel.sent, channel.last) = (channel.sent + 1, Some((at, datagram)));
@@ -214,7 +216,7 @@ impl Seal {
 
     /// Whether the sender of `name` may have this address. Otherwise a router could lead the messages for one member to another.
     fn may_be_at(&self, address: SocketAddr, name: &Name) -> bool {
-        let role = self.secrets.find(name.secret).map(|secret| secret.role);
+        let role = self.role(name);
         // With a client's secret, a client could pose as a node to an operator.
         let Some(members) = &self.members else { return role == Some(self.secrets.role()) };
         let mut there = members.range((address, NodeId(0))..=(address, NodeId(u64::MAX)));
@@ -225,6 +227,10 @@ impl Seal {
         // A node that this one has not heard of may have taken the address over.
         let is_right = there.any(is_sender) || !members.iter().any(is_sender);
         is_right && role == Some(Role::Member)
+    }
+
+    fn role(&self, name: &Name) -> Option<Role> {
+        self.secrets.find(name.secret).map(|secret| secret.role)
     }
 
     fn ticket(&self, from: SocketAddr, name: Name) -> Token {

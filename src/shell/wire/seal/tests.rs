@@ -141,6 +141,15 @@ fn a_client_outlives_the_secret_and_the_node_of_its_channel() {
 }
 
 #[test]
+fn a_node_answers_a_client_that_has_long_been_silent() {
+    let (mut client, mut node) = (end(7, 0, &[11]), end(1, 0, &[1, 11]));
+    assert_eq!(tell(&mut client, &mut node), [Role::Client]);
+    for now in [NOW, MAX_SILENCE] {
+        assert_eq!(tell_at(&mut node, &mut client, now), [Role::Client]);
+    }
+}
+
+#[test]
 fn a_forgotten_channel_never_opens_again() {
     let (mut a, mut b) = pair();
     let data = sealed(&mut a, 1);
