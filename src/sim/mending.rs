@@ -59,6 +59,9 @@ impl World {
     /// Ends all faults for good, and starts the nodes that are down.
     pub(super) fn mend(&mut self) {
         self.network.mend();
+        if !self.setup.network.stays_lossy {
+            self.network.become_reliable();
+        }
         for node in 0..self.hosts.len() as u32 {
             let host = &mut self.hosts[node as usize];
             let was_up = host.is_up();

@@ -115,6 +115,9 @@ impl Network {
     pub(super) fn mend(&mut self) {
         self.cuts.clear();
         self.clogs.clear();
+    }
+
+    pub(super) fn become_reliable(&mut self) {
         self.duplicate = 0.0;
         self.usual.loss = 0.0;
         self.others.iter_mut().for_each(|(_, class)| class.loss = 0.0);

@@ -71,6 +71,9 @@ pub struct Network {
     pub latency: Latency,
     /// The probability that a message is lost.
     pub loss: f64,
+    /// Losses and duplicates go on after the other faults, so the replicas must come to agree in spite of them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stays_lossy: bool,
     /// The probability that a message arrives twice, with independent latencies.
     pub duplicate: f64,
     /// The latency of a client's request, and that of its answer.
@@ -299,7 +302,7 @@ impl Default for Network {
     fn default() -> Network {
         let latency = Latency::All(Spec::Uniform { low: 1.0, high: 10.0 });
         let (loss, duplicate, client) = (0.0, 0.0, Spec::Constant(0.0));
-        Network { latency, loss, duplicate, client, links: Vec::new() }
+        Network { latency, loss, stays_lossy: false, duplicate, client, links: Vec::new() }
     }
 }
 

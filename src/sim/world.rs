@@ -18,6 +18,7 @@ use dynamo_protocol::versions::Versioning;
 use dynamo_shell::counters::Counters;
 use dynamo_shell::latency::{Draws, stream};
 use dynamo_shell::wire::codec::Datagram;
+use dynamo_shell::wire::transfers::MAX_AGE;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -270,6 +271,12 @@ impl World {
         }
         self.outcome.settled_ms.record(self.now.ms() - mended.ms());
         self.count_actors();
+        if self.setup.network.stays_lossy {
+            // Lets the transfers end that losses have slowed down.
+            self.network.become_reliable();
+            let calm = self.now.after_ms(MAX_AGE.as_millis() as f64);
+            while self.step(calm) {}
+        }
         while !self.are_in_touch() && self.step(latest) {}
         self.ask_everybody();
         self.finish()

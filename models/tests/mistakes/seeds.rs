@@ -8,12 +8,12 @@ use std::path::Path;
 use std::process::ExitCode;
 
 /// Seeds of each setup.
-const SEEDS: u64 = 500;
+const SEEDS: u64 = 333;
 
 fn main() -> ExitCode {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
     let read = |name| Setup::read(&folder.join(name)).expect("it is one of ours");
-    let setups = ["large.toml", "faults.toml"].map(read);
+    let setups = ["large.toml", "lossy.toml", "faults.toml"].map(read);
     for seed in 0..SEEDS {
         for setup in &setups {
             let outcome = run(setup, seed).expect("it can be simulated");

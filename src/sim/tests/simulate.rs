@@ -85,11 +85,14 @@ fn the_default_faults_violate_no_property() {
 #[test]
 fn large_values_and_slow_disks_break_no_promise() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("models/simulations");
-    let setup = Setup::read(&folder.join("large.toml")).unwrap();
-    let outcome = all(&setup, 30);
-    for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
-        assert_eq!(outcome.violations.get(&property), None);
-    }
+    let [outcome, _] = [("large.toml", 30), ("lossy.toml", 10)].map(|(name, runs)| {
+        let setup = Setup::read(&folder.join(name)).unwrap();
+        let outcome = all(&setup, runs);
+        for property in Property::ALL.iter().filter(|property| setup.must_hold(**property)) {
+            assert_eq!(outcome.violations.get(property), None, "{name}");
+        }
+        outcome
+    });
     for name in ["pieces-repeated", "transfers-given-up", "refused-busy", "released-hints"] {
         assert!(
             outcome.counts.get(name).copied().unwrap_or(0) > 10,
