@@ -45,10 +45,12 @@ fill() {
   awk -v keys="$KEYS" 'BEGIN { for (i = 0; i < keys; i++) {
     values = i % 50 == 1 ? "null" : sprintf("\"%0100d\"%s", i, i % 10 ? "" : ",\"a sibling\"")
     printf "{\"key\":\"key-%012d\",\"values\":[%s]}\n", i, values } }' | "$dynamo" import -
+  # The first exchange hashes all trees.
+  sleep "$TURN"
 }
 
-# YCSB A. Failed operations are a result, and no error.
-bench=("$dynamo" bench --json --keys $((KEYS / 100)))
+# YCSB A. Failed operations are a result, and no error. An open loop needs spare clients: when all wait, it falls behind.
+bench=("$dynamo" bench --json --keys $((KEYS / 100)) --clients 128)
 row() {
   jq -er --arg name "$1" '"\($name): \(.rate) a second for \(.seconds | round) s, \([.operations[].failed] + [.unsent] | add) failed, " +
     ([.operations | to_entries[] | "\(.key) p50 \(.value["p50-ms"]) p99 \(.value["p99-ms"]) ms"] | join(", "))' load.json
