@@ -390,6 +390,13 @@ proptest! {
 
 #[test]
 fn false_lengths_do_not_allocate_memory() {
+    // Other tests raise the peak too, so this one needs a process of its own.
+    if std::env::var_os("ALONE").is_none() {
+        let mut again = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = again.arg("false_lengths_do_not").env("ALONE", "1").output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        return assert!(output.status.success() && said.contains(" 1 passed"), "{said}");
+    }
     // Frame::Request, client, sequence number, then a key that claims to have 2^62 bytes but has three.
     let lie = [0, 1, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x3f, 1, 2, 3];
     let started = peak_memory();
