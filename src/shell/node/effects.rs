@@ -28,7 +28,12 @@ impl Shell {
 
     pub(super) fn set_timer(&mut self, timer: Timer, delay: Delay) {
         let random = &mut self.random;
-        let length = self.delays.of(&self.node, timer, delay, || chance(random));
+        let mut length = self.delays.of(&self.node, timer, delay, || chance(random));
+        // After a change of the layout each node reads all its records.
+        if delay == Delay::Settle && self.node.is_settling() {
+            self.admission.has_backlog();
+            length += self.admission.pause;
+        }
         self.timers.set(timer, self.now.at + length);
     }
 
