@@ -45,8 +45,8 @@ fill() {
   awk -v keys="$KEYS" 'BEGIN { for (i = 0; i < keys; i++) {
     values = i % 50 == 1 ? "null" : sprintf("\"%0100d\"%s", i, i % 10 ? "" : ",\"a sibling\"")
     printf "{\"key\":\"key-%012d\",\"values\":[%s]}\n", i, values } }' | "$dynamo" import -
-  # The first exchange hashes all trees.
-  sleep "$TURN"
+  # The first load after an import waits for fresh pages of memory.
+  turn "warm-up" >/dev/null
 }
 
 # YCSB A. Failed operations are a result, and no error. An open loop needs spare clients: when all wait, it falls behind.
