@@ -5,8 +5,8 @@
 //! - the *allowance*: how many requests one address, or one key, may have under way. It halves while most requests miss the
 //!   target latency. So a greedy client or a hot key hears `Busy` at once, and others are served.
 //! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import, batches of hints or of what a change
-//!   leaves behind, comparisons of Merkle trees.
-//!   It doubles while requests are slower than without such work. It has a bound, so that the work ends under any load.
+//!   leaves behind, comparisons of Merkle trees. It doubles while requests are slower than without such work. It has a bound, so
+//!   that the work ends under any load.
 //!
 //! Both only refuse, delay and drop, which the model allows at any time.
 
