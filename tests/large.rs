@@ -1,7 +1,7 @@
 //! Tests large values between real processes with the default socket buffers of Linux.
 
 use crate::support::{Cluster, wait_until};
-use dynamo_node::client::{Client, Read};
+use dynamo_node::client::{Client, PutError, Read};
 use dynamo_node::faults::FaultConfig;
 use dynamo_node::wire::codec::{self, Frame};
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
@@ -73,13 +73,21 @@ fn large_values_are_stored_although_a_hundredth_of_all_datagrams_is_lost() {
     }
 }
 
+/// Three tries here too. A failed put may be applied, so each takes another key.
 #[test]
 fn a_key_with_large_siblings_can_be_read_and_overwritten() {
-    let (cluster, key) = (cluster(0.0), Key::from("k"));
-    let siblings = MAX_OBJECT_BYTES / MAX_VALUE_BYTES;
-    for i in 0..siblings {
-        client(&cluster, i % 3).put(&key, value(MAX_VALUE_BYTES, i), None).unwrap();
-    }
+    let (cluster, siblings) = (cluster(0.0), MAX_OBJECT_BYTES / MAX_VALUE_BYTES);
+    let fill = |key: Key| {
+        for i in 0..siblings {
+            let stored = client(&cluster, i % 3).put(&key, value(MAX_VALUE_BYTES, i), None);
+            if let Err(PutError::MaybeApplied(_)) = stored {
+                return None;
+            }
+            stored.unwrap();
+        }
+        Some(key)
+    };
+    let key = ["k", "l", "m"].map(Key::from).into_iter().find_map(fill).expect("all tries failed");
     let read = client(&cluster, 0).get(&key).unwrap();
     let Read::Found { context, .. } = &read else { panic!("{read:?}") };
     let context = context.clone();
