@@ -1,7 +1,7 @@
 //! What an operator relies on: metrics, probes, logs, fairness, and rolling upgrades.
 
 use crate::support::{Cluster, DYNAMO, PATIENCE, free_tcp_address, patient, wait_until};
-use dynamo_node::client::Key;
+use dynamo_node::client::{Key, Read};
 use dynamo_node::local::Plan;
 use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::codec::Frame;
@@ -128,6 +128,10 @@ fn installed_release_serves_beside_this_version() {
         if upgraded < 3 {
             cluster.stop(upgraded);
             cluster.restart(upgraded);
+            // A node drops a neighbour's messages while it asks that one about its disk. With R = N, a get needs all.
+            let reads =
+                |node| matches!(cluster.client(node).get(&"0-0".into()), Ok(Read::Found { .. }));
+            wait_until("all nodes hear each other", || (0..3).all(reads));
         }
     }
 }
