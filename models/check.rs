@@ -9,8 +9,7 @@ pub mod repair;
 use crate::SOURCES;
 use crate::clock::Instant;
 use crate::explore::{
-    Checkpoint, CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Stopped, explore,
-    explore_depth_first, explore_kept,
+    Checkpoint, CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Stopped, explore_kept,
 };
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::world::{Action, ClusterModel, Kind, ModelError};
@@ -109,10 +108,11 @@ pub fn check(
             omits_repair |= is_smaller;
             Ok(found)
         }
-        None => Ok(explore(model, asked, limits, report)),
+        None => Ok(model.search(asked, limits, report)),
         Some(folder) => {
             let checkpoint = Checkpoint::new(folder, &key(model, asked));
-            Ok(explore_kept(model, asked, limits, &checkpoint, report)?)
+            let packed = model.packed();
+            Ok(packed.unpacked(explore_kept(&packed, asked, limits, &checkpoint, report)?))
         }
     };
     let checked = check_by(scenario, how, |_| true, pass)?;
@@ -127,7 +127,7 @@ pub fn check_depth_first(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
     let pass = |model: &ClusterModel, asked: &[Property], limits| {
-        Ok(explore_depth_first(model, asked, limits, report))
+        Ok(model.search_depth_first(asked, limits, report))
     };
     check_by(scenario, how, can_judge_depth_first, pass)
 }

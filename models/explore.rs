@@ -116,6 +116,14 @@ impl<A> Exploration<A> {
         self.refuted.iter().find(|(p, _)| *p == property).map(|(_, trace)| trace.as_slice())
     }
 
+    /// The same exploration with other values for its actions.
+    pub fn map<B>(self, action: impl Fn(A) -> B) -> Exploration<B> {
+        let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = self;
+        let trace = |(property, trace): (_, Vec<A>)| (property, trace.into_iter().map(&action).collect());
+        let refuted = refuted.into_iter().map(trace).collect();
+        Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept }
+    }
+
     /// Whether a limit or an interruption ended the exploration early.
     pub fn hit_limit(&self) -> bool {
         !matches!(self.stopped, None | Some(Stopped::AllRefuted))

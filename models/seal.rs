@@ -127,6 +127,11 @@ pub fn fingerprint<T: Hash>(value: &T) -> u64 {
     with_feed(value, xxh3_64)
 }
 
+/// A hash of 128 bits that is the same on every machine.
+pub fn long_fingerprint<T: Hash>(value: &T) -> u128 {
+    with_feed(value, xxh3_128)
+}
+
 /// Combines hashes and small numbers into a hash for a table. It is weak: use it only where the table also
 /// compares the full keys.
 pub(crate) fn mixed(parts: impl IntoIterator<Item = u64>) -> u64 {

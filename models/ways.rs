@@ -1,7 +1,7 @@
 //! What breaks a promise: the minimal sets of faults, each with a short run. One search serves `dynamo promises`
 //! and `dynamo theorems`: they differ only in the worlds that they ask about.
 
-use crate::explore::{Limits, Progress, explore, explore_frontier};
+use crate::explore::{Limits, Progress, explore_frontier};
 use crate::scenario::{FaultCounts, Property, Scenario, Switch};
 use crate::trace::{Found, Trace, model_for};
 use crate::world::{Action, ClusterModel, ModelError, State};
@@ -101,8 +101,11 @@ impl Search {
             let model = whole.clone();
             let model = if reductions.is_on() { model.reduced() } else { model };
             let done = match aim {
-                Aim::Example => explore(&model, &open, limits, report),
-                Aim::Every => explore_frontier(&model, &open, limits, report),
+                Aim::Example => model.search(&open, limits, report),
+                Aim::Every => {
+                    let packed = model.packed();
+                    packed.unpacked(explore_frontier(&packed, &open, limits, report))
+                }
             };
             model.forget_steps();
             search.unique += done.progress.unique;
@@ -156,7 +159,7 @@ pub(crate) fn shortest_run(
 ) -> Result<Found, ModelError> {
     let whole = model_for(world, Some(property))?;
     let reduced = whole.clone().reduced();
-    let done = explore(&reduced, &[property], limits, report);
+    let done = reduced.search(&[property], limits, report);
     reduced.forget_steps();
     Ok(match done.trace(property) {
         Some(actions) => {

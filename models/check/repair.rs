@@ -13,7 +13,7 @@
 //! world is explored first, up to [`WHOLE_STATES`].
 
 use crate::explore::Space as _;
-use crate::explore::{Exploration, Limits, Progress, Stopped, explore};
+use crate::explore::{Exploration, Limits, Progress, Stopped};
 use crate::scenario::{Property, ReadRepair, Scenario, Versioning};
 use crate::world::{Action, ClusterModel};
 use dynamo_protocol::policy::Policy;
@@ -49,15 +49,15 @@ pub(super) fn explore_either(
         && limits.states.is_none_or(|states| states > WHOLE_STATES);
     let smaller = without_repair(whole.scenario()).filter(|_| may_help);
     let Some(Ok(smaller)) = smaller.as_ref().map(ClusterModel::new) else {
-        return (explore(whole, asked, limits, report), false);
+        return (whole.search(asked, limits, report), false);
     };
-    let mut all = explore(whole, asked, Limits { states: Some(WHOLE_STATES), ..limits }, report);
+    let mut all = whole.search(asked, Limits { states: Some(WHOLE_STATES), ..limits }, report);
     if all.stopped != Some(Stopped::States) {
         return (all, false);
     }
     let mut go_on = |all: &mut Exploration<Action>, model: &ClusterModel, open: &[Property]| {
         let time = limits.time.map(|time| time.saturating_sub(all.elapsed));
-        let more = explore(model, open, Limits { time, ..limits }, report);
+        let more = model.search(open, Limits { time, ..limits }, report);
         add(all, &more);
         more.refuted
     };

@@ -13,7 +13,6 @@ use super::space::{Marks, Space};
 use super::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use crate::clock::Instant;
 use crate::scenario::Property;
-use crate::seal::fingerprint;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use std::{mem, vec};
@@ -91,7 +90,7 @@ impl<S: Space> Dive<'_, S> {
     fn run(&mut self) -> Option<Stopped> {
         let initial = self.space.initial();
         let mut after = initial.clone();
-        self.is_new(fingerprint(&initial));
+        self.is_new(self.space.fingerprint(&initial) as u64);
         self.enter(initial, None);
         while let Some(stop) = self.way.last_mut() {
             let Some(action) = stop.left.next() else {
@@ -101,7 +100,7 @@ impl<S: Space> Dive<'_, S> {
             self.space.step_into(&mut after, &stop.state, &action, &mut self.marks);
             self.progress.generated += 1;
             let kind = self.space.kind(&action);
-            let is_new = self.is_new(fingerprint(&after));
+            let is_new = self.is_new(self.space.fingerprint(&after) as u64);
             self.coverage.count(kind, is_new);
             if let Some(stop) = self.way.last().filter(|_| is_new) {
                 let mut state = mem::replace(&mut after, stop.state.clone());

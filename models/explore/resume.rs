@@ -5,7 +5,6 @@ use super::crew::Crew;
 use super::ledger::Ledger;
 use super::search::{BATCH, PIECE, Waiting};
 use super::space::{Marks, Space};
-use crate::seal::fingerprint;
 use std::{iter, mem};
 
 pub(super) enum Halt {
@@ -84,7 +83,7 @@ fn make<S: Space>(
             let action = actions.get(place)?;
             Some(space.step(parent, action, &mut Marks::default()))
         });
-        Some((child, led_to.find(|state| fingerprint(state) == wanted)?))
+        Some((child, led_to.find(|state| space.fingerprint(state) as u64 == wanted)?))
     };
     siblings.iter().map(make).collect()
 }

@@ -11,7 +11,6 @@ use super::space::{Agreement, Marks, Space};
 use super::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use crate::clock::Instant;
 use crate::scenario::Property;
-use crate::seal::fingerprint;
 use hashbrown::HashTable;
 use std::mem;
 use std::time::Duration;
@@ -175,7 +174,7 @@ impl<'a, S: Space> Search<'a, S> {
 
     fn start(&mut self) -> Layer<S> {
         let initial = self.space.initial();
-        let (index, _) = self.ledger.visited.insert(fingerprint(&initial), u32::MAX, 0);
+        let (index, _) = self.ledger.visited.insert(self.space.fingerprint(&initial) as u64, u32::MAX, 0);
         let layer = vec![(index, initial)];
         self.ledger.layer_end = 1;
         let judged = self.judge(&layer);
@@ -252,28 +251,27 @@ impl<'a, S: Space> Search<'a, S> {
         self.crew.share(batch.chunks(PIECE).collect(), |piece: &[(u32, S::State)]| {
             let (states, steps) = (Vec::with_capacity(PIECE), Vec::with_capacity(8 * PIECE));
             let mut expanded = Expanded { states, steps, unseen: Vec::with_capacity(4 * PIECE) };
-            let (mut after, mut met) = (piece[0].1.clone(), HashTable::with_capacity(4 * PIECE));
+            let mut met = HashTable::with_capacity(4 * PIECE);
             for (index, state) in piece {
                 let (mut marks, begin) = (Marks::default(), expanded.steps.len());
-                for action in space.actions(state) {
-                    space.step_into(&mut after, state, &action, &mut marks);
-                    let fingerprint = fingerprint(&after);
+                space.successors(state, &mut marks, &mut |action, after| {
+                    let fingerprint = space.fingerprint(after) as u64;
                     let to = if met.find(fingerprint, |&it| it == fingerprint).is_some() {
                         To::Again(fingerprint)
                     } else if let Some(seen) = visited.find(fingerprint) {
                         To::Seen(seen)
                     } else {
                         met.insert_unique(fingerprint, fingerprint, |&it| it);
-                        space.judge(state, &mut after);
+                        space.judge(state, after);
                         expanded.unseen.push(after.clone());
                         To::Unseen(fingerprint)
                     };
                     expanded.steps.push(Step {
                         to,
-                        is_fault: space.is_fault(&action),
-                        kind: space.kind(&action),
+                        is_fault: space.is_fault(action),
+                        kind: space.kind(action),
                     });
-                }
+                });
                 expanded.states.push((*index, expanded.steps.len() - begin, marks));
             }
             expanded
@@ -406,7 +404,7 @@ impl<'a, S: Space> Search<'a, S> {
             let mut actions = self.space.actions(&state).into_iter();
             let step = actions.find_map(|action| {
                 let next = self.space.step(&state, &action, &mut Marks::default());
-                (fingerprint(&next) == wanted).then_some((action, next))
+                (self.space.fingerprint(&next) as u64 == wanted).then_some((action, next))
             });
             let Some((action, next)) = step else {
                 unreachable!("a state steps the same way twice")

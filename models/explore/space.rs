@@ -3,6 +3,7 @@
 use super::known::Known;
 use crate::scenario::FaultCounts;
 use crate::scenario::Property;
+use crate::seal::long_fingerprint;
 use crate::world::Violated;
 use serde::{Deserialize, Serialize};
 use std::hash::Hash;
@@ -29,6 +30,29 @@ pub trait Space: Sync {
         marks: &mut Marks,
     ) {
         *after = self.step(state, action, marks);
+    }
+
+    /// Calls `meet` with each action of a state, in order, and with what [`Space::step_into`] makes of it. `meet` may
+    /// call no method of the space that takes a step or judges, except [`Space::judge`].
+    fn successors(
+        &self,
+        state: &Self::State,
+        marks: &mut Marks,
+        meet: &mut impl FnMut(&Self::Action, &mut Self::State),
+    ) where
+        Self: Sized,
+    {
+        let mut after = state.clone();
+        for action in self.actions(state) {
+            self.step_into(&mut after, state, &action, marks);
+            meet(&action, &mut after);
+        }
+    }
+
+    /// The hash by which a state is remembered. It must be the same on every machine. A search in memory keeps its lower
+    /// 64 bits.
+    fn fingerprint(&self, state: &Self::State) -> u128 {
+        long_fingerprint(state)
     }
 
     /// Completes a state that [`Space::step_into`] has made. The engine calls it only if the state was not

@@ -1,7 +1,7 @@
 //! Finds a shortest counterexample of a property.
 
 use super::{Trace, model_for};
-use crate::explore::{Exploration, Limits, Progress, explore};
+use crate::explore::{Exploration, Limits, Progress};
 use crate::scenario::{Expectation, Fault, Property, Scenario};
 use crate::world::{Action, ClusterModel, ModelError};
 
@@ -76,7 +76,7 @@ pub fn continuation(
     let taken: Vec<Action> =
         run.steps[setup..step].iter().map(|step| step.action.clone()).collect();
     let begun = Trace::new(&model, property, &taken);
-    let done = explore(&model.clone().continued(begun.last()), &asked, limits, report);
+    let done = model.clone().continued(begun.last()).search(&asked, limits, report);
     let ways = asked.iter().filter_map(|&property| Some((property, done.trace(property)?)));
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }
@@ -89,7 +89,7 @@ fn look(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
     let model = model_for(scenario, properties.first().copied())?;
-    let done = explore(&model, properties, limits, report);
+    let done = model.search(properties, limits, report);
     let first = properties.iter().find_map(|&property| Some((property, done.trace(property)?)));
     Ok(found(&model, &[], first, &done))
 }

@@ -52,6 +52,17 @@ pub enum Action {
 }
 
 impl Action {
+    /// The variant of a kind that happens to a message.
+    pub(super) fn of_message(kind: Kind) -> Option<fn(Sealed<Envelope>) -> Action> {
+        match kind {
+            Kind::Deliver => Some(Action::Deliver),
+            Kind::Lose => Some(Action::Lose),
+            Kind::Drop => Some(Action::Drop),
+            Kind::Duplicate => Some(Action::Duplicate),
+            _ => None,
+        }
+    }
+
     /// The node to which something happens that is neither a call nor a message.
     pub fn befalls(&self) -> Option<NodeId> {
         match self {

@@ -1,5 +1,5 @@
 //! What happens to nodes without a message: timers, crashes, lost disks and partitions, and the recovery from
-//! them.
+//! them. `packed/reads.rs` lists what these rules read of hosts and messages.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -98,19 +98,30 @@ impl ClusterModel {
                     let Envelope { from, to, message, .. } = &**envelope;
                     of_pair(*from) && of_pair(*to) && network::is_exchange(message)
                 });
-                reaches(peer) && !begun && self.finds_something(state, node, peer)
+                reaches(peer) && !begun && self.has_work(state, node, timer)
             }
             // The reaper's delay is longer than the life of any message that was in flight when it began.
             Timer::Reap => !state.network.iter().any(|envelope| envelope.dies_for(node)),
             // The cluster runs one gossip at a time.
             Timer::Gossip(peer) => {
                 let mut network = state.network.iter();
-                self.begins_gossips(node, peer)
-                    && reaches(peer)
+                reaches(peer)
                     && !network.any(|envelope| network::is_gossip(&envelope.message))
-                    && self.gossip_matters(state, node, peer)
+                    && self.has_work(state, node, timer)
+            }
+            Timer::Settle => self.has_work(state, node, timer),
+        }
+    }
+
+    /// The part of [`Self::can_matter`] that depends on what the node and its peer hold.
+    pub(super) fn has_work(&self, state: &State, node: NodeId, timer: Timer) -> bool {
+        match timer {
+            Timer::Exchange(peer) => self.finds_something(state, node, peer),
+            Timer::Gossip(peer) => {
+                self.begins_gossips(node, peer) && self.gossip_matters(state, node, peer)
             }
             Timer::Settle => self.settling_matters(state, node),
+            _ => true,
         }
     }
 
@@ -195,7 +206,7 @@ impl ClusterModel {
     }
 }
 
-fn is_mark(message: &Message) -> bool {
+pub(super) fn is_mark(message: &Message) -> bool {
     use AnyLayout::{AskMark, KnownMark, Marked};
     let Message::AnyLayout(message) = message else { return false };
     matches!(message, AskMark { .. } | KnownMark { .. } | Marked { .. })

@@ -19,18 +19,21 @@ impl ClusterModel {
         self.scenario().cluster.versioning == Versioning::LastWriterWins
     }
 
-    /// Judges the properties that depend on the step from `before` to `after`: on the answers that it gave,
-    /// and on values that it brought back.
-    pub(super) fn judge_step(&self, before: &State, after: &mut State, answers: &Answers) {
+    /// Judges the answers that a step gave.
+    pub(super) fn judge_answers(&self, state: &mut State, answers: &Answers) {
         const ANSWER: Violated = Violated::all_of(Subject::Answer);
-        after.violated = before.violated.without(ANSWER);
+        state.violated = state.violated.without(ANSWER);
         for answered in answers {
-            self.judge_answer(after, answered);
+            self.judge_answer(state, answered);
         }
+    }
+
+    /// Judges the values that a step brought back.
+    pub(super) fn judge_resurrection(&self, before: &State, after: &mut State) {
         if self.asked().any(|property| property == Property::NoResurrection)
             && may_lose(before, after)
         {
-            let holds = self.no_resurrection(before, after);
+            let holds = self.no_resurrection(after);
             after.violated.judge(Property::NoResurrection, holds);
         }
     }
@@ -198,13 +201,13 @@ impl ClusterModel {
     }
 
     /// Whether nothing has come back that was gone before the step. Then records what is gone now.
-    fn no_resurrection(&self, before: &State, after: &mut State) -> bool {
-        let held = self.held(after);
+    pub(super) fn no_resurrection(&self, after: &mut State) -> bool {
+        let (held, before) = (self.held(after), after.run.ghost.gone);
         let gone = after.run.ghost.gone_from(held);
-        if gone != after.run.ghost.gone {
+        if gone != before {
             after.run.ghost.gone = gone;
         }
-        before.run.ghost.gone.shared(held).is_empty()
+        before.shared(held).is_empty()
     }
 
     /// Records the tombstones that a step has removed from a disk.

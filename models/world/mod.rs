@@ -31,6 +31,7 @@ mod memo;
 mod network;
 mod observe;
 mod operators;
+mod packed;
 mod plan;
 mod setup;
 mod shown;
@@ -47,6 +48,7 @@ pub use disk::Disk;
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
 pub use kind::Kind;
 pub use observe::Seen;
+pub use packed::{Packed, PackedAction, PackedState};
 pub use plan::{Plan, client_of, request_id};
 pub(crate) use space::reached;
 pub use state::{
@@ -230,15 +232,15 @@ impl ClusterModel {
         watch: &mut dyn FnMut(NodeId, &Effects),
     ) -> State {
         let mut after = before.clone();
-        self.go(before, action, &mut after, watch);
+        self.act(before, action, &mut after, watch);
+        self.tidy_up(before, &mut after);
         self.judge_stores(before, &mut after);
         after
     }
 
-    /// Takes a step into `after`, which may be any state of this model: parts that are equal are not copied
-    /// again. Properties of stores are not judged here; [`ClusterModel::judge_stores`] does that for new
-    /// states.
-    fn go(
+    /// The first half of a step: the action itself, and the judgement of its answers. `after` may be any state of this
+    /// model: parts that are equal are not copied again.
+    fn act(
         &self,
         before: &State,
         action: &Action,
@@ -253,11 +255,17 @@ impl ClusterModel {
         if let Some((node, event)) = self.tell(after, action, &mut answers, watch) {
             answers = self.handle(after, node, &event, watch);
         }
-        self.bury_the_dead(after);
-        self.judge_step(before, after, &answers);
+        self.judge_answers(after, &answers);
         if let Action::GiveUp { .. } = action {
             self.judge_lost_request(after);
         }
+    }
+
+    /// The second half of a step, which looks at the whole cluster. Properties of stores are not judged here;
+    /// [`ClusterModel::judge_stores`] does that for new states.
+    fn tidy_up(&self, before: &State, after: &mut State) {
+        self.bury_the_dead(after);
+        self.judge_resurrection(before, after);
     }
 
     /// Applies what an action changes outside the nodes. If a node must then handle an event, returns both

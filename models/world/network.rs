@@ -3,9 +3,10 @@
 
 use super::ClusterModel;
 use super::action::Action;
+use super::kind::Kind;
 use super::memo::Event;
 use super::state::{Envelope, State};
-use crate::scenario::Fault;
+use crate::scenario::{Fault, FaultCounts};
 use crate::seal::Sealed;
 use dynamo_protocol::door::{Effect, Effects, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -20,17 +21,9 @@ impl ClusterModel {
         for envelope in &state.network {
             let cut_off = state.is_cut_off(envelope.from, envelope.to);
             let arrives = state.up(envelope.to).is_some() && !cut_off;
-            if arrives {
-                actions.push(Action::Deliver(envelope.clone()));
-            }
-            if !arrives || envelope.orphan {
-                actions.push(Action::Lose(envelope.clone()));
-            } else if left[Fault::Drop] > 0 {
-                actions.push(Action::Drop(envelope.clone()));
-            }
-            if arrives && left[Fault::Duplicate] > 0 {
-                actions.push(Action::Duplicate(envelope.clone()));
-            }
+            fates(arrives, envelope.orphan, left, |kind| {
+                actions.extend(Action::of_message(kind).map(|action| action(envelope.clone())));
+            });
         }
     }
 
@@ -58,17 +51,13 @@ impl ClusterModel {
     ///   next exchange finds it;
     /// - messages whose view makes them useless ([`ClusterModel::view_matters`]).
     pub(super) fn bury_the_dead(&self, state: &mut State) {
-        if self.keeps_the_dead || self.may_begin_again() {
+        if !self.buries() {
             return;
         }
-        let compares = |message: &Message| {
-            let Message::SameLayout(message) = message else { return false };
-            matches!(message, SameLayout::Roots { .. } | SameLayout::Subtree { .. })
-        };
-        if state.network.iter().any(|envelope| compares(&envelope.message)) {
+        if state.network.iter().any(|envelope| compares_trees(&envelope.message)) {
             let mut network = std::mem::take(&mut state.network);
             let matters = |envelope: &Sealed<Envelope>| {
-                !compares(&envelope.message) || self.is_answered(state, envelope)
+                !compares_trees(&envelope.message) || self.is_answered(state, envelope)
             };
             network.retain(|envelope| matters(envelope));
             state.network = network;
@@ -91,6 +80,10 @@ impl ClusterModel {
         });
     }
 
+    pub(super) fn buries(&self) -> bool {
+        !self.keeps_the_dead && !self.may_begin_again()
+    }
+
     /// Whether a finished put may be coordinated again by the same node. This takes a repeated message, and a
     /// policy of the museum under which a node with an empty disk does not refuse old sessions.
     fn may_begin_again(&self) -> bool {
@@ -98,6 +91,26 @@ impl ClusterModel {
         self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
             && (policy.has(Wrong::EmptyDiskFoundsCluster) || policy.has(Wrong::EmptyDiskIgnored))
     }
+}
+
+/// Offers what can happen to a message that can arrive now, or cannot.
+#[inline(always)]
+pub(super) fn fates(arrives: bool, is_orphan: bool, left: FaultCounts, mut offer: impl FnMut(Kind)) {
+    if arrives {
+        offer(Kind::Deliver);
+    }
+    if !arrives || is_orphan {
+        offer(Kind::Lose);
+    } else if left[Fault::Drop] > 0 {
+        offer(Kind::Drop);
+    }
+    if arrives && left[Fault::Duplicate] > 0 {
+        offer(Kind::Duplicate);
+    }
+}
+
+pub(super) fn compares_trees(message: &Message) -> bool {
+    matches!(message, Message::SameLayout(SameLayout::Roots { .. } | SameLayout::Subtree { .. }))
 }
 
 pub(super) fn is_gossip(message: &Message) -> bool {

@@ -18,19 +18,15 @@ use super::Disk;
 
 impl ClusterModel {
     pub(super) fn orders(&self, state: &State, actions: &mut Vec<Action>) {
-        for (operator, orders) in self.operators().iter().enumerate() {
-            let Some(order) = orders.get(usize::from(state.run.ordered[operator])) else {
-                continue;
-            };
-            let contact = NodeId(order.contact.into());
-            let accepts = |node: &Node<Disk>| {
-                obey(&mut node.clone(), order, &self.scenario().placement, &mut |_, _| ()).is_some()
-            };
-            if state.up(contact).is_some_and(accepts) {
-                let what = order.to_string();
-                actions.push(Action::Order { operator, node: contact, what });
-            }
-        }
+        let operators = 0..self.operators().len();
+        actions.extend(operators.filter_map(|operator| self.next_order(state, operator)));
+    }
+
+    pub(super) fn next_order(&self, state: &State, operator: usize) -> Option<Action> {
+        let order = self.operators()[operator].get(usize::from(state.run.ordered[operator]))?;
+        let contact = NodeId(order.contact.into());
+        obey(&mut state.up(contact)?.clone(), order, &self.scenario().placement, &mut |_, _| ())?;
+        Some(Action::Order { operator, node: contact, what: order.to_string() })
     }
 
     pub(super) fn operators(&self) -> &[Vec<Order>] {

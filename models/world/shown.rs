@@ -73,7 +73,7 @@ impl ClusterModel {
         state.nodes.iter().map(|host| self.disk(host)).collect()
     }
 
-    fn disk(&self, host: &Sealed<Host>) -> Sealed<Shown> {
+    pub(super) fn disk(&self, host: &Sealed<Host>) -> Sealed<Shown> {
         self.views.hosts.answer(
             host.short_hash(),
             |other| other == host,

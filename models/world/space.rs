@@ -32,28 +32,8 @@ impl Space for ClusterModel {
     }
 
     fn step_into(&self, after: &mut State, state: &State, action: &Action, marks: &mut Marks) {
-        if let Action::Crash(node) | Action::LoseDisk(node) = action
-            && state.host(*node).disk().has_buffered()
-        {
-            marks.add(Mechanism::BufferLost as u32);
-        }
-        if let Action::Order { what, .. } = action
-            && what.starts_with("down")
-        {
-            marks.add(Mechanism::DeclaredDown as u32);
-        }
-        self.go(state, action, after, &mut |_, effects| {
-            effects.0.iter().filter_map(reached).for_each(|it| marks.add(it as u32));
-        });
-        // The node's note names the node whose copies are merged. Whether the refill is complete shows only
-        // in the state.
-        if let Action::Deliver(envelope) = action
-            && let Message::SameLayout(SameLayout::RefillPage { .. }) = envelope.message
-            && is_whole(after, envelope.to)
-            && !is_whole(state, envelope.to)
-        {
-            marks.add(Mechanism::Refilled as u32);
-        }
+        self.act_and_mark(after, state, action, marks, &mut |_| {});
+        self.tidy_up(state, after);
     }
 
     fn judge(&self, before: &State, after: &mut State) {
@@ -66,8 +46,7 @@ impl Space for ClusterModel {
 
     fn violated_ahead(&self, state: &State, open: &[Property], known: &mut Known) -> Violated {
         let mut violated = Violated::default();
-        if !open.iter().any(|it| matches!(it, Property::AvailableWrites | Property::AvailableReads))
-        {
+        if !ClusterModel::looks_ahead(open) {
             return violated;
         }
         for unanswered in self.unanswered(state, open, known) {
@@ -103,6 +82,46 @@ impl Space for ClusterModel {
 
     fn agreement(&self, state: &State) -> Agreement {
         self.agreed(state)
+    }
+}
+
+impl ClusterModel {
+    pub(super) fn looks_ahead(open: &[Property]) -> bool {
+        open.iter().any(|it| matches!(it, Property::AvailableWrites | Property::AvailableReads))
+    }
+
+    /// [`ClusterModel::act`], which also adds the mechanisms that it reaches to `marks`.
+    pub(super) fn act_and_mark(
+        &self,
+        after: &mut State,
+        state: &State,
+        action: &Action,
+        marks: &mut Marks,
+        watch: &mut dyn FnMut(&Effect),
+    ) {
+        if let Action::Crash(node) | Action::LoseDisk(node) = action
+            && state.host(*node).disk().has_buffered()
+        {
+            marks.add(Mechanism::BufferLost as u32);
+        }
+        if let Action::Order { what, .. } = action
+            && what.starts_with("down")
+        {
+            marks.add(Mechanism::DeclaredDown as u32);
+        }
+        self.act(state, action, after, &mut |_, effects| {
+            effects.0.iter().for_each(&mut *watch);
+            effects.0.iter().filter_map(reached).for_each(|it| marks.add(it as u32));
+        });
+        // The node's note names the node whose copies are merged. Whether the refill is complete shows only
+        // in the state.
+        if let Action::Deliver(envelope) = action
+            && let Message::SameLayout(SameLayout::RefillPage { .. }) = envelope.message
+            && is_whole(after, envelope.to)
+            && !is_whole(state, envelope.to)
+        {
+            marks.add(Mechanism::Refilled as u32);
+        }
     }
 }
 

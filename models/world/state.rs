@@ -204,8 +204,7 @@ impl State {
     }
 
     pub fn is_cut_off(&self, a: NodeId, b: NodeId) -> bool {
-        let side = |node: NodeId| self.far_side >> node.0 & 1;
-        side(a) != side(b)
+        is_cut_off(self.far_side, a, b)
     }
 
     /// A reaper's delay begins. It is longer than the life of any message that is in flight now.
@@ -257,6 +256,11 @@ impl State {
     pub fn client_index(&self, client: ClientId) -> Option<usize> {
         Some(client_of(client)).filter(|&index| index < self.run.clients.len())
     }
+}
+
+pub(super) fn is_cut_off(far_side: u8, a: NodeId, b: NodeId) -> bool {
+    let side = |node: NodeId| far_side >> node.0 & 1;
+    side(a) != side(b)
 }
 
 impl Envelope {

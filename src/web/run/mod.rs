@@ -17,7 +17,6 @@ mod world;
 pub(crate) use world::fault_names;
 
 use crate::{Query, Refusal, Work, verdict};
-use dynamo_models::explore::explore;
 use dynamo_models::numbers::{counted, grouped};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{self, Found, Mismatch, Trace, TraceFile, replay_on_core};
@@ -84,7 +83,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
         return Ok(html! { p { "Every promise of this world is broken already." } });
     }
     let model = run.model.clone().continued(run.last());
-    let done = explore(&model, &open, work.limits, work.report);
+    let done = model.search(&open, work.limits, work.report);
     let item = |property: &Property| {
         let (class, word, way) = match done.trace(*property) {
             // A promise about what follows is broken as soon as nothing good can follow.

@@ -1,0 +1,146 @@
+//! The cached answers of the model. Each thread has its own, so that none waits for another.
+
+use super::PackedAction;
+use super::parts::Letter;
+use super::steps::Change;
+use crate::world::Violated;
+use hashbrown::HashTable;
+use std::cell::Cell;
+use std::ops::Range;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// A question as 128 bits: up to four numbers of parts, or a sum of their hashes.
+pub(super) type Key = u128;
+
+pub(super) fn key(numbers: [u32; 4]) -> Key {
+    numbers.into_iter().fold(0, |key, number| key << 32 | u128::from(number))
+}
+
+/// A number as a term of a sum of hashes. The factor is odd, so different numbers give different terms.
+pub(super) fn spread(number: u128) -> u128 {
+    number.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645)
+}
+
+pub(super) struct Cache<A>(HashTable<([u64; 2], A)>);
+
+/// A full cache is cleared.
+const MOST_ANSWERS: usize = 1 << 22;
+
+impl<A: Copy> Cache<A> {
+    #[inline(always)]
+    pub(super) fn answer(&mut self, key: Key, ask: impl FnOnce() -> A) -> A {
+        let key = [key as u64, (key >> 64) as u64];
+        match self.0.find(hash(key), |(other, _)| *other == key) {
+            Some((_, answer)) => *answer,
+            None => self.learn(key, ask),
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn learn(&mut self, key: [u64; 2], ask: impl FnOnce() -> A) -> A {
+        let answer = ask();
+        self.keep(key, answer);
+        answer
+    }
+
+    #[inline(never)]
+    fn keep(&mut self, key: [u64; 2], answer: A) {
+        if self.0.len() >= MOST_ANSWERS {
+            self.0.clear();
+        }
+        self.0.insert_unique(hash(key), (key, answer), |(key, _)| hash(*key));
+    }
+}
+
+fn hash([low, high]: [u64; 2]) -> u64 {
+    let product =
+        u128::from(low ^ 0x243f_6a88_85a3_08d3) * u128::from(high ^ 0x9e37_79b9_7f4a_7c15);
+    product as u64 ^ (product >> 64) as u64
+}
+
+impl<A> Default for Cache<A> {
+    fn default() -> Self {
+        Cache(HashTable::new())
+    }
+}
+
+/// The place of a list in [`Lists`].
+#[derive(Clone, Copy, Default)]
+pub(super) struct List(u32, u32);
+
+/// Many short lists in one vector.
+pub(super) struct Lists<T>(Vec<T>);
+
+impl<T> Lists<T> {
+    pub(super) fn add(&mut self, items: impl IntoIterator<Item = T>) -> List {
+        let start = self.0.len() as u32;
+        self.0.extend(items);
+        List(start, self.0.len() as u32)
+    }
+
+    pub(super) fn get(&self, List(start, end): List) -> &[T] {
+        &self.0[Range { start: start as usize, end: end as usize }]
+    }
+}
+
+impl<T> Default for Lists<T> {
+    fn default() -> Self {
+        Lists(Vec::new())
+    }
+}
+
+/// Aligned, so that two threads share no cache line.
+#[derive(Default)]
+#[repr(align(128))]
+pub(super) struct Caches {
+    pub(super) client_actions: Cache<List>,
+    pub(super) orders: Cache<List>,
+    pub(super) node_actions: Cache<List>,
+    pub(super) actions: Lists<PackedAction>,
+    pub(super) has_work: Cache<bool>,
+    /// `None` if the change reads the scene, and stands in `changes_in_scene`.
+    pub(super) changes: Cache<Option<Change>>,
+    /// `None` if the change is not cached at all.
+    pub(super) changes_in_scene: Cache<Option<Change>>,
+    pub(super) sent: Lists<Letter>,
+    pub(super) orphans: Cache<Letter>,
+    pub(super) is_before: Cache<bool>,
+    pub(super) is_dead: Cache<bool>,
+    /// The next scene, and whether `no-resurrection` holds.
+    pub(super) resurrections: Cache<(u32, bool)>,
+    pub(super) stores: Cache<Violated>,
+}
+
+/// Threads beyond this number share their caches.
+const SHARDS: usize = 64;
+
+/// The caches of a thread begin anew when their lists have so many items.
+const MOST_ITEMS: usize = 1 << 26;
+
+pub(super) struct Shards(Vec<Mutex<Caches>>);
+
+impl Shards {
+    /// Caches that no other thread uses now; if possible those that this thread had last.
+    #[inline]
+    pub(super) fn mine(&self) -> MutexGuard<'_, Caches> {
+        thread_local!(static LAST: Cell<usize> = const { Cell::new(0) });
+        let mut caches = self.0[LAST.get()].try_lock().unwrap_or_else(|_| {
+            let free = (0..SHARDS).find_map(|shard| Some((shard, self.0[shard].try_lock().ok()?)));
+            let wait = || (0, self.0[0].lock().unwrap_or_else(PoisonError::into_inner));
+            let (shard, caches) = free.unwrap_or_else(wait);
+            LAST.set(shard);
+            caches
+        });
+        if caches.actions.0.len() + caches.sent.0.len() >= MOST_ITEMS {
+            *caches = Caches::default();
+        }
+        caches
+    }
+}
+
+impl Default for Shards {
+    fn default() -> Self {
+        Shards((0..SHARDS).map(|_| Mutex::default()).collect())
+    }
+}

@@ -1,0 +1,204 @@
+//! The cluster model with states of a few numbers, for searches. It has the same states, the same actions in the same
+//! order, and the same verdicts as [`ClusterModel`].
+//!
+//! A million states consist of a few thousand different hosts, messages and *scenes* (clients, history, faults spent).
+//! Each such part gets a number (`parts.rs`), and a state is a row of numbers. Most rules of the model read only one or
+//! two parts. So the model is asked once, and its answer is cached under these parts (LTSmin calls this transition
+//! caching).
+//!
+//! The rules stay in the model. This folder only knows *what each rule reads* (`reads.rs`). If a rule begins to read
+//! more, a cached answer is wrong: `tests/packed.rs` compares both models state by state.
+
+mod actions;
+mod cache;
+mod judge;
+mod parts;
+mod reads;
+mod steps;
+
+use super::{Action, ClusterModel, Kind, Violated};
+use crate::explore::{
+    Agreement, Exploration, Known, Limits, Marks, Progress, Space, explore, explore_depth_first,
+};
+use crate::scenario::{FaultCounts, MAX_NODES, Property};
+use cache::{Shards, spread};
+use parts::{Letter, Parts};
+use smallvec::SmallVec;
+use std::hash::{Hash, Hasher};
+
+pub struct Packed {
+    model: ClusterModel,
+    parts: Parts,
+    caches: Shards,
+    initial: PackedState,
+    asks_resurrection: bool,
+    asks_unique_dots: bool,
+}
+
+/// A state as the numbers of its parts. They mean something only to the [`Packed`] that made it.
+#[derive(Clone, Debug, Default)]
+pub struct PackedState {
+    /// The sum of the hashes of all parts. Unlike their numbers, it is the same in every process.
+    sum: u128,
+    hosts: [u32; MAX_NODES as usize],
+    scene: u32,
+    /// Without the properties of stores: they follow from the parts.
+    violated: Violated,
+    /// In the order of the model.
+    network: SmallVec<[Letter; 12]>,
+}
+
+/// An action as a number: that of its message if it has one, otherwise its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PackedAction {
+    kind: Kind,
+    /// The node whose host it can change.
+    node: u8,
+    number: u32,
+}
+
+impl ClusterModel {
+    pub fn packed(&self) -> Packed {
+        let asks = |property| self.asked().any(|asked| asked == property);
+        let mut packed = Packed {
+            model: self.clone(),
+            parts: Parts::default(),
+            caches: Shards::default(),
+            initial: PackedState::default(),
+            asks_resurrection: asks(Property::NoResurrection),
+            asks_unique_dots: asks(Property::UniqueDots),
+        };
+        packed.initial = packed.pack(&self.initial());
+        packed
+    }
+
+    /// The same as [`explore`] on this model, in a fraction of the time.
+    pub fn search(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<Action> {
+        let packed = self.packed();
+        packed.unpacked(explore(&packed, asked, limits, report))
+    }
+
+    /// The same as [`explore_depth_first`] on this model, in a fraction of the time.
+    pub fn search_depth_first(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<Action> {
+        let packed = self.packed();
+        packed.unpacked(explore_depth_first(&packed, asked, limits, report))
+    }
+}
+
+impl Packed {
+    /// An exploration of this space, with the actions of the model in its counterexamples.
+    pub fn unpacked(&self, found: Exploration<PackedAction>) -> Exploration<Action> {
+        found.map(|action| self.unpack_action(action))
+    }
+}
+
+impl PackedState {
+    fn fingerprint(&self) -> u128 {
+        self.sum.wrapping_add(spread(self.violated.0.into()))
+    }
+}
+
+impl Hash for PackedState {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u128(self.fingerprint());
+    }
+}
+
+impl Space for Packed {
+    type State = PackedState;
+    type Action = PackedAction;
+
+    fn initial(&self) -> PackedState {
+        self.initial.clone()
+    }
+
+    fn fingerprint(&self, state: &PackedState) -> u128 {
+        state.fingerprint()
+    }
+
+    fn actions(&self, state: &PackedState) -> Vec<PackedAction> {
+        self.offered(&mut self.caches.mine(), state)
+    }
+
+    fn step(&self, state: &PackedState, action: &PackedAction, marks: &mut Marks) -> PackedState {
+        let mut after = PackedState::default();
+        self.step_into(&mut after, state, action, marks);
+        after
+    }
+
+    fn step_into(
+        &self,
+        after: &mut PackedState,
+        state: &PackedState,
+        action: &PackedAction,
+        marks: &mut Marks,
+    ) {
+        self.go(&mut self.caches.mine(), after, state, *action, marks);
+    }
+
+    fn successors(
+        &self,
+        state: &PackedState,
+        marks: &mut Marks,
+        meet: &mut impl FnMut(&PackedAction, &mut PackedState),
+    ) {
+        let (mut caches, mut after) = (self.caches.mine(), PackedState::default());
+        for action in self.offered(&mut caches, state) {
+            self.go(&mut caches, &mut after, state, action, marks);
+            meet(&action, &mut after);
+        }
+    }
+
+    fn violated(&self, state: &PackedState) -> Violated {
+        state.violated.with(self.false_of_stores(&mut self.caches.mine(), state))
+    }
+
+    fn violated_ahead(
+        &self,
+        state: &PackedState,
+        open: &[Property],
+        known: &mut Known,
+    ) -> Violated {
+        match ClusterModel::looks_ahead(open) {
+            true => self.model.violated_ahead(&self.unpack(state), open, known),
+            false => Violated::default(),
+        }
+    }
+
+    fn wanted(&self) -> Marks {
+        self.model.wanted()
+    }
+
+    fn is_fault(&self, action: &PackedAction) -> bool {
+        action.kind.fault().is_some()
+    }
+
+    fn kind(&self, action: &PackedAction) -> u8 {
+        action.kind as u8
+    }
+
+    fn bytes(&self) -> u64 {
+        self.model.bytes() + self.parts.bytes()
+    }
+
+    fn spent(&self, state: &PackedState) -> FaultCounts {
+        self.parts.scenes[state.scene].spent
+    }
+
+    fn agreement(&self, state: &PackedState) -> Agreement {
+        match state.network.is_empty() {
+            true => self.model.agreement(&self.unpack(state)),
+            false => Agreement::Apart,
+        }
+    }
+}

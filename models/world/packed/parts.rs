@@ -1,0 +1,257 @@
+//! Gives numbers to the parts of states, and keeps with each part what is often asked about it.
+
+use super::reads::{self, Life};
+use super::{Packed, PackedAction, PackedState};
+use crate::scenario::{FaultCounts, MAX_NODES, Subject};
+use crate::seal::{Sealed, long_fingerprint};
+use crate::world::shown::Dot;
+use crate::world::{Action, Envelope, Host, Kind, Network, Run, State, Violated};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::NodeId;
+use hashbrown::HashTable;
+use std::ops::Index;
+use std::sync::{Mutex, PoisonError};
+
+#[derive(Default)]
+pub(super) struct Parts {
+    pub(super) hosts: Pool<HostPart>,
+    pub(super) envelopes: Pool<EnvelopePart>,
+    pub(super) scenes: Pool<Scene>,
+    actions: Pool<Action>,
+    topics: Pool<()>,
+}
+
+/// A host at its place in the cluster.
+pub(super) struct HostPart {
+    pub(super) hash: u128,
+    /// The hash of [`reads::outline`].
+    pub(super) outline: u128,
+    /// The hash of what properties are judged by.
+    pub(super) shown: u128,
+    pub(super) dots: Dots,
+    pub(super) is_up: bool,
+    /// The timers that fire only if there is work, each with its hash and the peer that the work depends on.
+    pub(super) chores: Vec<(Timer, u128, NodeId)>,
+    pub(super) host: Sealed<Host>,
+}
+
+pub(super) struct EnvelopePart {
+    pub(super) hash: u128,
+    /// The numbers of its [`reads::topics`], as a set of bits.
+    pub(super) topics: u128,
+    pub(super) dots: Dots,
+    pub(super) envelope: Sealed<Envelope>,
+}
+
+/// Topics that have no bit of their own share this one.
+pub(super) const OTHER_TOPICS: u32 = u128::BITS - 1;
+
+/// A message in a packed state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Letter {
+    pub(super) number: u32,
+    pub(super) from: u8,
+    pub(super) to: u8,
+    pub(super) life: Life,
+    pub(super) is_orphan: bool,
+}
+
+/// All of a state that is neither a host nor a message.
+pub(super) struct Scene {
+    pub(super) hash: u128,
+    /// The hash of `spent` and `far_side`.
+    pub(super) faults: u128,
+    /// The hash of the history.
+    pub(super) ghost: u128,
+    /// For each node, its time and its fresh epoch as one number.
+    pub(super) ambients: [u32; MAX_NODES as usize],
+    pub(super) run: Sealed<Run>,
+    pub(super) spent: FaultCounts,
+    pub(super) left: FaultCounts,
+    pub(super) far_side: u8,
+}
+
+/// A filter for `unique-dots`. Each dot has five bits in both numbers: the number of its put, and the complement.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Dots([u128; 2]);
+
+impl Dots {
+    fn of(dots: &[(Dot, usize)]) -> Dots {
+        let one = |&(dot, put): &(Dot, usize)| {
+            Dots([put, !put].map(|bits| (bits as u128 & 31) << (dot % 25 * 5)))
+        };
+        dots.iter().map(one).fold(Dots::default(), Dots::with)
+    }
+
+    pub(super) fn with(self, other: Dots) -> Dots {
+        Dots([self.0[0] | other.0[0], self.0[1] | other.0[1]])
+    }
+
+    /// If false, no dot names two puts. If true, perhaps two dots only share their bits.
+    pub(super) fn may_clash(self) -> bool {
+        self.0[0] & self.0[1] != 0
+    }
+}
+
+/// Values by their numbers. It only grows, and is read without a lock.
+pub(super) struct Pool<T> {
+    values: boxcar::Vec<T>,
+    numbers: Mutex<HashTable<(u128, u32)>>,
+}
+
+impl<T> Pool<T> {
+    /// The number of the value with this hash. Equal hashes of 128 bits count as equal values, as in a fingerprint.
+    fn number(&self, hash: u128, make: impl FnOnce() -> T) -> u32 {
+        let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
+        let entry = numbers.entry(hash as u64, |it| it.0 == hash, |it| it.0 as u64);
+        entry.or_insert_with(|| (hash, self.values.push(make()) as u32)).get().1
+    }
+}
+
+impl<T> Index<u32> for Pool<T> {
+    type Output = T;
+
+    #[inline(always)]
+    fn index(&self, number: u32) -> &T {
+        &self.values[number as usize]
+    }
+}
+
+impl<T> Default for Pool<T> {
+    fn default() -> Self {
+        Pool { values: boxcar::Vec::new(), numbers: Mutex::default() }
+    }
+}
+
+impl Parts {
+    /// An estimate, by average sizes.
+    pub(super) fn bytes(&self) -> u64 {
+        let others = self.envelopes.values.count() + self.scenes.values.count();
+        (2048 * self.hosts.values.count() + 512 * others) as u64
+    }
+}
+
+impl Packed {
+    pub fn pack(&self, state: &State) -> PackedState {
+        let Parts { hosts, envelopes, scenes, .. } = &self.parts;
+        let mut packed = PackedState {
+            scene: self.pack_scene(state),
+            violated: state.violated.without(Violated::all_of(Subject::Stores)),
+            network: state.network.iter().map(|envelope| self.pack_envelope(envelope)).collect(),
+            ..PackedState::default()
+        };
+        packed.sum = scenes[packed.scene].hash;
+        for (node, host) in state.nodes.iter().enumerate() {
+            packed.hosts[node] = self.pack_host(node, host);
+            packed.sum = packed.sum.wrapping_add(hosts[packed.hosts[node]].hash);
+        }
+        let letters = packed.network.iter().map(|letter| envelopes[letter.number].hash);
+        packed.sum = letters.fold(packed.sum, u128::wrapping_add);
+        packed
+    }
+
+    /// The state of the model. Its properties of stores are not judged.
+    pub fn unpack(&self, state: &PackedState) -> State {
+        let network = state.network.iter().map(|letter| self.envelope(letter.number).clone());
+        State { network: network.collect(), ..self.unpack_without_network(state) }
+    }
+
+    pub(super) fn unpack_without_network(&self, state: &PackedState) -> State {
+        let Scene { run, spent, far_side, .. } = &self.parts.scenes[state.scene];
+        State {
+            nodes: self.hosts(state).map(|part| part.host.clone()).collect(),
+            network: Network::new(),
+            run: run.clone(),
+            spent: *spent,
+            far_side: *far_side,
+            violated: state.violated,
+        }
+    }
+
+    pub(super) fn hosts(&self, state: &PackedState) -> impl Iterator<Item = &HostPart> {
+        let nodes = usize::from(self.model.scenario().cluster.nodes);
+        state.hosts[..nodes].iter().map(|&host| &self.parts.hosts[host])
+    }
+
+    pub(super) fn envelope(&self, number: u32) -> &Sealed<Envelope> {
+        &self.parts.envelopes[number].envelope
+    }
+
+    pub(super) fn pack_host(&self, node: usize, host: &Sealed<Host>) -> u32 {
+        let hash = long_fingerprint(&(node, host));
+        self.parts.hosts.number(hash, || {
+            let shown = self.model.disk(host);
+            let chore = |&timer: &Timer| {
+                let peer = reads::peer_of_chore(NodeId(node as u64), timer)?;
+                Some((timer, long_fingerprint(&(node, timer)), peer))
+            };
+            HostPart {
+                hash,
+                outline: long_fingerprint(&(node, reads::outline(host))),
+                shown: long_fingerprint(&(node, &shown)),
+                dots: Dots::of(&shown.dots),
+                is_up: host.up().is_some(),
+                chores: host.timers.iter().filter_map(chore).collect(),
+                host: host.clone(),
+            }
+        })
+    }
+
+    pub(super) fn pack_envelope(&self, envelope: &Sealed<Envelope>) -> Letter {
+        let hash = long_fingerprint(envelope);
+        let number = self.parts.envelopes.number(hash, || {
+            let number = |topic| self.parts.topics.number(long_fingerprint(&topic), || ());
+            let numbers = reads::topics(envelope).into_iter().map(number);
+            EnvelopePart {
+                hash,
+                topics: numbers.fold(0, |set, number| set | 1 << number.min(OTHER_TOPICS)),
+                dots: self.model.in_flight(envelope, Dots::of),
+                envelope: envelope.clone(),
+            }
+        });
+        let (from, to) = (envelope.from.0 as u8, envelope.to.0 as u8);
+        let life = reads::life(&self.model, envelope);
+        Letter { number, from, to, life, is_orphan: envelope.orphan }
+    }
+
+    pub(super) fn pack_scene(&self, state: &State) -> u32 {
+        let State { run, spent, far_side, .. } = state;
+        let hash = long_fingerprint(&(run, spent, far_side));
+        self.parts.scenes.number(hash, || {
+            let mut ambients = [0; _];
+            for (node, number) in (0..).zip(&mut ambients[..state.nodes.len()]) {
+                let ambient = self.model.ambient(state, NodeId(node));
+                *number = (ambient.stamp.0 << 16 | ambient.epoch.0) as u32;
+            }
+            Scene {
+                hash,
+                faults: long_fingerprint(&(spent, far_side)),
+                ghost: long_fingerprint(&run.ghost),
+                ambients,
+                run: run.clone(),
+                spent: *spent,
+                left: self.model.faults().left(*spent),
+                far_side: *far_side,
+            }
+        })
+    }
+
+    pub(super) fn pack_action(&self, action: Action) -> PackedAction {
+        let (kind, node) = (Kind::of(&action), reads::seat(&action).0 as u8);
+        let number = match &action {
+            Action::Deliver(envelope)
+            | Action::Lose(envelope)
+            | Action::Drop(envelope)
+            | Action::Duplicate(envelope) => self.pack_envelope(envelope).number,
+            _ => self.parts.actions.number(long_fingerprint(&action), || action),
+        };
+        PackedAction { kind, node, number }
+    }
+
+    pub fn unpack_action(&self, PackedAction { kind, number, .. }: PackedAction) -> Action {
+        match Action::of_message(kind) {
+            Some(action) => action(self.envelope(number).clone()),
+            None => self.parts.actions[number].clone(),
+        }
+    }
+}

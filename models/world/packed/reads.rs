@@ -1,0 +1,88 @@
+//! What the rules of the model read of a host, a message or an action. Their answers are cached under exactly this, so
+//! whatever is missing here makes the packed model wrong. What is here without need only makes it slower.
+
+use crate::world::faults::is_mark;
+use crate::world::network::{compares_trees, is_exchange, is_gossip};
+use crate::world::{Action, ClusterModel, Envelope, Host};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use std::hash::Hash;
+
+/// What `client_actions` and `node_actions` read of a host, but for `has_work`.
+pub(super) fn outline(host: &Host) -> impl Hash {
+    let requests = host.up().map(|node| {
+        let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
+        requests.collect::<Vec<_>>()
+    });
+    let disk = host.disk();
+    (requests, &host.timers, disk.has_buffered(), disk.is_full, disk.records().next().is_some())
+}
+
+/// `node_actions` asks of the network only whether some message has a topic.
+#[derive(Hash)]
+pub(super) enum Topic {
+    Request(RequestId),
+    Gossip(NodeId),
+    Mark(NodeId),
+    MarkedBy(NodeId),
+    Exchange([NodeId; 2]),
+    DiesFor(NodeId),
+}
+
+pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
+    let Envelope { from, to, ref message, .. } = *envelope;
+    let is_marked = matches!(message, Message::AnyLayout(AnyLayout::Marked { .. }));
+    let mut topics: Vec<Topic> = message.request().map(Topic::Request).into_iter().collect();
+    topics.extend([from, to].into_iter().filter(|_| is_gossip(message)).map(Topic::Gossip));
+    topics.extend([from, to].into_iter().filter(|_| is_mark(message)).map(Topic::Mark));
+    topics.extend(is_marked.then_some(Topic::MarkedBy(from)));
+    topics.extend(is_exchange(message).then_some(Topic::Exchange([from.min(to), from.max(to)])));
+    let reapers = (0..u8::BITS.into()).map(NodeId).filter(|reaper| envelope.dies_for(*reaper));
+    topics.extend(reapers.map(Topic::DiesFor));
+    topics
+}
+
+/// `has_work` reads the timer's host, and this peer with its time. `None` for a timer that always has work.
+pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
+    match timer {
+        Timer::Exchange(peer) | Timer::Gossip(peer) => Some(peer),
+        Timer::Settle => Some(node),
+        _ => None,
+    }
+}
+
+/// What `bury_the_dead` reads to decide about a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Life {
+    /// Nothing: the message stays.
+    Endless,
+    SendersOutline,
+    ReceiversOutline,
+    /// Sender and receiver, and the receiver's time.
+    BothHosts,
+}
+
+pub(super) fn life(model: &ClusterModel, Envelope { message, .. }: &Envelope) -> Life {
+    let has_view = message.is_bound() || is_gossip(message);
+    match message {
+        _ if !model.buries() => Life::Endless,
+        _ if compares_trees(message) => Life::BothHosts,
+        _ if has_view && model.scenario().membership.is_some() => Life::BothHosts,
+        Message::SameLayout(SameLayout::Read { .. }) => Life::SendersOutline,
+        _ if message.is_answer() => Life::ReceiversOutline,
+        _ => Life::Endless,
+    }
+}
+
+/// The only host that an action reads and changes; n0 if there is none.
+pub(super) fn seat(action: &Action) -> NodeId {
+    match action {
+        Action::Deliver(envelope)
+        | Action::Duplicate(envelope)
+        | Action::Lose(envelope)
+        | Action::Drop(envelope) => envelope.to,
+        Action::Call { node, .. } | Action::FinalRead { node, .. } => *node,
+        _ => action.befalls().unwrap_or(NodeId(0)),
+    }
+}

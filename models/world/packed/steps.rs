@@ -1,0 +1,243 @@
+//! The steps of a packed state.
+
+use super::cache::{Cache, Caches, List, Lists, key, spread};
+use super::parts::Letter;
+use super::reads::Life;
+use super::{Packed, PackedAction, PackedState};
+use crate::explore::{Marks, Space as _};
+use crate::scenario::Subject;
+use crate::world::{Kind, Violated};
+use dynamo_protocol::door::{Effect, Note, Timer};
+
+/// What an action does, apart from the messages that are already in flight.
+#[derive(Clone, Copy)]
+pub(super) struct Change {
+    /// The next host of the action's node; `None` if it stays.
+    host: Option<u32>,
+    scene: Option<u32>,
+    /// What these two add to the sum of hashes.
+    sum: [u64; 2],
+    has_new_outline: bool,
+    has_new_disk: bool,
+    sent: List,
+    wrong_answers: Violated,
+    marks: Marks,
+}
+
+/// The parts of a state that a [`Change`] depends on.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Reads {
+    /// The host of the action's node, and its time.
+    Host,
+    HostAndScene,
+    /// The network, too.
+    All,
+}
+
+const ANSWERS: Violated = Violated::all_of(Subject::Answer);
+
+impl Packed {
+    /// The same as a step of the model.
+    #[inline]
+    pub(super) fn go(
+        &self,
+        caches: &mut Caches,
+        after: &mut PackedState,
+        state: &PackedState,
+        action: PackedAction,
+        marks: &mut Marks,
+    ) {
+        // Only the initial state can hold a dead message that no change concerns.
+        let change = self.change(caches, state, action).filter(|_| state.sum != self.initial.sum);
+        let Some(change) = change else { return self.go_unpacked(after, state, action, marks) };
+        let node = usize::from(action.node);
+        *marks = marks.with(change.marks);
+        after.hosts = state.hosts;
+        after.hosts[node] = change.host.unwrap_or(state.hosts[node]);
+        after.scene = change.scene.unwrap_or(state.scene);
+        after.violated = state.violated.without(ANSWERS).with(change.wrong_answers);
+        after.sum =
+            state.sum.wrapping_add(u128::from(change.sum[0]) | u128::from(change.sum[1]) << 64);
+        self.carry_over(caches, after, state, action, &change);
+        let Caches { sent, is_dead, is_before, .. } = caches;
+        for &letter in sent.get(change.sent) {
+            self.send(is_dead, is_before, after, letter);
+        }
+        if self.asks_resurrection && (change.has_new_disk || change.scene.is_some()) {
+            self.judge_resurrection(caches, after);
+        }
+    }
+
+    #[cold]
+    fn go_unpacked(
+        &self,
+        after: &mut PackedState,
+        state: &PackedState,
+        action: PackedAction,
+        marks: &mut Marks,
+    ) {
+        let before = self.unpack(state);
+        let mut next = before.clone();
+        self.model.step_into(&mut next, &before, &self.unpack_action(action), marks);
+        *after = self.pack(&next);
+    }
+
+    /// Keeps the messages of `state` that are neither taken nor dead in `after`.
+    #[inline(always)]
+    fn carry_over(
+        &self,
+        caches: &mut Caches,
+        after: &mut PackedState,
+        state: &PackedState,
+        PackedAction { kind, node, number }: PackedAction,
+        change: &Change,
+    ) {
+        let takes = matches!(kind, Kind::Deliver | Kind::Lose | Kind::Drop);
+        let goes_down = matches!(kind, Kind::Crash | Kind::LoseDisk);
+        let is_orphaned = |letter: &Letter| goes_down && letter.from == node;
+        after.network.clear();
+        for &letter in &state.network {
+            let may_die = match letter.life {
+                Life::Endless => false,
+                Life::SendersOutline => change.has_new_outline && letter.from == node,
+                Life::ReceiversOutline => change.has_new_outline && letter.to == node,
+                Life::BothHosts => {
+                    let is_near = letter.from == node || letter.to == node;
+                    change.scene.is_some() || (change.host.is_some() && is_near)
+                }
+            };
+            if (takes && letter.number == number)
+                || is_orphaned(&letter)
+                || (may_die && self.is_dead(&mut caches.is_dead, after, letter))
+            {
+                after.sum = after.sum.wrapping_sub(self.parts.envelopes[letter.number].hash);
+            } else {
+                after.network.push(letter);
+            }
+        }
+        for letter in state.network.iter().filter(|letter| is_orphaned(letter)) {
+            let ask = || self.pack_envelope(&self.model.memo.orphaned(self.envelope(letter.number)));
+            let orphan = caches.orphans.answer(letter.number.into(), ask);
+            self.send(&mut caches.is_dead, &mut caches.is_before, after, orphan);
+        }
+    }
+
+    /// Puts a message at its place in the network, unless it is there or dead.
+    fn send(
+        &self,
+        is_dead: &mut Cache<bool>,
+        is_before: &mut Cache<bool>,
+        state: &mut PackedState,
+        letter: Letter,
+    ) {
+        let mut place = 0;
+        for other in &state.network {
+            if other.number == letter.number {
+                return;
+            }
+            let ask = || self.envelope(other.number) < self.envelope(letter.number);
+            let [mine, theirs] = [&letter, other].map(|it| u16::from_be_bytes([it.from, it.to]));
+            place += usize::from(match mine == theirs {
+                true => is_before.answer(key([other.number, 0, letter.number, 0]), ask),
+                false => theirs < mine,
+            });
+        }
+        if !self.is_dead(is_dead, state, letter) {
+            state.network.insert(place, letter);
+            state.sum = state.sum.wrapping_add(self.parts.envelopes[letter.number].hash);
+        }
+    }
+
+    #[inline(always)]
+    fn is_dead(&self, cache: &mut Cache<bool>, state: &PackedState, letter: Letter) -> bool {
+        let [from, to] = [letter.from, letter.to].map(|node| state.hosts[usize::from(node)]);
+        let outline = |host| self.parts.hosts[host].outline.wrapping_add(spread(letter.number.into()));
+        let read = match letter.life {
+            Life::Endless => return false,
+            Life::SendersOutline => outline(from),
+            Life::ReceiversOutline => outline(to),
+            Life::BothHosts => {
+                let ambient = self.parts.scenes[state.scene].ambients[usize::from(letter.to)];
+                key([letter.number, from, to, ambient])
+            }
+        };
+        cache.answer(read, || {
+            let mut alone = self.unpack_without_network(state);
+            alone.network.push(self.envelope(letter.number).clone());
+            self.model.bury_the_dead(&mut alone);
+            alone.network.is_empty()
+        })
+    }
+
+    /// `None` if the action reads the network.
+    #[inline(always)]
+    fn change(
+        &self,
+        caches: &mut Caches,
+        state: &PackedState,
+        action: PackedAction,
+    ) -> Option<Change> {
+        let Caches { changes, changes_in_scene, sent, .. } = caches;
+        let PackedAction { kind, node, number } = action;
+        let is_loss = matches!(kind, Kind::Lose | Kind::Drop);
+        let host = if is_loss { 0 } else { state.hosts[usize::from(node)] };
+        let ambient = self.parts.scenes[state.scene].ambients[usize::from(node)];
+        let mut up_to = |most: Reads| {
+            let (reads, change) = self.work_out(sent, state, action);
+            (reads <= most).then_some(change)
+        };
+        let read = |rest| key([kind as u32, number, host, rest]);
+        let alone = match kind.fault().is_some() || reads_scene(kind) {
+            true => None,
+            false => changes.answer(read(ambient), || up_to(Reads::Host)),
+        };
+        alone.or_else(|| changes_in_scene.answer(read(state.scene), || up_to(Reads::HostAndScene)))
+    }
+
+    /// Lets the model take the step, with an empty network.
+    fn work_out(
+        &self,
+        sent: &mut Lists<Letter>,
+        state: &PackedState,
+        action: PackedAction,
+    ) -> (Reads, Change) {
+        let before = self.unpack_without_network(state);
+        let (mut after, mut marks, mut reads) = (before.clone(), Marks::default(), Reads::Host);
+        let mut watch = |effect: &Effect| match effect {
+            // It marks every message in flight.
+            Effect::SetTimer { timer: Timer::Reap, .. } => reads = Reads::All,
+            Effect::Reply { .. } | Effect::Note(Note::Reaped) if reads == Reads::Host => {
+                reads = Reads::HostAndScene;
+            }
+            _ => {}
+        };
+        let whole = self.unpack_action(action);
+        self.model.act_and_mark(&mut after, &before, &whole, &mut marks, &mut watch);
+        let (node, parts) = (usize::from(action.node), &self.parts);
+        let (old, new) = (&before.nodes[node], &after.nodes[node]);
+        let host = if old.is(new) { state.hosts[node] } else { self.pack_host(node, new) };
+        let is_same_scene = before.run.is(&after.run)
+            && (before.spent, before.far_side) == (after.spent, after.far_side);
+        let scene = if is_same_scene { state.scene } else { self.pack_scene(&after) };
+        let (old, new) = (&parts.hosts[state.hosts[node]], &parts.hosts[host]);
+        let gone = old.hash.wrapping_add(parts.scenes[state.scene].hash);
+        let sum = new.hash.wrapping_add(parts.scenes[scene].hash).wrapping_sub(gone);
+        let change = Change {
+            host: (host != state.hosts[node]).then_some(host),
+            scene: (scene != state.scene).then_some(scene),
+            sum: [sum as u64, (sum >> 64) as u64],
+            has_new_outline: old.outline != new.outline,
+            has_new_disk: old.shown != new.shown,
+            sent: sent.add(after.network.iter().map(|envelope| self.pack_envelope(envelope))),
+            wrong_answers: Violated(after.violated.0 & ANSWERS.0),
+            marks,
+        };
+        (if scene == state.scene { reads } else { reads.max(Reads::HostAndScene) }, change)
+    }
+}
+
+/// Whether actions of a kind that is no fault always read the scene.
+fn reads_scene(kind: Kind) -> bool {
+    use Kind::{Call, FinalRead, GiveUp, Heal, Order, Recover};
+    matches!(kind, Call | FinalRead | GiveUp | Heal | Order | Recover)
+}
