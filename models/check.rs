@@ -9,11 +9,11 @@ pub mod repair;
 use crate::SOURCES;
 use crate::clock::Instant;
 use crate::explore::{
-    Checkpoint, CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Stopped, explore_kept,
+    Checkpoint, CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Spill, SpillError, Stopped, Team, explore_in_team, explore_kept, explore_spilled,
 };
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::world::{Action, ClusterModel, Kind, ModelError};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The result for one property. `Holds` is no proof: it covers only the stated bounds.
@@ -78,6 +78,8 @@ pub enum CheckError {
     Model(#[from] ModelError),
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
+    #[error(transparent)]
+    Spill(#[from] SpillError),
     /// A limit on the engine's own memory was given to a Stateright checker, which does not report its
     /// memory.
     #[error("Stateright does not tell how much memory it takes: limit that of the process")]
@@ -117,6 +119,26 @@ pub fn check(
     };
     let checked = check_by(scenario, how, |_| true, pass)?;
     Ok(Report { omits_repair, ..checked })
+}
+
+/// Checks a scenario with the visited states in `folder`, and continues what it finds there. With a `team`, this is one of
+/// its workers; without, each thread is one. The result is that of [`check`] without [`repair`].
+pub fn check_spilled(
+    scenario: &Scenario,
+    how: &How,
+    folder: &Path,
+    mut team: Option<&mut dyn Team>,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Report, CheckError> {
+    let pass = |model: &ClusterModel, asked: &[Property], limits| {
+        let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
+        let found = match &mut team {
+            Some(team) => explore_in_team(&packed, asked, limits, &spill, *team, report),
+            None => explore_spilled(&packed, asked, limits, &spill, report),
+        };
+        Ok(packed.unpacked(found?))
+    };
+    check_by(scenario, how, |_| true, pass)
 }
 
 /// Checks a scenario depth-first, which takes less memory. Counterexamples are not the shortest, `converges`

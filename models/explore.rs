@@ -1,5 +1,6 @@
 //! The exploration engine. It explores every reachable state breadth-first, so the first violation found is a
-//! shortest one. It can also search depth-first, in a fraction of the memory.
+//! shortest one. It can also search depth-first, in a fraction of the memory, or on disk and on many machines
+//! (`spill.rs`).
 //!
 //! For each visited state the engine keeps a 64-bit fingerprint and the number of the state's parent, 18 to
 //! 24 bytes with the hash table. It keeps whole states of the two newest layers only. To rebuild a trace, it
@@ -23,6 +24,7 @@ mod memory;
 mod resume;
 mod search;
 mod space;
+mod spill;
 mod visited;
 
 pub use checkpoint::{Checkpoint, CheckpointError};
@@ -33,6 +35,7 @@ pub use depth::explore_depth_first;
 pub use known::Known;
 pub use limits::{Limits, ProcessMemory};
 pub use space::{Agreement, Marks, Space};
+pub use spill::{MOST_WORKERS, Spill, SpillError, Team, explore_in_team, explore_spilled};
 
 use crate::scenario::Property;
 use search::Search;
@@ -42,7 +45,7 @@ use std::time::Duration;
 /// Bytes of a whole state, on average. Used to estimate memory.
 const STATE_BYTES: u64 = 1024;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stopped {
     States,
     /// A single search for `available-*` would have visited more configurations than the limit of states
@@ -87,6 +90,10 @@ pub struct Progress {
     pub agreed_on_something: u64,
     /// Configurations whose fingerprints the searches for `available-*` keep.
     pub known: u64,
+    /// The bits of a state's fingerprint beyond 64.
+    pub extra_bits: u8,
+    /// What the workers of a search on disk have sent to each other.
+    pub exchanged_bytes: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -106,10 +113,12 @@ pub struct Exploration<A> {
 
 impl<A> Exploration<A> {
     /// An upper bound on the probability that two different states had the same fingerprint, so that one was
-    /// never expanded, or two configurations, so that one was never searched. The bound for each is n²/2⁶⁵.
+    /// never expanded, or two configurations, so that one was never searched. The bound for each is n²/2⁶⁵
+    /// for fingerprints of 64 bits.
     pub fn omission_odds(&self) -> f64 {
         let odds = |n: u64| n as f64 * n as f64 / 2f64.powi(65);
-        odds(self.progress.unique) + odds(self.progress.known)
+        let Progress { unique, known, extra_bits, .. } = self.progress;
+        odds(unique) / 2f64.powi(extra_bits.into()) + odds(known)
     }
 
     pub fn trace(&self, property: Property) -> Option<&[A]> {

@@ -23,6 +23,11 @@ impl Coverage {
         taken.new += u64::from(is_new);
     }
 
+    /// Counts a step that is counted already as one that led to a new state.
+    pub(super) fn count_new(&mut self, kind: u8) {
+        self.0[usize::from(kind)].new += 1;
+    }
+
     pub fn of(&self, kind: u8) -> Taken {
         self.0[usize::from(kind)]
     }

@@ -15,6 +15,10 @@ impl Crew {
         Crew(threads.unwrap_or_else(cores).get())
     }
 
+    pub fn size(self) -> usize {
+        self.0
+    }
+
     /// Applies `work` to every piece. The results are in the order of the pieces.
     pub fn share<T: Send, R: Send>(self, pieces: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
         let threads = self.0.min(pieces.len());

@@ -90,6 +90,9 @@ pub(crate) struct CheckArgs {
     /// Save the search in this folder once a minute and when it ends early. The same command continues it
     #[arg(long, value_name = "FOLDER")]
     checkpoint: Option<PathBuf>,
+    /// Keep the visited states in this folder, for a search that does not fit into memory. The same command continues it
+    #[arg(long, visible_alias = "resume", value_name = "FOLDER", conflicts_with_all = ["checkpoint", "engine", "jobs"])]
+    spill: Option<PathBuf>,
     /// Scenarios that are checked at the same time [default: one per thread]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZero<usize>>,
@@ -200,7 +203,8 @@ pub(super) fn check_all<'a>(
     tell: &mut (dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send),
 ) -> anyhow::Result<Vec<Checked<'a>>> {
     let threads = args.threads.unwrap_or_else(cores).get();
-    let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
+    let jobs = if args.spill.is_some() { 1 } else { args.jobs.map_or(threads, usize::from) };
+    let jobs = jobs.clamp(1, scenarios.len().max(1));
     let tell = Mutex::new(tell);
     let how = |place: usize| How {
         // The last scenarios get the threads of those that are done.
@@ -216,7 +220,10 @@ pub(super) fn check_all<'a>(
         let meter = meters.start(&named.name);
         let mut report =
             |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let checked = args.engine.check(&named.scenario, &how(place), &mut report);
+        let checked = match &args.spill {
+            Some(folder) => dynamo_models::check::check_spilled(&named.scenario, &how(place), folder, None, &mut report).map_err(Into::into),
+            None => args.engine.check(&named.scenario, &how(place), &mut report),
+        };
         meter.finish();
         let checked = checked.with_context(|| named.name.clone()).and_then(|report| {
             if !failed.load(Ordering::Relaxed) {

@@ -42,6 +42,7 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> serde_json::Val
         "depth": report.depth(),
         "limited-by": report.limited_by(),
         "seconds": report.elapsed().as_secs_f64(),
+        "exchanged-bytes": report.passes().map(|pass| pass.progress.exchanged_bytes).sum::<u64>(),
         "bounds": report.bounds(),
         "excluded": report.excluded(),
         "reached": report.reached().map(Mechanism::name).collect::<Vec<_>>(),

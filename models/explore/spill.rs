@@ -1,0 +1,233 @@
+//! The breadth-first search on disk, by a team of workers: threads of one process, or processes on many machines. It finds
+//! the same counts, verdicts and counterexamples as the search in memory, whatever the number of workers.
+//!
+//! No whole state is stored or sent. A state is its *path*, the indexes of the actions that first led to it, and the
+//! states of a level are in the order of their paths (`paths.rs`). A level takes three phases:
+//!
+//! 1. The workers take its chunks in turn. Each makes the states of a chunk again, judges them, and sends the fingerprint
+//!    of each successor to the worker that owns it, with a *ticket* that names the step (`forward.rs`).
+//! 2. Each owner compares these fingerprints with those of all earlier levels, which it reads from its disk (delayed
+//!    duplicate detection, `owner.rs`). Of the tickets for a new state it sends back the first.
+//! 3. These tickets give the paths of the next level, which is cut into equal chunks again.
+//!
+//! `converges` takes the same phases, level by level, until no more states are found to reach agreement (`backward.rs`).
+//! Between two levels the files are a checkpoint (`folder.rs`).
+
+mod backward;
+mod folder;
+mod forward;
+mod ledger;
+mod owner;
+mod paths;
+mod shelf;
+mod team;
+
+pub use folder::Spill;
+pub use team::Team;
+
+use super::known::Known;
+use super::{Exploration, Limits, Progress, Space, Stopped};
+use crate::clock::Instant;
+use crate::scenario::Property;
+use folder::Folder;
+use ledger::{Findings, Ledger, Phase};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::path::PathBuf;
+use std::time::Duration;
+use std::{io, thread};
+
+/// The most workers: each needs a bucket of fingerprints.
+pub const MOST_WORKERS: usize = owner::BUCKETS;
+
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SpillError {
+    #[error("cannot {what} {}: {error}", path.display())]
+    Io { what: &'static str, path: PathBuf, error: io::Error },
+    #[error("{} is damaged: remove its folder to begin anew", .0.display())]
+    Damaged(PathBuf),
+    #[error("another search uses {}: wait for it, or name another folder", .0.display())]
+    Taken(PathBuf),
+    #[error("a worker has ended, or its connection is lost")]
+    Lost,
+    #[error("worker {0} has another question or another version: give all the same command")]
+    Stranger(usize),
+    #[error("a state has more than {} actions, too many for a search on disk", paths::MOST_ACTIONS)]
+    TooManyActions,
+}
+
+/// Why a level is not finished.
+enum Halt {
+    Stopped(Stopped),
+    Failed(SpillError),
+}
+
+impl From<SpillError> for Halt {
+    fn from(error: SpillError) -> Halt {
+        Halt::Failed(error)
+    }
+}
+
+/// Explores like [`super::explore`], with the visited states on disk and a worker for each thread. A later call with as
+/// many threads continues at the level where this one ended. The limit of states counts between two levels.
+pub fn explore_spilled<S: Space>(
+    space: &S,
+    asked: &[Property],
+    limits: Limits,
+    spill: &Spill,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Exploration<S::Action>, SpillError> {
+    let mut teams = team::threads(super::Crew::new(limits.threads).size().min(MOST_WORKERS));
+    let mut first = teams.remove(0);
+    thread::scope(|scope| {
+        let work = |mut team| {
+            scope.spawn(move || {
+                explore_in_team(space, asked, limits, spill, &mut team, &mut |_| true).err()
+            })
+        };
+        let others: Vec<_> = teams.into_iter().map(work).collect();
+        let found = explore_in_team(space, asked, limits, spill, &mut first, report);
+        drop(first);
+        let errors = others.into_iter().filter_map(|other| {
+            other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        });
+        // A worker that fails leaves the team, and the others only know that it is lost.
+        errors.filter(|error| !matches!(error, SpillError::Lost)).last().map_or(found, Err)
+    })
+}
+
+/// The part of one worker in [`explore_spilled`]. All workers of the team must call it with the same question, and all
+/// get the same result. If one meets a limit, all stop.
+pub fn explore_in_team<S: Space>(
+    space: &S,
+    asked: &[Property],
+    limits: Limits,
+    spill: &Spill,
+    team: &mut dyn Team,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Exploration<S::Action>, SpillError> {
+    let began = Instant::now();
+    let folder = Folder::open(spill, team.index(), team.size())?;
+    let progress = Progress::default();
+    let mut worker = Worker { team, folder, limits, began, report, progress, sent_bytes: 0 };
+    let mut ledger = worker.resume(spill)?.unwrap_or_else(|| Ledger::new(asked));
+    let mut known = Known::default();
+    known.keep_to(limits, began);
+    let mut explorer = forward::Explorer::new(space, known);
+    let (earlier, mut kept) = (ledger.elapsed, began);
+    // What a level that is not finished has found is true, but not part of the checkpoint.
+    let mut findings = ledger.findings.clone();
+    let stopped = loop {
+        worker.progress = ledger.progress(space.bytes());
+        let level = match ledger.phase {
+            Phase::Start => explorer.start(&mut worker, &mut ledger),
+            Phase::Forward => explorer.level(&mut worker, &mut ledger, &mut findings),
+            Phase::Backward(sweep) => backward::level(space, &mut worker, &mut ledger, sweep),
+            Phase::Done { is_exhausted } => break (!is_exhausted).then_some(Stopped::AllRefuted),
+        };
+        let stopped = match level {
+            Ok(()) => None,
+            Err(Halt::Stopped(stopped)) => Some(stopped),
+            Err(Halt::Failed(error)) => return Err(error),
+        };
+        if stopped.is_none() {
+            ledger.levels += 1;
+            findings.clone_from(&ledger.findings);
+        }
+        let is_last = stopped.is_some() || matches!(ledger.phase, Phase::Done { .. });
+        if worker.gather(&(is_last || kept.elapsed() >= spill.every))?.contains(&true) {
+            ledger.elapsed = earlier + began.elapsed();
+            worker.keep(&mut ledger)?;
+            kept = Instant::now();
+        }
+        if stopped.is_some() {
+            break stopped;
+        }
+    };
+    Ok(exploration(space, &ledger, findings, stopped, earlier + began.elapsed()))
+}
+
+fn exploration<S: Space>(
+    space: &S,
+    ledger: &Ledger,
+    findings: Findings,
+    stopped: Option<Stopped>,
+    elapsed: Duration,
+) -> Exploration<S::Action> {
+    let trace = |(property, path): (Property, paths::Path)| (property, paths::actions(space, &path));
+    Exploration {
+        progress: ledger.progress(space.bytes()),
+        stopped,
+        elapsed,
+        refuted: findings.refuted.into_iter().map(trace).collect(),
+        marks: ledger.counts.marks,
+        coverage: ledger.counts.coverage,
+        unkept: None,
+    }
+}
+
+/// One member of the team, with its files.
+struct Worker<'a> {
+    team: &'a mut dyn Team,
+    folder: Folder,
+    limits: Limits,
+    began: Instant,
+    report: &'a mut dyn FnMut(&Progress) -> bool,
+    progress: Progress,
+    /// To other workers, since the last checkpoint.
+    sent_bytes: u64,
+}
+
+impl Worker<'_> {
+    fn exchange(&mut self, parcels: Vec<Vec<u8>>) -> Result<Vec<Vec<u8>>, SpillError> {
+        let all: usize = parcels.iter().map(Vec::len).sum();
+        self.sent_bytes += (all - parcels[self.team.index()].len()) as u64;
+        self.team.exchange(parcels)
+    }
+
+    /// Sends a value to each worker, and returns what each has sent to this one.
+    fn swap<T: Serialize, U: DeserializeOwned>(&mut self, values: &[T]) -> Result<Vec<U>, SpillError> {
+        let parcels = self.exchange(values.iter().map(shelf::encode).collect())?.into_iter();
+        let decode = |(worker, parcel): (usize, Vec<u8>)| {
+            postcard::from_bytes(&parcel).map_err(|_| SpillError::Stranger(worker))
+        };
+        parcels.enumerate().map(decode).collect()
+    }
+
+    /// The value of every worker, in their order.
+    fn gather<T: Serialize + DeserializeOwned>(&mut self, mine: &T) -> Result<Vec<T>, SpillError> {
+        self.swap(&vec![mine; self.team.size()])
+    }
+
+    /// Stops all workers if one has met a limit.
+    fn heed_limits(&mut self) -> Result<(), Halt> {
+        let met = self.limits.met(&self.progress, 0, self.began.elapsed());
+        let met = met.or_else(|| (!(self.report)(&self.progress)).then_some(Stopped::Interrupted));
+        self.gather(&met)?.into_iter().flatten().next().map_or(Ok(()), |met| Err(Halt::Stopped(met)))
+    }
+
+    /// The newest checkpoint that all workers have.
+    fn resume(&mut self, spill: &Spill) -> Result<Option<Ledger>, SpillError> {
+        let all = self.gather(&(spill.key.clone(), self.folder.checkpoints()?))?;
+        if let Some(stranger) = all.iter().position(|(key, _)| *key != spill.key) {
+            return Err(SpillError::Stranger(stranger));
+        }
+        let is_everywhere = |levels: &&u32| all.iter().all(|(_, theirs)| theirs.contains(levels));
+        let newest = all[0].1.iter().filter(is_everywhere).max();
+        let ledger = newest.map(|&levels| self.folder.load(levels)).transpose()?;
+        // No worker removes anything before all have read their checkpoint.
+        self.gather(&())?;
+        self.folder.keep_only(ledger.as_ref())?;
+        Ok(ledger)
+    }
+
+    /// Writes a checkpoint. The one before stays until all workers have the new one.
+    fn keep(&mut self, ledger: &mut Ledger) -> Result<(), SpillError> {
+        let sent = std::mem::take(&mut self.sent_bytes);
+        ledger.exchanged_bytes += self.gather(&sent)?.into_iter().sum::<u64>();
+        self.folder.save(ledger)?;
+        self.gather(&())?;
+        self.folder.keep_only(Some(ledger))
+    }
+}

@@ -1,0 +1,144 @@
+//! Decides `converges` without a graph of the steps. The layers hold the states that are not known to reach agreement, the
+//! runs the fingerprints of those that are. A state moves from its layer to a run if it agrees, or if a step without a
+//! fault leads into a run. The search sweeps over the layers, down and up, until none changes. What is left is cut off.
+
+use super::ledger::{Ledger, Phase};
+use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
+use super::paths::{Chunk, Path};
+use super::shelf::{Writer, encode};
+use super::{Halt, Worker};
+use crate::explore::{Agreement, Marks, Space};
+use crate::scenario::Property;
+use serde::{Deserialize, Serialize};
+use std::ops::ControlFlow::{Break, Continue};
+
+/// The layer that is next, and the direction. Steps lead to deeper states as well as to less deep ones.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Sweep {
+    depth: usize,
+    is_rising: bool,
+}
+
+impl From<usize> for Sweep {
+    fn from(depth: usize) -> Sweep {
+        Sweep { depth, is_rising: false }
+    }
+}
+
+impl Sweep {
+    fn next(self, deepest: usize) -> Sweep {
+        match self.is_rising {
+            true if self.depth < deepest => Sweep { depth: self.depth + 1, ..self },
+            false if self.depth > 0 => Sweep { depth: self.depth - 1, ..self },
+            is_rising => Sweep { is_rising: !is_rising, ..self },
+        }
+    }
+}
+
+/// Examines the next layer that can change, or ends the search. Changes the ledger only if that is finished.
+pub(super) fn level<S: Space>(
+    space: &S,
+    worker: &mut Worker,
+    ledger: &mut Ledger,
+    sweep: Sweep,
+) -> Result<(), Halt> {
+    let (deepest, undecided) = (ledger.layers.len() - 1, ledger.undecided());
+    let sweeps = std::iter::successors(Some(sweep), |sweep| Some(sweep.next(deepest)));
+    let can_change = |sweep: &Sweep| {
+        let layer = &ledger.layers[sweep.depth];
+        layer.states > 0 && layer.examined_at != Some(undecided)
+    };
+    let Some(sweep) = sweeps.take(2 * ledger.layers.len()).find(can_change) else {
+        return finish(worker, ledger);
+    };
+    let reaches = ask_for_successors(space, worker, ledger, sweep.depth)?;
+    let here = reaches.iter().flatten().filter(|reaches| **reaches).count() as u64;
+    let moved: u64 = worker.gather(&here)?.into_iter().sum();
+    if moved > 0 {
+        move_to_a_run(space, worker, ledger, sweep.depth, &reaches)?;
+    }
+    let layer = &mut ledger.layers[sweep.depth];
+    (layer.states, layer.examined_at) = (layer.states - moved, Some(undecided));
+    ledger.phase = Phase::Backward(sweep.next(deepest));
+    Ok(())
+}
+
+/// For each state in each chunk of this worker, whether it is now known to reach agreement.
+fn ask_for_successors<S: Space>(
+    space: &S,
+    worker: &mut Worker,
+    ledger: &Ledger,
+    depth: usize,
+) -> Result<Vec<Vec<bool>>, Halt> {
+    let (layer, workers) = (&ledger.layers[depth], worker.team.size());
+    let mut inbox = Inbox::new(worker, ledger.name("successors"));
+    let mut reaches = vec![Vec::new(); layer.rounds];
+    for (round, reaches) in reaches.iter_mut().enumerate() {
+        worker.heed_limits()?;
+        let (number, mut outbox) = (round * workers + worker.team.index(), Outbox::new(workers));
+        Chunk::read(&layer.paths, &worker.folder, round)?.states(space, depth, |place, _, state| {
+            reaches.push(space.agreement(state) != Agreement::Apart);
+            if !reaches[place] && !ledger.runs.is_empty() {
+                space.successors(state, &mut Marks::default(), &mut |action, after| {
+                    if !space.is_fault(action) {
+                        outbox.ask(space.fingerprint(after), Ticket::new(number, place, 0, 0));
+                    }
+                });
+            }
+            Continue(())
+        });
+        inbox.swap(worker, outbox)?;
+    }
+    inbox.answer(worker, &ledger.runs, Reply::AllOfKnown, |ticket| {
+        reaches[ticket.chunk() / workers][place_and_action(ticket.step()).0] = true;
+    })?;
+    Ok(reaches)
+}
+
+fn move_to_a_run<S: Space>(
+    space: &S,
+    worker: &mut Worker,
+    ledger: &mut Ledger,
+    depth: usize,
+    reaches: &[Vec<bool>],
+) -> Result<(), Halt> {
+    let mut inbox = Inbox::new(worker, ledger.name("agreeing"));
+    let mut paths = Writer::new(ledger.name("paths"));
+    for (round, reaches) in reaches.iter().enumerate() {
+        worker.heed_limits()?;
+        let (mut moving, mut staying) = (Chunk::default(), Chunk::default());
+        let chunk = Chunk::read(&ledger.layers[depth].paths, &worker.folder, round)?;
+        chunk.paths(depth, |place, path, _| {
+            if reaches[place] { &mut moving } else { &mut staying }.push(path);
+            Continue(())
+        });
+        paths.push(&worker.folder, &encode(&staying))?;
+        let mut outbox = Outbox::new(worker.team.size());
+        moving.states(space, depth, |_, _, state| {
+            outbox.ask(space.fingerprint(state), Ticket::new(0, 0, 0, 0));
+            Continue(())
+        });
+        inbox.swap(worker, outbox)?;
+    }
+    let run = inbox.answer(worker, &[], Reply::Never, |_| ())?;
+    ledger.layers[depth].paths = paths.durable(&worker.folder)?;
+    ledger.runs.push(run);
+    Ok(())
+}
+
+/// The first state that is left refutes `converges`.
+fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
+    if let Some(depth) = ledger.layers.iter().position(|layer| layer.states > 0) {
+        let (layer, mut first) = (&ledger.layers[depth], None::<Path>);
+        for round in 0..layer.rounds {
+            Chunk::read(&layer.paths, &worker.folder, round)?.paths(depth, |_, path, _| {
+                first.get_or_insert_with(|| path.to_vec());
+                Break(())
+            });
+        }
+        let first = worker.gather(&first)?.into_iter().flatten().min();
+        ledger.findings.refuted.extend(first.map(|path| (Property::Converges, path)));
+    }
+    ledger.finish(true);
+    Ok(())
+}

@@ -1,0 +1,117 @@
+//! The files of one worker: shelves, and the ledgers that name them. Each question, worker and size of the team has a
+//! folder of its own, so workers may share a file system, but need not.
+
+use super::SpillError;
+use super::ledger::Ledger;
+use super::shelf::encode;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Where a search keeps its files.
+#[derive(Clone, Debug)]
+pub struct Spill {
+    folder: PathBuf,
+    pub(super) key: String,
+    /// The least time between two checkpoints.
+    pub(super) every: Duration,
+    small_bytes: u64,
+}
+
+impl Spill {
+    /// `key` stands for everything that the result depends on.
+    pub fn new(folder: &Path, key: &str) -> Spill {
+        let (every, small_bytes) = (Duration::from_secs(1), 1 << 20);
+        Spill { folder: folder.into(), key: key.into(), every, small_bytes }
+    }
+
+    /// Treats a small search like a large one: it writes files, and a checkpoint after each level.
+    #[must_use]
+    pub fn eager(self) -> Spill {
+        Spill { every: Duration::ZERO, small_bytes: 64, ..self }
+    }
+}
+
+pub(super) struct Folder {
+    path: PathBuf,
+    /// The largest shelf that stays in memory.
+    pub(super) small_bytes: u64,
+    _lock: File,
+}
+
+const LOCK: &str = "lock";
+const LEDGER: &str = "ledger-";
+
+impl Folder {
+    pub(super) fn open(spill: &Spill, index: usize, size: usize) -> Result<Folder, SpillError> {
+        let question = &blake3::hash(spill.key.as_bytes()).to_hex()[..16];
+        let path = spill.folder.join(format!("{question}-{index}-of-{size}"));
+        let lock = fs::create_dir_all(&path).and_then(|()| File::create(path.join(LOCK)));
+        let lock = lock.map_err(io("write in", &spill.folder))?;
+        match lock.try_lock() {
+            Err(TryLockError::WouldBlock) => Err(SpillError::Taken(path)),
+            // Some file systems of clusters have no locks.
+            _ => Ok(Folder { path, small_bytes: spill.small_bytes, _lock: lock }),
+        }
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.path.join(name)
+    }
+
+    fn names(&self) -> Result<Vec<String>, SpillError> {
+        let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into());
+        let names = fs::read_dir(&self.path).and_then(|entries| entries.map(name).collect());
+        names.map_err(io("read", &self.path))
+    }
+
+    /// The number of levels in each checkpoint.
+    pub(super) fn checkpoints(&self) -> Result<Vec<u32>, SpillError> {
+        let levels = |name: &String| name.strip_prefix(LEDGER)?.parse().ok();
+        Ok(self.names()?.iter().filter_map(levels).collect())
+    }
+
+    pub(super) fn load(&self, levels: u32) -> Result<Ledger, SpillError> {
+        let path = self.path(&format!("{LEDGER}{levels}"));
+        let bytes = fs::read(&path).map_err(io("read", &path))?;
+        let whole = bytes.split_last_chunk().filter(|(it, sum)| xxh3_64(it).to_le_bytes() == **sum);
+        whole.and_then(|(it, _)| postcard::from_bytes(it).ok()).ok_or(SpillError::Damaged(path))
+    }
+
+    /// After a crash the ledger is whole, or not there.
+    pub(super) fn save(&self, ledger: &Ledger) -> Result<(), SpillError> {
+        let (draft, path) = (self.path("draft"), self.path(&format!("{LEDGER}{}", ledger.levels)));
+        let mut bytes = encode(ledger);
+        bytes.extend(xxh3_64(&bytes).to_le_bytes());
+        let save = || {
+            let mut file = File::create(&draft)?;
+            file.write_all(&bytes)?;
+            file.sync_all()?;
+            fs::rename(&draft, &path)?;
+            if cfg!(unix) { File::open(&self.path)?.sync_all() } else { Ok(()) }
+        };
+        save().map_err(io("write", &path))
+    }
+
+    /// Removes all files but those of this checkpoint. Other ledgers go first, so that none is without its shelves.
+    pub(super) fn keep_only(&self, ledger: Option<&Ledger>) -> Result<(), SpillError> {
+        let own = ledger.map(|ledger| format!("{LEDGER}{}", ledger.levels));
+        let shelves = ledger.iter().flat_map(|ledger| ledger.shelves());
+        let needed: Vec<&String> = shelves.flat_map(|shelf| &shelf.file).chain(&own).collect();
+        let mut names = self.names()?;
+        names.retain(|name| name != LOCK && !needed.contains(&name));
+        names.sort_by_key(|name| !name.starts_with(LEDGER));
+        names.iter().try_for_each(|name| self.remove(name))
+    }
+
+    pub(super) fn remove(&self, name: &str) -> Result<(), SpillError> {
+        let path = self.path(name);
+        fs::remove_file(&path).map_err(io("remove", &path))
+    }
+}
+
+pub(super) fn io(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SpillError {
+    move |error| SpillError::Io { what, path: path.into(), error }
+}

@@ -1,0 +1,297 @@
+//! A level of the search: judges and expands the states of one depth, and writes those of the next.
+
+use super::backward::Sweep;
+use super::ledger::{Counts, Findings, Layer, Ledger, Phase};
+use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
+use super::paths::{CHUNK, Chunk, MOST_ACTIONS, Path};
+use super::shelf::{Shelf, Writer, encode};
+use super::{Halt, SpillError, Worker};
+use crate::explore::{Agreement, Coverage, Known, Marks, Space, Stopped};
+use crate::scenario::Property;
+use serde::{Deserialize, Serialize};
+use std::ops::ControlFlow;
+
+pub(super) struct Explorer<'a, S> {
+    space: &'a S,
+    known: Known,
+    /// Fingerprints that this worker has asked about, each at the place of its upper bits. It need not ask again: the
+    /// first question had the earlier ticket. This saves about half of all questions.
+    recent: Vec<u64>,
+}
+
+/// A multiple of the number of buckets, so that the place in `recent` includes the bucket.
+const RECENT: usize = 1 << 17;
+
+/// What a worker has found in a chunk.
+#[derive(Default, Serialize, Deserialize)]
+struct News {
+    steps: Coverage,
+    agreed: u64,
+    agreed_on_something: u64,
+    known: u64,
+    /// Each state whose steps reached a mechanism for the first time in this chunk.
+    marks: Vec<(Marks, Path)>,
+    refuted: Vec<(Property, Path)>,
+    gave_up: Option<Stopped>,
+    has_too_many_actions: bool,
+}
+
+/// The states to expand: those of a depth, perhaps only up to one of them.
+#[derive(Clone, Copy)]
+struct Level<'a> {
+    depth: usize,
+    last: Option<&'a [u16]>,
+}
+
+/// For each chunk of this worker, the steps that lead to new states.
+type Winners = Vec<Vec<u32>>;
+
+impl<'a, S: Space> Explorer<'a, S> {
+    pub(super) fn new(space: &'a S, known: Known) -> Self {
+        Explorer { space, known, recent: vec![0; RECENT] }
+    }
+
+    /// Makes the layer and the run of the initial state.
+    pub(super) fn start(&self, worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
+        let mut inbox = Inbox::new(worker, ledger.name("visited"));
+        let (mut outbox, mut chunk) = (Outbox::new(worker.team.size()), Chunk::default());
+        if worker.team.index() == 0 {
+            outbox.ask(self.space.fingerprint(&self.space.initial()), Ticket::new(0, 0, 0, 0));
+            chunk.push(&[]);
+        }
+        inbox.swap(worker, outbox)?;
+        let run = inbox.answer(worker, &[], Reply::Never, |_| ())?;
+        let mut paths = Writer::new(ledger.name("paths"));
+        paths.push(&worker.folder, &encode(&chunk))?;
+        let (paths, before) = (paths.durable(&worker.folder)?, ledger.counts);
+        ledger.layers.push(Layer { states: 1, rounds: 1, paths, before, examined_at: None });
+        ledger.runs.push(run);
+        ledger.phase = Phase::Forward;
+        Ok(())
+    }
+
+    /// Takes the newest layer. Changes the ledger only if the level is finished, but `findings` at once.
+    pub(super) fn level(
+        &mut self,
+        worker: &mut Worker,
+        ledger: &mut Ledger,
+        findings: &mut Findings,
+    ) -> Result<(), Halt> {
+        let depth = ledger.layers.len() - 1;
+        let mut counts = ledger.counts;
+        let level = Level { depth, last: None };
+        let Some(inbox) = self.expand(worker, ledger, level, &mut counts, findings)? else {
+            ledger.counts = self.count_up_to_the_end(worker, ledger, findings)?;
+            ledger.findings.clone_from(findings);
+            ledger.finish(false);
+            return Ok(());
+        };
+        let (run, winners) = sift(worker, ledger, depth, inbox, &mut counts)?;
+        let next = next_layer(worker, ledger, winners, Counts { depth: depth as u32 + 1, ..counts })?;
+        ledger.findings.clone_from(findings);
+        let converges = findings.open.contains(&Property::Converges);
+        if next.states > 0 {
+            ledger.counts = next.before;
+            ledger.layers.push(next);
+            ledger.runs.push(run);
+            if let Some(old) = depth.checked_sub(1).filter(|_| !converges) {
+                ledger.layers[old].paths = Shelf::default();
+            }
+        } else if converges {
+            ledger.counts = counts;
+            ledger.runs.clear();
+            ledger.phase = Phase::Backward(Sweep::from(depth));
+        } else {
+            ledger.counts = counts;
+            ledger.finish(true);
+        }
+        Ok(())
+    }
+
+    /// The counts of the search in memory when every property is refuted. That search ends with the state whose steps find
+    /// the last violation or mechanism, and this one is further by then. So it takes that level again, up to this state.
+    fn count_up_to_the_end(
+        &mut self,
+        worker: &mut Worker,
+        ledger: &Ledger,
+        findings: &Findings,
+    ) -> Result<Counts, Halt> {
+        let parents = findings.refuted.iter().map(|(_, path)| &path[..path.len().saturating_sub(1)]);
+        let last = parents.fold(&findings.marked_at[..], |a, b| {
+            std::cmp::max_by_key(a, b, |path| (path.len(), *path))
+        });
+        let level = Level { depth: last.len(), last: Some(last) };
+        let mut counts = ledger.layers[level.depth].before;
+        self.recent.fill(0);
+        if let Some(inbox) = self.expand(worker, ledger, level, &mut counts, &mut findings.clone())? {
+            sift(worker, ledger, level.depth, inbox, &mut counts)?;
+        }
+        Ok(counts)
+    }
+
+    /// The first phase. `None` if every property is refuted before the end of a whole level.
+    fn expand(
+        &mut self,
+        worker: &mut Worker,
+        ledger: &Ledger,
+        level: Level,
+        counts: &mut Counts,
+        findings: &mut Findings,
+    ) -> Result<Option<Inbox>, Halt> {
+        let (layer, wanted) = (&ledger.layers[level.depth], self.space.wanted());
+        let mut inbox = Inbox::new(worker, ledger.name("visited"));
+        for round in 0..layer.rounds {
+            worker.heed_limits()?;
+            let chunk = Chunk::read(&layer.paths, &worker.folder, round)?;
+            let number = round * worker.team.size() + worker.team.index();
+            let mut outbox = Outbox::new(worker.team.size());
+            let news = self.expand_chunk(&chunk, number, level, &findings.open, &mut outbox);
+            inbox.swap(worker, outbox)?;
+            for news in worker.gather(&news)? {
+                news.add_to(counts, findings, wanted)?;
+            }
+            let is_refuted = findings.open.is_empty() && !findings.refuted.is_empty();
+            if is_refuted && counts.marks.include(wanted) && level.last.is_none() {
+                return Ok(None);
+            }
+        }
+        Ok(Some(inbox))
+    }
+
+    fn expand_chunk(
+        &mut self,
+        chunk: &Chunk,
+        number: usize,
+        level: Level,
+        open: &[Property],
+        outbox: &mut Outbox,
+    ) -> News {
+        let Explorer { space, known, recent } = self;
+        let (mut news, mut marks, mut open) = (News::default(), Marks::default(), open.to_vec());
+        let converges = open.contains(&Property::Converges);
+        chunk.states(*space, level.depth, |place, path, state| {
+            if level.last.is_some_and(|last| path > last) {
+                return ControlFlow::Break(());
+            }
+            let violated = space.violated(state).with(space.violated_ahead(state, &open, known));
+            if violated != Default::default() {
+                let refuted = open.extract_if(.., |property| violated.has(*property));
+                news.refuted.extend(refuted.map(|property| (property, path.to_vec())));
+            }
+            let agreement = if converges { space.agreement(state) } else { Agreement::Apart };
+            news.agreed += u64::from(agreement != Agreement::Apart);
+            news.agreed_on_something += u64::from(agreement == Agreement::OnSomething);
+            let (before, mut index) = (marks, 0);
+            space.successors(state, &mut marks, &mut |action, after| {
+                let (fingerprint, kind) = (space.fingerprint(after), space.kind(action));
+                news.steps.count(kind, false);
+                let slot = &mut recent[(fingerprint >> 64) as usize % RECENT];
+                if std::mem::replace(slot, fingerprint as u64) != fingerprint as u64 {
+                    outbox.ask(fingerprint, Ticket::new(number, place, index, kind));
+                }
+                index += 1;
+            });
+            news.has_too_many_actions |= index > MOST_ACTIONS;
+            if marks != before {
+                news.marks.push((marks, path.to_vec()));
+            }
+            known.gave_up().map_or(ControlFlow::Continue(()), |_| ControlFlow::Break(()))
+        });
+        News { known: known.len() as u64, gave_up: known.gave_up(), ..news }
+    }
+}
+
+impl News {
+    /// News must be added in the order of their chunks: the first violation is then that of the search in memory.
+    fn add_to(self, counts: &mut Counts, findings: &mut Findings, wanted: Marks) -> Result<(), Halt> {
+        for (property, path) in self.refuted {
+            if findings.open.contains(&property) {
+                findings.open.retain(|open| *open != property);
+                findings.refuted.push((property, path));
+            }
+        }
+        for (marks, path) in self.marks {
+            if !counts.marks.include(Marks(marks.0 & wanted.0)) {
+                findings.marked_at = path;
+            }
+            counts.marks = counts.marks.with(marks);
+        }
+        counts.coverage = counts.coverage.with(self.steps);
+        counts.agreed += self.agreed;
+        counts.agreed_on_something += self.agreed_on_something;
+        counts.known = counts.known.max(self.known);
+        match self.gave_up {
+            _ if self.has_too_many_actions => Err(SpillError::TooManyActions.into()),
+            Some(stopped) => Err(Halt::Stopped(stopped)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The second phase. Returns the run of the new states, and counts them.
+fn sift(
+    worker: &mut Worker,
+    ledger: &Ledger,
+    depth: usize,
+    inbox: Inbox,
+    counts: &mut Counts,
+) -> Result<(Shelf, Winners), Halt> {
+    let mut winners = vec![Vec::new(); ledger.layers[depth].rounds];
+    let (workers, mut new) = (worker.team.size(), Coverage::default());
+    let run = inbox.answer(worker, &ledger.runs[..=depth], Reply::FirstOfNew, |ticket| {
+        winners[ticket.chunk() / workers].push(ticket.step());
+        new.count_new(ticket.kind());
+    })?;
+    counts.coverage = worker.gather(&new)?.into_iter().fold(counts.coverage, Coverage::with);
+    Ok((run, winners))
+}
+
+/// The third phase: each worker makes the paths that its steps have won, and sends them to the workers of their chunks.
+fn next_layer(
+    worker: &mut Worker,
+    ledger: &Ledger,
+    winners: Winners,
+    before: Counts,
+) -> Result<Layer, Halt> {
+    let (me, workers, depth) = (worker.team.index(), worker.team.size(), ledger.layers.len() - 1);
+    let won: Vec<Vec<u64>> = worker.gather(&winners.iter().map(|it| it.len() as u64).collect())?;
+    let states: u64 = won.iter().flatten().sum();
+    let rounds = states.div_ceil(CHUNK * workers as u64).max(1);
+    let chunk_states = states.div_ceil(rounds * workers as u64);
+    let mut paths = Writer::new(ledger.name("paths"));
+    let (mut earlier, mut filling) = (0, (me as u64, Chunk::default()));
+    for (round, mut steps) in winners.into_iter().enumerate() {
+        worker.heed_limits()?;
+        let mut number = earlier + won[..me].iter().map(|won| won[round]).sum::<u64>();
+        earlier += won.iter().map(|won| won[round]).sum::<u64>();
+        steps.sort_unstable();
+        let mut steps = steps.into_iter().map(place_and_action).peekable();
+        let (mut pieces, mut child) = (Vec::<(u64, Chunk)>::new(), Path::new());
+        let parents = Chunk::read(&ledger.layers[depth].paths, &worker.folder, round)?;
+        parents.paths(depth, |place, path, _| {
+            while let Some((_, action)) = steps.next_if(|(parent, _)| *parent == place) {
+                if pieces.is_empty() || number % chunk_states == 0 {
+                    pieces.push((number / chunk_states, Chunk::default()));
+                }
+                child.clear();
+                child.extend_from_slice(path);
+                child.push(action);
+                pieces.last_mut().into_iter().for_each(|(_, piece)| piece.push(&child));
+                number += 1;
+            }
+            ControlFlow::Continue(())
+        });
+        let mut parcels = vec![Vec::new(); workers];
+        pieces.iter().for_each(|piece| parcels[piece.0 as usize % workers].push(piece));
+        for (chunk, piece) in worker.swap::<_, Vec<(u64, Chunk)>>(&parcels)?.into_iter().flatten() {
+            if chunk != filling.0 {
+                paths.push(&worker.folder, &encode(&filling.1))?;
+                filling = (chunk, Chunk::default());
+            }
+            filling.1.append(piece);
+        }
+    }
+    paths.push(&worker.folder, &encode(&filling.1))?;
+    let paths = paths.durable(&worker.folder)?;
+    Ok(Layer { states, rounds: rounds as usize, paths, before, examined_at: None })
+}

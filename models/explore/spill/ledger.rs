@@ -1,0 +1,122 @@
+//! What a worker knows between two levels: all that a checkpoint needs. The ledgers of a team differ in their shelves.
+
+use super::backward::Sweep;
+use super::owner::BUCKET_BITS;
+use super::paths::Path;
+use super::shelf::Shelf;
+use crate::explore::{Coverage, Marks, Progress};
+use crate::scenario::Property;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Ledger {
+    /// The levels that are finished, forward or backward. Names of files begin with this number.
+    pub(super) levels: u32,
+    pub(super) phase: Phase,
+    /// The states of each depth. Those that are not needed any more have an empty shelf.
+    pub(super) layers: Vec<Layer>,
+    /// Fingerprints that this worker owns, a segment for each bucket. Forward: the states of each depth. Backward: the
+    /// states that reach agreement.
+    pub(super) runs: Vec<Shelf>,
+    pub(super) counts: Counts,
+    pub(super) findings: Findings,
+    pub(super) exchanged_bytes: u64,
+    pub(super) elapsed: Duration,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) enum Phase {
+    Start,
+    Forward,
+    Backward(Sweep),
+    /// If the space is not exhausted, every property is refuted.
+    Done { is_exhausted: bool },
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Layer {
+    /// The states of all workers.
+    pub(super) states: u64,
+    /// Each worker has this many chunks, some of them empty. Chunk `c` is segment `c / size` of worker `c % size`.
+    pub(super) rounds: usize,
+    pub(super) paths: Shelf,
+    /// The counts before the first of its states is expanded.
+    pub(super) before: Counts,
+    /// Backward: [`Ledger::undecided`] when the layer was last examined.
+    pub(super) examined_at: Option<u64>,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct Counts {
+    pub(super) coverage: Coverage,
+    pub(super) marks: Marks,
+    pub(super) depth: u32,
+    pub(super) agreed: u64,
+    pub(super) agreed_on_something: u64,
+    /// The most configurations that one worker has known (`known.rs`).
+    pub(super) known: u64,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Findings {
+    /// The properties that are not refuted.
+    pub(super) open: Vec<Property>,
+    pub(super) refuted: Vec<(Property, Path)>,
+    /// The state whose steps were the last to reach a mechanism that the space wants.
+    pub(super) marked_at: Path,
+}
+
+impl Ledger {
+    pub(super) fn new(asked: &[Property]) -> Ledger {
+        Ledger {
+            levels: 0,
+            phase: Phase::Start,
+            layers: Vec::new(),
+            runs: Vec::new(),
+            counts: Counts::default(),
+            findings: Findings { open: asked.to_vec(), refuted: Vec::new(), marked_at: Path::new() },
+            exchanged_bytes: 0,
+            elapsed: Duration::ZERO,
+        }
+    }
+
+    pub(super) fn shelves(&self) -> impl Iterator<Item = &Shelf> {
+        self.layers.iter().map(|layer| &layer.paths).chain(&self.runs)
+    }
+
+    pub(super) fn name(&self, what: &str) -> String {
+        format!("{}-{what}", self.levels)
+    }
+
+    /// Ends the search, and gives up its files.
+    pub(super) fn finish(&mut self, is_exhausted: bool) {
+        (self.layers, self.runs) = Default::default();
+        self.phase = Phase::Done { is_exhausted };
+    }
+
+    /// The states that are not known to reach agreement.
+    pub(super) fn undecided(&self) -> u64 {
+        self.layers.iter().map(|layer| layer.states).sum()
+    }
+
+    pub(super) fn progress(&self, memory_bytes: u64) -> Progress {
+        let Counts { coverage, depth, agreed, agreed_on_something, known, .. } = self.counts;
+        Progress {
+            unique: 1 + coverage.all().new,
+            generated: coverage.all().steps,
+            queue: match self.phase {
+                Phase::Backward(_) => self.undecided(),
+                _ => self.layers.last().map_or(0, |layer| layer.states),
+            },
+            depth,
+            memory_bytes,
+            visited_bytes: 0,
+            agreed,
+            agreed_on_something,
+            known,
+            extra_bits: BUCKET_BITS,
+            exchanged_bytes: self.exchanged_bytes,
+        }
+    }
+}

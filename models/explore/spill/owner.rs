@@ -1,0 +1,202 @@
+//! Delayed duplicate detection. Fingerprints are divided into buckets, and each bucket has an owner. The owner collects
+//! the questions of a whole level. Then it takes a bucket at a time: the questions go into a hash table, and the bucket's
+//! segment of every run streams past it. So the disk is read in sequence, and nothing is sorted (Korf, "Best-first frontier
+//! search with delayed duplicate detection", AAAI 2004).
+
+use super::paths::{CHUNK, MOST_ACTIONS};
+use super::shelf::{Shelf, Writer};
+use super::{Halt, SpillError, Worker};
+use crate::explore::KINDS;
+use hashbrown::HashTable;
+
+/// The bucket is further bits of the fingerprint, which take no room on disk.
+pub(super) const BUCKET_BITS: u8 = 10;
+pub(super) const BUCKETS: usize = 1 << BUCKET_BITS;
+
+/// A step of a level. The order of tickets is that of the search in memory: by state, then by action.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Ticket(u64);
+
+/// The steps that a chunk can have.
+const STEPS: u64 = CHUNK * MOST_ACTIONS as u64;
+
+impl Ticket {
+    pub(super) fn new(chunk: usize, place: usize, action: usize, kind: u8) -> Ticket {
+        let step = chunk as u64 * STEPS + (place * MOST_ACTIONS + action) as u64;
+        Ticket(step * KINDS as u64 + u64::from(kind))
+    }
+
+    pub(super) fn chunk(self) -> usize {
+        (self.0 / KINDS as u64 / STEPS) as usize
+    }
+
+    /// The step within its chunk: see [`place_and_action`].
+    pub(super) fn step(self) -> u32 {
+        (self.0 / KINDS as u64 % STEPS) as u32
+    }
+
+    pub(super) fn kind(self) -> u8 {
+        (self.0 % KINDS as u64) as u8
+    }
+}
+
+pub(super) fn place_and_action(step: u32) -> (usize, u16) {
+    (step as usize / MOST_ACTIONS, (step as usize % MOST_ACTIONS) as u16)
+}
+
+/// Whether a fingerprint is known: its lower 64 bits, then the ticket with the bucket's place at its owner.
+type Question = [u8; 16];
+
+fn parts(question: &Question) -> (u64, Ticket, usize) {
+    let question = u128::from_le_bytes(*question);
+    let rest = (question >> 64) as u64;
+    (question as u64, Ticket(rest >> BUCKET_BITS), rest as usize % BUCKETS)
+}
+
+/// The questions of one round, for each worker.
+pub(super) struct Outbox(Vec<Vec<u8>>);
+
+impl Outbox {
+    pub(super) fn new(workers: usize) -> Outbox {
+        Outbox(vec![Vec::new(); workers])
+    }
+
+    #[inline]
+    pub(super) fn ask(&mut self, fingerprint: u128, ticket: Ticket) {
+        let (bucket, workers) = ((fingerprint >> 64) as u32 % BUCKETS as u32, self.0.len() as u32);
+        let rest = ticket.0 << BUCKET_BITS | u64::from(bucket / workers);
+        let question = u128::from(rest) << 64 | u128::from(fingerprint as u64);
+        self.0[(bucket % workers) as usize].extend_from_slice(&question.to_le_bytes());
+    }
+}
+
+/// Which tickets an owner sends back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reply {
+    /// The first for each fingerprint that is in no run.
+    FirstOfNew,
+    /// All for fingerprints that are in a run. No new run is written.
+    AllOfKnown,
+    Never,
+}
+
+/// The questions of a level that a worker owns, by bucket and in the order of their tickets.
+pub(super) struct Inbox {
+    name: String,
+    spilled: Vec<Shelf>,
+    buckets: Vec<Vec<Question>>,
+    in_memory: u64,
+    all: u64,
+}
+
+/// The questions that an owner answers between two looks at the limits.
+const PASS: u64 = 1 << 20;
+
+impl Inbox {
+    /// `name` is that of the run that it writes.
+    pub(super) fn new(worker: &Worker, name: String) -> Inbox {
+        let buckets = vec![Vec::new(); BUCKETS.div_ceil(worker.team.size())];
+        Inbox { name, spilled: Vec::new(), buckets, in_memory: 0, all: 0 }
+    }
+
+    /// Sends this worker's questions of a round, and takes those of all workers.
+    pub(super) fn swap(&mut self, worker: &mut Worker, outbox: Outbox) -> Result<(), SpillError> {
+        for parcel in worker.exchange(outbox.0)? {
+            let questions: &[Question] = parcel.as_chunks().0;
+            questions.iter().for_each(|question| self.buckets[parts(question).2].push(*question));
+            self.in_memory += questions.len() as u64;
+            self.all += questions.len() as u64;
+        }
+        if self.in_memory * size_of::<Question>() as u64 > most_bytes(worker) {
+            let mut writer = Writer::new(format!("{}-questions-{}", self.name, self.spilled.len()));
+            for bucket in &mut self.buckets {
+                writer.push(&worker.folder, bucket.as_flattened())?;
+                bucket.clear();
+            }
+            self.spilled.push(writer.scratch());
+            self.in_memory = 0;
+        }
+        Ok(())
+    }
+
+    /// Compares all questions with `runs`. `hear` gets the tickets that come back to this worker. Returns the run of the
+    /// fingerprints that are new.
+    pub(super) fn answer(
+        mut self,
+        worker: &mut Worker,
+        runs: &[Shelf],
+        reply: Reply,
+        mut hear: impl FnMut(Ticket),
+    ) -> Result<Shelf, Halt> {
+        let (workers, buckets) = (worker.team.size(), self.buckets.len());
+        let most = worker.gather(&self.all)?.into_iter().max().unwrap_or(0);
+        let mut run = Writer::new(self.name.clone());
+        let (mut new, mut buffer) = (HashTable::new(), Vec::new());
+        let at_a_time = (buckets as u64 * PASS / most.max(PASS)).max(1) as usize;
+        for first in (0..buckets).step_by(at_a_time) {
+            worker.heed_limits()?;
+            let mut replies = vec![Vec::new(); workers];
+            let mut send = |ticket: Ticket| {
+                replies[ticket.chunk() % workers].extend_from_slice(&ticket.0.to_le_bytes());
+            };
+            for bucket in first..buckets.min(first + at_a_time) {
+                let questions = self.take(worker, bucket, &mut buffer)?;
+                first_tickets(&mut new, &questions);
+                for run in runs.iter().filter(|_| !questions.is_empty()) {
+                    remove_known(&mut new, run.read(&worker.folder, bucket, &mut buffer)?);
+                }
+                if reply == Reply::AllOfKnown {
+                    let is_known = |&(it, ..): &(u64, _, _)| new.find(it, |e| e.0 == it).is_none();
+                    questions.iter().map(parts).filter(is_known).for_each(|it| send(it.1));
+                    continue;
+                }
+                let segment: Vec<[u8; 8]> = new.iter().map(|(it, _)| it.to_le_bytes()).collect();
+                run.push(&worker.folder, segment.as_flattened())?;
+                new.iter().filter(|_| reply == Reply::FirstOfNew).for_each(|it| send(it.1));
+            }
+            for parcel in worker.exchange(replies)? {
+                parcel.as_chunks().0.iter().for_each(|it| hear(Ticket(u64::from_le_bytes(*it))));
+            }
+        }
+        let mut files = self.spilled.iter().flat_map(|shelf| &shelf.file);
+        files.try_for_each(|file| worker.folder.remove(file))?;
+        Ok(run.durable(&worker.folder)?)
+    }
+
+    fn take(
+        &mut self,
+        worker: &Worker,
+        bucket: usize,
+        buffer: &mut Vec<u8>,
+    ) -> Result<Vec<Question>, SpillError> {
+        let mut questions = Vec::new();
+        for shelf in &self.spilled {
+            questions.extend_from_slice(shelf.read(&worker.folder, bucket, buffer)?.as_chunks().0);
+        }
+        questions.extend(std::mem::take(&mut self.buckets[bucket]));
+        Ok(questions)
+    }
+}
+
+/// The memory for questions. The rest is better used by the system, to cache the runs.
+fn most_bytes(worker: &Worker) -> u64 {
+    let threads = worker.limits.threads.map_or(worker.team.size(), usize::from) as u64;
+    let share = worker.limits.process.map_or(u64::MAX, |it| it.limit_bytes / 8 / threads);
+    share.min(1024 * worker.folder.small_bytes)
+}
+
+fn first_tickets(table: &mut HashTable<(u64, Ticket)>, questions: &[Question]) {
+    table.clear();
+    for (fingerprint, ticket, _) in questions.iter().map(parts) {
+        let entry = table.entry(fingerprint, |it| it.0 == fingerprint, |it| it.0);
+        entry.or_insert((fingerprint, ticket));
+    }
+}
+
+fn remove_known(table: &mut HashTable<(u64, Ticket)>, segment: &[u8]) {
+    for known in segment.as_chunks().0.iter().map(|bytes| u64::from_le_bytes(*bytes)) {
+        if let Ok(entry) = table.find_entry(known, |it| it.0 == known) {
+            entry.remove();
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! States as paths. Sorted paths share most of their beginning, so a state takes about three bytes, and two steps make it
+//! again from the one before.
+
+use super::SpillError;
+use super::folder::Folder;
+use super::shelf::Shelf;
+use crate::explore::{Marks, Space};
+use serde::{Deserialize, Serialize};
+use std::ops::ControlFlow;
+
+/// For each step from the initial state, the index of its action.
+pub(super) type Path = Vec<u16>;
+
+pub(super) const MOST_ACTIONS: usize = 1 << 10;
+
+/// The most states in a chunk.
+pub(super) const CHUNK: u64 = 1 << 16;
+
+/// Paths of equal length. Each is the number of steps that it shares with the one before, and then its other steps.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Chunk {
+    words: Vec<u16>,
+    #[serde(skip)]
+    last: Path,
+}
+
+impl Chunk {
+    pub(super) fn read(shelf: &Shelf, folder: &Folder, round: usize) -> Result<Chunk, SpillError> {
+        let mut buffer = Vec::new();
+        // A worker that has no chunk in a round has no segment for it.
+        Ok(postcard::from_bytes(shelf.read(folder, round, &mut buffer)?).unwrap_or_default())
+    }
+
+    pub(super) fn push(&mut self, path: &[u16]) {
+        let shared = self.last.iter().zip(path).take_while(|(a, b)| a == b).count();
+        self.words.push(shared as u16);
+        self.last.truncate(shared);
+        for &step in &path[shared..] {
+            self.words.push(step);
+            self.last.push(step);
+        }
+    }
+
+    pub(super) fn append(&mut self, other: Chunk) {
+        self.words.extend(other.words);
+        self.last.clear();
+    }
+
+    /// Calls `visit` with the place of each path, the path, and the number of steps that it shares with the one before.
+    #[inline]
+    pub(super) fn paths(
+        &self,
+        depth: usize,
+        mut visit: impl FnMut(usize, &[u16], usize) -> ControlFlow<()>,
+    ) {
+        let (mut path, mut words, mut place) = (vec![0; depth], self.words.iter(), 0);
+        while let Some(shared) = words.next().map(|&shared| usize::from(shared)) {
+            path[shared..].iter_mut().zip(&mut words).for_each(|(step, word)| *step = *word);
+            if visit(place, &path, shared).is_break() {
+                return;
+            }
+            place += 1;
+        }
+    }
+
+    /// Calls `visit` with the place, the path and the state of each path.
+    #[inline]
+    pub(super) fn states<S: Space>(
+        &self,
+        space: &S,
+        depth: usize,
+        mut visit: impl FnMut(usize, &[u16], &S::State) -> ControlFlow<()>,
+    ) {
+        if self.words.is_empty() {
+            return;
+        }
+        let mut states = vec![space.initial(); depth + 1];
+        let mut actions = vec![space.actions(&states[0]); depth];
+        self.paths(depth, |place, path, shared| {
+            for level in shared..depth {
+                let (before, after) = states.split_at_mut(level + 1);
+                let (before, after) = (&before[level], &mut after[0]);
+                if level > shared {
+                    actions[level] = space.actions(before);
+                }
+                let action = &actions[level][usize::from(path[level])];
+                space.step_into(after, before, action, &mut Marks::default());
+                space.judge(before, after);
+            }
+            visit(place, path, &states[depth])
+        });
+    }
+}
+
+pub(super) fn actions<S: Space>(space: &S, path: &[u16]) -> Vec<S::Action> {
+    let mut state = space.initial();
+    let step = |&index: &u16| {
+        let action = space.actions(&state).swap_remove(index.into());
+        state = space.step(&state, &action, &mut Marks::default());
+        action
+    };
+    path.iter().map(step).collect()
+}

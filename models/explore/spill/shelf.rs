@@ -1,0 +1,91 @@
+//! A list of byte strings, the *segments*, which is written once and read in any order. It stays in memory while it is
+//! small, and is a file otherwise. Each segment has a checksum: a changed byte must not become a wrong verdict.
+
+use super::SpillError;
+use super::folder::{Folder, io};
+use serde::{Deserialize, Serialize};
+use std::fs::File;
+use std::io::{Read, Seek, SeekFrom, Write};
+use xxhash_rust::xxh3::xxh3_64;
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Shelf {
+    /// The name of its file in the worker's folder, if it has one.
+    pub(super) file: Option<String>,
+    /// All segments, if it has no file.
+    bytes: Vec<u8>,
+    /// Where each segment ends, and its checksum.
+    segments: Vec<(u64, u64)>,
+}
+
+impl Shelf {
+    pub(super) fn bytes(&self) -> u64 {
+        self.segments.last().map_or(0, |(end, _)| *end)
+    }
+
+    /// A segment; empty if there is none at this place. `buffer` is used if it is in a file.
+    pub(super) fn read<'a>(
+        &'a self,
+        folder: &Folder,
+        place: usize,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<&'a [u8], SpillError> {
+        let Some(&(end, sum)) = self.segments.get(place) else { return Ok(&[]) };
+        let start = place.checked_sub(1).map_or(0, |before| self.segments[before].0);
+        let Some(name) = &self.file else { return Ok(&self.bytes[start as usize..end as usize]) };
+        let (path, len) = (folder.path(name), (end - start) as usize);
+        buffer.resize(len.max(buffer.len()), 0);
+        let segment = &mut buffer[..len];
+        let read = File::open(&path).and_then(|mut file| {
+            file.seek(SeekFrom::Start(start))?;
+            file.read_exact(segment)
+        });
+        read.map_err(io("read", &path))?;
+        if xxh3_64(segment) == sum { Ok(segment) } else { Err(SpillError::Damaged(path)) }
+    }
+}
+
+/// A shelf that is being written.
+pub(super) struct Writer {
+    name: String,
+    shelf: Shelf,
+    file: Option<File>,
+}
+
+impl Writer {
+    pub(super) fn new(name: String) -> Writer {
+        Writer { name, shelf: Shelf::default(), file: None }
+    }
+
+    pub(super) fn push(&mut self, folder: &Folder, segment: &[u8]) -> Result<(), SpillError> {
+        let shelf = &mut self.shelf;
+        shelf.segments.push((shelf.bytes() + segment.len() as u64, xxh3_64(segment)));
+        if shelf.bytes() <= folder.small_bytes {
+            shelf.bytes.extend_from_slice(segment);
+            return Ok(());
+        }
+        let path = folder.path(&self.name);
+        let file = match &mut self.file {
+            Some(file) => file,
+            none => none.insert(File::create(&path).map_err(io("write", &path))?),
+        };
+        let before = std::mem::take(&mut shelf.bytes);
+        file.write_all(&before).and_then(|()| file.write_all(segment)).map_err(io("write", &path))
+    }
+
+    /// The shelf, for a checkpoint: it survives a power cut.
+    pub(super) fn durable(self, folder: &Folder) -> Result<Shelf, SpillError> {
+        if let Some(file) = &self.file {
+            file.sync_all().map_err(io("write", &folder.path(&self.name)))?;
+        }
+        Ok(self.scratch())
+    }
+
+    pub(super) fn scratch(self) -> Shelf {
+        Shelf { file: self.file.map(|_| self.name), ..self.shelf }
+    }
+}
+
+pub(super) fn encode(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_stdvec(value).expect("memory takes every value")
+}
