@@ -10,11 +10,11 @@ use dynamo_protocol::ids::NodeId;
 
 impl Packed {
     /// The same as [`ClusterModel::actions`].
-    pub(super) fn offered(&self, caches: &mut Caches, state: &PackedState) -> Vec<PackedAction> {
+    pub(super) fn offer(&self, caches: &mut Caches, state: &PackedState, actions: &mut Vec<PackedAction>) {
         if self.model.is_reduced()
             && let Some(action) = self.model.ample(&self.unpack(state))
         {
-            return vec![self.pack_action(action)];
+            return actions.push(self.pack_action(action));
         }
         let scene = &self.parts.scenes[state.scene];
         let (mut outlines, mut up, mut has_chores) = (0_u128, 0_u32, false);
@@ -23,22 +23,21 @@ impl Packed {
             up |= u32::from(host.is_up) << node;
             has_chores |= !host.chores.is_empty();
         }
-        let mut actions = Vec::with_capacity(32);
 
         let is_quiet = spread(state.network.is_empty().into());
         let read = outlines.wrapping_add(scene.hash).wrapping_add(is_quiet);
         let ask = || self.ask(&mut caches.actions, state, &ClusterModel::client_actions);
         let list = caches.client_actions.answer(read, ask);
         actions.extend_from_slice(caches.actions.get(list));
-        self.orders(caches, state, scene, &mut actions);
+        self.orders(caches, state, scene, actions);
 
         let mut topics = 0;
         for letter in &state.network {
             topics |= self.parts.envelopes[letter.number].topics;
-            let (from, to) = (NodeId(letter.from.into()), NodeId(letter.to.into()));
-            let arrives = up >> letter.to & 1 == 1 && !is_cut_off(scene.far_side, from, to);
+            let (from, to) = (NodeId(letter.from().into()), NodeId(letter.to().into()));
+            let arrives = up >> letter.to() & 1 == 1 && !is_cut_off(scene.far_side, from, to);
             fates(arrives, letter.is_orphan, scene.left, |kind| {
-                actions.push(PackedAction { kind, node: letter.to, number: letter.number });
+                actions.push(PackedAction { kind, node: letter.to(), number: letter.number });
             });
         }
 
@@ -50,7 +49,6 @@ impl Packed {
             _ => ask(),
         };
         actions.extend_from_slice(caches.actions.get(list));
-        actions
     }
 
     /// An order reads the operator's place in its script, and the contact.

@@ -1,6 +1,6 @@
 //! The cached answers of the model. Each thread has its own, so that none waits for another.
 
-use super::PackedAction;
+use super::{PackedAction, PackedState};
 use super::parts::Letter;
 use super::steps::Change;
 use crate::world::Violated;
@@ -110,6 +110,8 @@ pub(super) struct Caches {
     /// The next scene, and whether `no-resurrection` holds.
     pub(super) resurrections: Cache<(u32, bool)>,
     pub(super) stores: Cache<Violated>,
+    /// Buffers that are used again.
+    pub(super) scratch: (Vec<PackedAction>, PackedState),
 }
 
 /// Threads beyond this number share their caches.

@@ -23,7 +23,6 @@ use crate::explore::{
 use crate::scenario::{FaultCounts, MAX_NODES, Property};
 use cache::{Shards, spread};
 use parts::{Letter, Parts};
-use smallvec::SmallVec;
 use std::hash::{Hash, Hasher};
 
 pub struct Packed {
@@ -45,7 +44,7 @@ pub struct PackedState {
     /// Without the properties of stores: they follow from the parts.
     violated: Violated,
     /// In the order of the model.
-    network: SmallVec<[Letter; 12]>,
+    network: Vec<Letter>,
 }
 
 /// An action as a number: that of its message if it has one, otherwise its own.
@@ -127,7 +126,9 @@ impl Space for Packed {
     }
 
     fn actions(&self, state: &PackedState) -> Vec<PackedAction> {
-        self.offered(&mut self.caches.mine(), state)
+        let mut actions = Vec::with_capacity(32);
+        self.offer(&mut self.caches.mine(), state, &mut actions);
+        actions
     }
 
     fn step(&self, state: &PackedState, action: &PackedAction, marks: &mut Marks) -> PackedState {
@@ -152,11 +153,15 @@ impl Space for Packed {
         marks: &mut Marks,
         meet: &mut impl FnMut(&PackedAction, &mut PackedState),
     ) {
-        let (mut caches, mut after) = (self.caches.mine(), PackedState::default());
-        for action in self.offered(&mut caches, state) {
-            self.go(&mut caches, &mut after, state, action, marks);
-            meet(&action, &mut after);
+        let mut caches = self.caches.mine();
+        let (mut actions, mut after) = std::mem::take(&mut caches.scratch);
+        actions.clear();
+        self.offer(&mut caches, state, &mut actions);
+        for action in &actions {
+            self.go(&mut caches, &mut after, state, *action, marks);
+            meet(action, &mut after);
         }
+        caches.scratch = (actions, after);
     }
 
     fn violated(&self, state: &PackedState) -> Violated {

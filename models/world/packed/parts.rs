@@ -1,6 +1,6 @@
 //! Gives numbers to the parts of states, and keeps with each part what is often asked about it.
 
-use super::reads::{self, Life};
+use super::reads::{self, Watch};
 use super::{Packed, PackedAction, PackedState};
 use crate::scenario::{FaultCounts, MAX_NODES, Subject};
 use crate::seal::{Sealed, long_fingerprint};
@@ -50,10 +50,20 @@ pub(super) const OTHER_TOPICS: u32 = u128::BITS - 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Letter {
     pub(super) number: u32,
-    pub(super) from: u8,
-    pub(super) to: u8,
-    pub(super) life: Life,
+    pub(super) watches: Watch,
+    /// Sender and receiver, four bits each. The order of messages begins with them.
+    pub(super) ends: u8,
     pub(super) is_orphan: bool,
+}
+
+impl Letter {
+    pub(super) fn from(self) -> u8 {
+        self.ends >> 4
+    }
+
+    pub(super) fn to(self) -> u8 {
+        self.ends & 15
+    }
 }
 
 /// All of a state that is neither a host nor a message.
@@ -209,9 +219,8 @@ impl Packed {
                 envelope: envelope.clone(),
             }
         });
-        let (from, to) = (envelope.from.0 as u8, envelope.to.0 as u8);
-        let life = reads::life(&self.model, envelope);
-        Letter { number, from, to, life, is_orphan: envelope.orphan }
+        let ends = (envelope.from.0 << 4 | envelope.to.0) as u8;
+        Letter { number, watches: reads::watches(&self.model, envelope), ends, is_orphan: envelope.orphan }
     }
 
     pub(super) fn pack_scene(&self, state: &State) -> u32 {

@@ -52,26 +52,32 @@ pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     }
 }
 
-/// What `bury_the_dead` reads to decide about a message.
+/// A set of outlines and of whole hosts, by their nodes. A whole host includes its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Life {
-    /// Nothing: the message stays.
-    Endless,
-    SendersOutline,
-    ReceiversOutline,
-    /// Sender and receiver, and the receiver's time.
-    BothHosts,
+pub(super) struct Watch(pub(super) u16);
+
+impl Watch {
+    pub(super) const ALL_HOSTS: Watch = Watch(0xff00);
+
+    pub(super) fn outline(node: NodeId) -> Watch {
+        Watch(1 << node.0)
+    }
+
+    pub(super) fn host(node: NodeId) -> Watch {
+        Watch(0x100 << node.0)
+    }
 }
 
-pub(super) fn life(model: &ClusterModel, Envelope { message, .. }: &Envelope) -> Life {
-    let has_view = message.is_bound() || is_gossip(message);
+/// What `bury_the_dead` reads to decide about a message: nothing, one outline, or the hosts of sender and receiver.
+pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
+    let Envelope { from, to, ref message, .. } = *envelope;
+    let has_view = model.scenario().membership.is_some() && (message.is_bound() || is_gossip(message));
     match message {
-        _ if !model.buries() => Life::Endless,
-        _ if compares_trees(message) => Life::BothHosts,
-        _ if has_view && model.scenario().membership.is_some() => Life::BothHosts,
-        Message::SameLayout(SameLayout::Read { .. }) => Life::SendersOutline,
-        _ if message.is_answer() => Life::ReceiversOutline,
-        _ => Life::Endless,
+        _ if !model.buries() => Watch(0),
+        _ if has_view || compares_trees(message) => Watch(Watch::host(from).0 | Watch::host(to).0),
+        Message::SameLayout(SameLayout::Read { .. }) => Watch::outline(from),
+        _ if message.is_answer() => Watch::outline(to),
+        _ => Watch(0),
     }
 }
 

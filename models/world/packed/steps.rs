@@ -1,13 +1,14 @@
 //! The steps of a packed state.
 
-use super::cache::{Cache, Caches, List, Lists, key, spread};
+use super::cache::{Cache, Caches, List, Lists, key};
 use super::parts::Letter;
-use super::reads::Life;
+use super::reads::Watch;
 use super::{Packed, PackedAction, PackedState};
 use crate::explore::{Marks, Space as _};
 use crate::scenario::Subject;
 use crate::world::{Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
+use dynamo_protocol::ids::NodeId;
 
 /// What an action does, apart from the messages that are already in flight.
 #[derive(Clone, Copy)]
@@ -17,7 +18,8 @@ pub(super) struct Change {
     scene: Option<u32>,
     /// What these two add to the sum of hashes.
     sum: [u64; 2],
-    has_new_outline: bool,
+    /// What has changed of all that messages can watch.
+    stirs: Watch,
     has_new_disk: bool,
     sent: List,
     wrong_answers: Violated,
@@ -92,30 +94,28 @@ impl Packed {
         PackedAction { kind, node, number }: PackedAction,
         change: &Change,
     ) {
-        let takes = matches!(kind, Kind::Deliver | Kind::Lose | Kind::Drop);
+        let taken = matches!(kind, Kind::Deliver | Kind::Lose | Kind::Drop).then_some(number);
         let goes_down = matches!(kind, Kind::Crash | Kind::LoseDisk);
-        let is_orphaned = |letter: &Letter| goes_down && letter.from == node;
-        after.network.clear();
+        let is_orphaned = |letter: &Letter| goes_down && letter.from() == node;
+        let mut network = std::mem::take(&mut after.network);
+        network.clear();
+        network.extend_from_slice(&state.network);
+        let mut kept = 0;
         for &letter in &state.network {
-            let may_die = match letter.life {
-                Life::Endless => false,
-                Life::SendersOutline => change.has_new_outline && letter.from == node,
-                Life::ReceiversOutline => change.has_new_outline && letter.to == node,
-                Life::BothHosts => {
-                    let is_near = letter.from == node || letter.to == node;
-                    change.scene.is_some() || (change.host.is_some() && is_near)
-                }
-            };
-            if (takes && letter.number == number)
+            let may_die = letter.watches.0 & change.stirs.0 != 0;
+            if Some(letter.number) == taken
                 || is_orphaned(&letter)
                 || (may_die && self.is_dead(&mut caches.is_dead, after, letter))
             {
                 after.sum = after.sum.wrapping_sub(self.parts.envelopes[letter.number].hash);
             } else {
-                after.network.push(letter);
+                network[kept] = letter;
+                kept += 1;
             }
         }
-        for letter in state.network.iter().filter(|letter| is_orphaned(letter)) {
+        network.truncate(kept);
+        after.network = network;
+        for letter in state.network.iter().take_while(|_| goes_down).filter(|it| is_orphaned(it)) {
             let ask = || self.pack_envelope(&self.model.memo.orphaned(self.envelope(letter.number)));
             let orphan = caches.orphans.answer(letter.number.into(), ask);
             self.send(&mut caches.is_dead, &mut caches.is_before, after, orphan);
@@ -130,35 +130,32 @@ impl Packed {
         state: &mut PackedState,
         letter: Letter,
     ) {
-        let mut place = 0;
-        for other in &state.network {
+        if letter.watches.0 != 0 && self.is_dead(is_dead, state, letter) {
+            return;
+        }
+        let mut place = state.network.iter().filter(|other| other.ends < letter.ends).count();
+        while let Some(other) = state.network.get(place).filter(|other| other.ends == letter.ends) {
+            let ask = || self.envelope(other.number) < self.envelope(letter.number);
             if other.number == letter.number {
                 return;
+            } else if !is_before.answer(key([other.number, 0, letter.number, 0]), ask) {
+                break;
             }
-            let ask = || self.envelope(other.number) < self.envelope(letter.number);
-            let [mine, theirs] = [&letter, other].map(|it| u16::from_be_bytes([it.from, it.to]));
-            place += usize::from(match mine == theirs {
-                true => is_before.answer(key([other.number, 0, letter.number, 0]), ask),
-                false => theirs < mine,
-            });
+            place += 1;
         }
-        if !self.is_dead(is_dead, state, letter) {
-            state.network.insert(place, letter);
-            state.sum = state.sum.wrapping_add(self.parts.envelopes[letter.number].hash);
-        }
+        state.network.insert(place, letter);
+        state.sum = state.sum.wrapping_add(self.parts.envelopes[letter.number].hash);
     }
 
+    /// For a message that watches something.
     #[inline(always)]
     fn is_dead(&self, cache: &mut Cache<bool>, state: &PackedState, letter: Letter) -> bool {
-        let [from, to] = [letter.from, letter.to].map(|node| state.hosts[usize::from(node)]);
-        let outline = |host| self.parts.hosts[host].outline.wrapping_add(spread(letter.number.into()));
-        let read = match letter.life {
-            Life::Endless => return false,
-            Life::SendersOutline => outline(from),
-            Life::ReceiversOutline => outline(to),
-            Life::BothHosts => {
-                let ambient = self.parts.scenes[state.scene].ambients[usize::from(letter.to)];
-                key([letter.number, from, to, ambient])
+        let read = match state.hosts.get(letter.watches.0.trailing_zeros() as usize) {
+            Some(&host) => self.parts.hosts[host].outline.wrapping_add(letter.number.into()),
+            None => {
+                let [from, to] = [letter.from(), letter.to()].map(usize::from);
+                let ambient = self.parts.scenes[state.scene].ambients[to];
+                key([letter.number, state.hosts[from], state.hosts[to], ambient])
             }
         };
         cache.answer(read, || {
@@ -222,11 +219,16 @@ impl Packed {
         let (old, new) = (&parts.hosts[state.hosts[node]], &parts.hosts[host]);
         let gone = old.hash.wrapping_add(parts.scenes[state.scene].hash);
         let sum = new.hash.wrapping_add(parts.scenes[scene].hash).wrapping_sub(gone);
+        let stirs = [
+            (old.outline != new.outline, Watch::outline(NodeId(node as u64))),
+            (old.hash != new.hash, Watch::host(NodeId(node as u64))),
+            (parts.scenes[state.scene].ambients != parts.scenes[scene].ambients, Watch::ALL_HOSTS),
+        ];
         let change = Change {
             host: (host != state.hosts[node]).then_some(host),
             scene: (scene != state.scene).then_some(scene),
             sum: [sum as u64, (sum >> 64) as u64],
-            has_new_outline: old.outline != new.outline,
+            stirs: Watch(stirs.into_iter().filter(|it| it.0).fold(0, |all, it| all | it.1.0)),
             has_new_disk: old.shown != new.shown,
             sent: sent.add(after.network.iter().map(|envelope| self.pack_envelope(envelope))),
             wrong_answers: Violated(after.violated.0 & ANSWERS.0),
