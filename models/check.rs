@@ -9,7 +9,8 @@ pub mod repair;
 use crate::SOURCES;
 use crate::clock::Instant;
 use crate::explore::{
-    Checkpoint, CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Spill, SpillError, Stopped, Team, explore_in_team, explore_kept, explore_spilled,
+    Checkpoint, CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Spill, SpillError,
+    Stopped, Team, explore_in_team, explore_kept, explore_spilled,
 };
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::world::{Action, ClusterModel, Kind, ModelError};

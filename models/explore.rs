@@ -128,7 +128,8 @@ impl<A> Exploration<A> {
     /// The same exploration with other values for its actions.
     pub fn map<B>(self, action: impl Fn(A) -> B) -> Exploration<B> {
         let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = self;
-        let trace = |(property, trace): (_, Vec<A>)| (property, trace.into_iter().map(&action).collect());
+        let trace =
+            |(property, trace): (_, Vec<A>)| (property, trace.into_iter().map(&action).collect());
         let refuted = refuted.into_iter().map(trace).collect();
         Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept }
     }

@@ -174,7 +174,8 @@ impl<'a, S: Space> Search<'a, S> {
 
     fn start(&mut self) -> Layer<S> {
         let initial = self.space.initial();
-        let (index, _) = self.ledger.visited.insert(self.space.fingerprint(&initial) as u64, u32::MAX, 0);
+        let (index, _) =
+            self.ledger.visited.insert(self.space.fingerprint(&initial) as u64, u32::MAX, 0);
         let layer = vec![(index, initial)];
         self.ledger.layer_end = 1;
         let judged = self.judge(&layer);

@@ -155,7 +155,8 @@ fn exploration<S: Space>(
     stopped: Option<Stopped>,
     elapsed: Duration,
 ) -> Exploration<S::Action> {
-    let trace = |(property, path): (Property, paths::Path)| (property, paths::actions(space, &path));
+    let trace =
+        |(property, path): (Property, paths::Path)| (property, paths::actions(space, &path));
     Exploration {
         progress: ledger.progress(space.bytes()),
         stopped,
@@ -187,7 +188,10 @@ impl Worker<'_> {
     }
 
     /// Sends a value to each worker, and returns what each has sent to this one.
-    fn swap<T: Serialize, U: DeserializeOwned>(&mut self, values: &[T]) -> Result<Vec<U>, SpillError> {
+    fn swap<T: Serialize, U: DeserializeOwned>(
+        &mut self,
+        values: &[T],
+    ) -> Result<Vec<U>, SpillError> {
         let parcels = self.exchange(values.iter().map(shelf::encode).collect())?.into_iter();
         let decode = |(worker, parcel): (usize, Vec<u8>)| {
             postcard::from_bytes(&parcel).map_err(|_| SpillError::Stranger(worker))
@@ -204,7 +208,11 @@ impl Worker<'_> {
     fn heed_limits(&mut self) -> Result<(), Halt> {
         let met = self.limits.met(&self.progress, 0, self.began.elapsed());
         let met = met.or_else(|| (!(self.report)(&self.progress)).then_some(Stopped::Interrupted));
-        self.gather(&met)?.into_iter().flatten().next().map_or(Ok(()), |met| Err(Halt::Stopped(met)))
+        self.gather(&met)?
+            .into_iter()
+            .flatten()
+            .next()
+            .map_or(Ok(()), |met| Err(Halt::Stopped(met)))
     }
 
     /// The newest checkpoint that all workers have.

@@ -78,7 +78,8 @@ impl ClusterModel {
                 continue;
             }
             let configuration = self.with_down(state, down);
-            for Question { property, key } in self.unanswered_from(configuration, &questions, known) {
+            for Question { property, key } in self.unanswered_from(configuration, &questions, known)
+            {
                 if unanswered.iter().all(|first| first.property != property) {
                     unanswered.push(Unanswered { property, key, down: members(down) });
                 }
@@ -163,7 +164,12 @@ impl ClusterModel {
     }
 
     /// The questions that cannot be answered from a configuration.
-    fn unanswered_from(&self, start: State, questions: &[Question], known: &mut Known) -> Vec<Question> {
+    fn unanswered_from(
+        &self,
+        start: State,
+        questions: &[Question],
+        known: &mut Known,
+    ) -> Vec<Question> {
         let mut walked = vec![self.name_of(&start)];
         let mut here = start.clone();
         while !known.has(walked[walked.len() - 1]) {

@@ -18,38 +18,44 @@ use std::sync::Arc;
 
 impl ClusterModel {
     pub(super) fn node_actions(&self, state: &State, actions: &mut Vec<Action>) {
-        let left = self.faults().left(state.spent);
-        for (index, host) in state.nodes.iter().enumerate() {
-            let node = NodeId(index as u64);
-            for &timer in &host.timers {
-                let premature = self.is_premature(state, node, timer);
-                let may = !premature || left[Fault::Timeout] > 0;
-                if may && self.can_matter(state, node, timer) {
-                    actions.push(Action::Fire { node, timer, premature });
-                }
-            }
-            match host.process {
-                Process::Up(_) if left[Fault::Crash] > 0 && !self.tells_mark(state, node) => {
-                    actions.push(Action::Crash(node));
-                }
-                Process::Up(_) => {}
-                Process::Down(_) => actions.push(Action::Recover(node)),
-            }
-            if host.disk().has_buffered() && !self.faults().unnoticed {
-                actions.push(Action::Flush(node));
-            }
-            if left[Fault::DiskLoss] > 0 && host.disk().next(None).is_some() {
-                actions.push(Action::LoseDisk(node));
-            }
-            if host.disk().is_full {
-                actions.push(Action::MakeRoom(node));
-            } else if left[Fault::FullDisk] > 0 && host.up().is_some() {
-                actions.push(Action::Fill(node));
+        let nodes = (0..state.nodes.len() as u64).map(NodeId);
+        nodes.for_each(|node| self.actions_of(state, node, actions));
+        self.partitions(state, actions);
+    }
+
+    pub(super) fn actions_of(&self, state: &State, node: NodeId, actions: &mut Vec<Action>) {
+        let (left, host) = (self.faults().left(state.spent), state.host(node));
+        for &timer in &host.timers {
+            let premature = self.is_premature(state, node, timer);
+            let may = !premature || left[Fault::Timeout] > 0;
+            if may && self.can_matter(state, node, timer) {
+                actions.push(Action::Fire { node, timer, premature });
             }
         }
+        match host.process {
+            Process::Up(_) if left[Fault::Crash] > 0 && !self.tells_mark(state, node) => {
+                actions.push(Action::Crash(node));
+            }
+            Process::Up(_) => {}
+            Process::Down(_) => actions.push(Action::Recover(node)),
+        }
+        if host.disk().has_buffered() && !self.faults().unnoticed {
+            actions.push(Action::Flush(node));
+        }
+        if left[Fault::DiskLoss] > 0 && host.disk().next(None).is_some() {
+            actions.push(Action::LoseDisk(node));
+        }
+        if host.disk().is_full {
+            actions.push(Action::MakeRoom(node));
+        } else if left[Fault::FullDisk] > 0 && host.up().is_some() {
+            actions.push(Action::Fill(node));
+        }
+    }
+
+    pub(super) fn partitions(&self, state: &State, actions: &mut Vec<Action>) {
         if state.far_side != 0 {
             actions.push(Action::Heal);
-        } else if left[Fault::Partition] > 0 {
+        } else if self.faults().left(state.spent)[Fault::Partition] > 0 {
             // n0 is always on the near side. Otherwise each partition would be tried twice.
             let sets = (1..1u8 << state.nodes.len()).filter(|set| set & 1 == 0);
             actions.extend(sets.map(Action::Partition));

@@ -95,7 +95,12 @@ impl ClusterModel {
 
 /// Offers what can happen to a message that can arrive now, or cannot.
 #[inline(always)]
-pub(super) fn fates(arrives: bool, is_orphan: bool, left: FaultCounts, mut offer: impl FnMut(Kind)) {
+pub(super) fn fates(
+    arrives: bool,
+    is_orphan: bool,
+    left: FaultCounts,
+    mut offer: impl FnMut(Kind),
+) {
     if arrives {
         offer(Kind::Deliver);
     }

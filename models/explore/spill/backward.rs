@@ -76,17 +76,21 @@ fn ask_for_successors<S: Space>(
     for (round, reaches) in reaches.iter_mut().enumerate() {
         worker.heed_limits()?;
         let (number, mut outbox) = (round * workers + worker.team.index(), Outbox::new(workers));
-        Chunk::read(&layer.paths, &worker.folder, round)?.states(space, depth, |place, _, state| {
-            reaches.push(space.agreement(state) != Agreement::Apart);
-            if !reaches[place] && !ledger.runs.is_empty() {
-                space.successors(state, &mut Marks::default(), &mut |action, after| {
-                    if !space.is_fault(action) {
-                        outbox.ask(space.fingerprint(after), Ticket::new(number, place, 0, 0));
-                    }
-                });
-            }
-            Continue(())
-        });
+        Chunk::read(&layer.paths, &worker.folder, round)?.states(
+            space,
+            depth,
+            |place, _, state| {
+                reaches.push(space.agreement(state) != Agreement::Apart);
+                if !reaches[place] && !ledger.runs.is_empty() {
+                    space.successors(state, &mut Marks::default(), &mut |action, after| {
+                        if !space.is_fault(action) {
+                            outbox.ask(space.fingerprint(after), Ticket::new(number, place, 0, 0));
+                        }
+                    });
+                }
+                Continue(())
+            },
+        );
         inbox.swap(worker, outbox)?;
     }
     inbox.answer(worker, &ledger.runs, Reply::AllOfKnown, |ticket| {

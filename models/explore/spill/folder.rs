@@ -62,7 +62,8 @@ impl Folder {
     }
 
     fn names(&self) -> Result<Vec<String>, SpillError> {
-        let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into());
+        let name =
+            |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into());
         let names = fs::read_dir(&self.path).and_then(|entries| entries.map(name).collect());
         names.map_err(io("read", &self.path))
     }

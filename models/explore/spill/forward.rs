@@ -2,7 +2,7 @@
 
 use super::backward::Sweep;
 use super::ledger::{Counts, Findings, Layer, Ledger, Phase};
-use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
+use super::owner::{Inbox, Outbox, Recent, Reply, Ticket, place_and_action};
 use super::paths::{CHUNK, Chunk, MOST_ACTIONS, Path};
 use super::shelf::{Shelf, Writer, encode};
 use super::{Halt, SpillError, Worker};
@@ -14,13 +14,11 @@ use std::ops::ControlFlow;
 pub(super) struct Explorer<'a, S> {
     space: &'a S,
     known: Known,
-    /// Fingerprints that this worker has asked about, each at the place of its upper bits. It need not ask again: the
-    /// first question had the earlier ticket. This saves about half of all questions.
-    recent: Vec<u64>,
+    recent: Recent,
 }
 
-/// A multiple of the number of buckets, so that the place in `recent` includes the bucket.
-const RECENT: usize = 1 << 17;
+/// The steps that are collected before [`Recent`] looks at them.
+const STEPS_AT_A_TIME: usize = 256;
 
 /// What a worker has found in a chunk.
 #[derive(Default, Serialize, Deserialize)]
@@ -48,7 +46,7 @@ type Winners = Vec<Vec<u32>>;
 
 impl<'a, S: Space> Explorer<'a, S> {
     pub(super) fn new(space: &'a S, known: Known) -> Self {
-        Explorer { space, known, recent: vec![0; RECENT] }
+        Explorer { space, known, recent: Recent::default() }
     }
 
     /// Makes the layer and the run of the initial state.
@@ -87,7 +85,8 @@ impl<'a, S: Space> Explorer<'a, S> {
             return Ok(());
         };
         let (run, winners) = sift(worker, ledger, depth, inbox, &mut counts)?;
-        let next = next_layer(worker, ledger, winners, Counts { depth: depth as u32 + 1, ..counts })?;
+        let next =
+            next_layer(worker, ledger, winners, Counts { depth: depth as u32 + 1, ..counts })?;
         ledger.findings.clone_from(findings);
         let converges = findings.open.contains(&Property::Converges);
         if next.states > 0 {
@@ -116,14 +115,17 @@ impl<'a, S: Space> Explorer<'a, S> {
         ledger: &Ledger,
         findings: &Findings,
     ) -> Result<Counts, Halt> {
-        let parents = findings.refuted.iter().map(|(_, path)| &path[..path.len().saturating_sub(1)]);
+        let parents =
+            findings.refuted.iter().map(|(_, path)| &path[..path.len().saturating_sub(1)]);
         let last = parents.fold(&findings.marked_at[..], |a, b| {
             std::cmp::max_by_key(a, b, |path| (path.len(), *path))
         });
         let level = Level { depth: last.len(), last: Some(last) };
         let mut counts = ledger.layers[level.depth].before;
-        self.recent.fill(0);
-        if let Some(inbox) = self.expand(worker, ledger, level, &mut counts, &mut findings.clone())? {
+        self.recent = Recent::default();
+        if let Some(inbox) =
+            self.expand(worker, ledger, level, &mut counts, &mut findings.clone())?
+        {
             sift(worker, ledger, level.depth, inbox, &mut counts)?;
         }
         Ok(counts)
@@ -168,7 +170,7 @@ impl<'a, S: Space> Explorer<'a, S> {
     ) -> News {
         let Explorer { space, known, recent } = self;
         let (mut news, mut marks, mut open) = (News::default(), Marks::default(), open.to_vec());
-        let converges = open.contains(&Property::Converges);
+        let (converges, mut steps) = (open.contains(&Property::Converges), Vec::new());
         chunk.states(*space, level.depth, |place, path, state| {
             if level.last.is_some_and(|last| path > last) {
                 return ControlFlow::Break(());
@@ -185,25 +187,31 @@ impl<'a, S: Space> Explorer<'a, S> {
             space.successors(state, &mut marks, &mut |action, after| {
                 let (fingerprint, kind) = (space.fingerprint(after), space.kind(action));
                 news.steps.count(kind, false);
-                let slot = &mut recent[(fingerprint >> 64) as usize % RECENT];
-                if std::mem::replace(slot, fingerprint as u64) != fingerprint as u64 {
-                    outbox.ask(fingerprint, Ticket::new(number, place, index, kind));
-                }
+                steps.push((fingerprint, Ticket::new(number, place, index, kind)));
                 index += 1;
             });
+            if steps.len() >= STEPS_AT_A_TIME {
+                recent.ask(&mut steps, outbox);
+            }
             news.has_too_many_actions |= index > MOST_ACTIONS;
             if marks != before {
                 news.marks.push((marks, path.to_vec()));
             }
             known.gave_up().map_or(ControlFlow::Continue(()), |_| ControlFlow::Break(()))
         });
+        recent.ask(&mut steps, outbox);
         News { known: known.len() as u64, gave_up: known.gave_up(), ..news }
     }
 }
 
 impl News {
     /// News must be added in the order of their chunks: the first violation is then that of the search in memory.
-    fn add_to(self, counts: &mut Counts, findings: &mut Findings, wanted: Marks) -> Result<(), Halt> {
+    fn add_to(
+        self,
+        counts: &mut Counts,
+        findings: &mut Findings,
+        wanted: Marks,
+    ) -> Result<(), Halt> {
         for (property, path) in self.refuted {
             if findings.open.contains(&property) {
                 findings.open.retain(|open| *open != property);

@@ -31,7 +31,9 @@ pub(super) enum Phase {
     Forward,
     Backward(Sweep),
     /// If the space is not exhausted, every property is refuted.
-    Done { is_exhausted: bool },
+    Done {
+        is_exhausted: bool,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -75,7 +77,11 @@ impl Ledger {
             layers: Vec::new(),
             runs: Vec::new(),
             counts: Counts::default(),
-            findings: Findings { open: asked.to_vec(), refuted: Vec::new(), marked_at: Path::new() },
+            findings: Findings {
+                open: asked.to_vec(),
+                refuted: Vec::new(),
+                marked_at: Path::new(),
+            },
             exchanged_bytes: 0,
             elapsed: Duration::ZERO,
         }

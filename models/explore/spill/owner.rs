@@ -70,6 +70,37 @@ impl Outbox {
     }
 }
 
+/// Fingerprints that a worker has asked about, each at the place of its upper bits. It need not ask again: the first
+/// question had the earlier ticket. This saves about half of all questions.
+pub(super) struct Recent(Vec<u64>);
+
+/// A multiple of the number of buckets, so that a place includes the bucket.
+const RECENT: usize = 1 << 15;
+
+impl Recent {
+    /// Asks about those of `steps` that are not recent, and clears them. The first loop has no branch, so that the
+    /// processor waits for many places at a time.
+    pub(super) fn ask(&mut self, steps: &mut Vec<(u128, Ticket)>, outbox: &mut Outbox) {
+        let mut kept = 0;
+        for place in 0..steps.len() {
+            let step @ (fingerprint, _) = steps[place];
+            let slot = &mut self.0[(fingerprint >> 64) as usize % RECENT];
+            steps[kept] = step;
+            kept += usize::from(std::mem::replace(slot, fingerprint as u64) != fingerprint as u64);
+        }
+        steps
+            .drain(..)
+            .take(kept)
+            .for_each(|(fingerprint, ticket)| outbox.ask(fingerprint, ticket));
+    }
+}
+
+impl Default for Recent {
+    fn default() -> Recent {
+        Recent(vec![0; RECENT])
+    }
+}
+
 /// Which tickets an owner sends back.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reply {

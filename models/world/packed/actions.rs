@@ -10,27 +10,22 @@ use dynamo_protocol::ids::NodeId;
 
 impl Packed {
     /// The same as [`ClusterModel::actions`].
-    pub(super) fn offer(&self, caches: &mut Caches, state: &PackedState, actions: &mut Vec<PackedAction>) {
+    pub(super) fn offer(
+        &self,
+        caches: &mut Caches,
+        state: &PackedState,
+        actions: &mut Vec<PackedAction>,
+    ) {
         if self.model.is_reduced()
             && let Some(action) = self.model.ample(&self.unpack(state))
         {
             return actions.push(self.pack_action(action));
         }
         let scene = &self.parts.scenes[state.scene];
-        let (mut outlines, mut up, mut has_chores) = (0_u128, 0_u32, false);
-        for (node, host) in self.hosts(state).enumerate() {
-            outlines = outlines.wrapping_add(host.outline);
-            up |= u32::from(host.is_up) << node;
-            has_chores |= !host.chores.is_empty();
-        }
-
-        let is_quiet = spread(state.network.is_empty().into());
-        let read = outlines.wrapping_add(scene.hash).wrapping_add(is_quiet);
-        let ask = || self.ask(&mut caches.actions, state, &ClusterModel::client_actions);
-        let list = caches.client_actions.answer(read, ask);
-        actions.extend_from_slice(caches.actions.get(list));
+        let up = self.hosts(state).enumerate().map(|(node, host)| u32::from(host.is_up) << node);
+        let up: u32 = up.sum();
+        self.client_actions(caches, state, scene, up, actions);
         self.orders(caches, state, scene, actions);
-
         let mut topics = 0;
         for letter in &state.network {
             topics |= self.parts.envelopes[letter.number].topics;
@@ -40,15 +35,50 @@ impl Packed {
                 actions.push(PackedAction { kind, node: letter.to(), number: letter.number });
             });
         }
+        let faults = scene.faults.wrapping_add(up.into());
+        for (node, host) in (0..).map(NodeId).zip(self.hosts(state)) {
+            let topics = topics & host.interests;
+            let outlines = self.outlines(state, host.looks_at);
+            let terms = [outlines, faults, spread(topics), self.work(caches, state, scene, node)];
+            let rule = |model: &ClusterModel, state: &State, actions: &mut Vec<Action>| {
+                model.actions_of(state, node, actions);
+            };
+            let mut ask = || self.ask(&mut caches.actions, state, &rule);
+            let read = terms.into_iter().fold(u128::from(node.0) << 64, u128::wrapping_add);
+            let is_exact = topics >> OTHER_TOPICS == 0;
+            let list = if is_exact { caches.node_actions.answer(read, ask) } else { ask() };
+            caches.actions.copy(list, actions);
+        }
+        let ask = || self.ask(&mut caches.actions, state, &ClusterModel::partitions);
+        let list = caches.partitions.answer(scene.faults, ask);
+        caches.actions.copy(list, actions);
+    }
 
-        let work = if has_chores { self.work(caches, state, scene) } else { 0 };
-        let terms = [outlines, scene.faults, spread(topics), work];
-        let mut ask = || self.ask(&mut caches.actions, state, &ClusterModel::node_actions);
-        let list = match topics >> OTHER_TOPICS {
-            0 => caches.node_actions.answer(terms.into_iter().fold(0, u128::wrapping_add), ask),
-            _ => ask(),
-        };
-        actions.extend_from_slice(caches.actions.get(list));
+    /// Clients read the scene, which nodes are up, those that they wait for, and whether the network is empty.
+    fn client_actions(
+        &self,
+        caches: &mut Caches,
+        state: &PackedState,
+        scene: &Scene,
+        up: u32,
+        actions: &mut Vec<PackedAction>,
+    ) {
+        let rest = key([state.scene, up, state.network.is_empty().into(), 0]);
+        let read = self.outlines(state, scene.awaited).wrapping_add(rest);
+        let ask = || self.ask(&mut caches.actions, state, &ClusterModel::client_actions);
+        let list = caches.client_actions.answer(read, ask);
+        caches.actions.copy(list, actions);
+    }
+
+    /// The sum of the outlines of a set of nodes.
+    #[inline(always)]
+    fn outlines(&self, state: &PackedState, mut nodes: u8) -> u128 {
+        let mut sum = 0_u128;
+        while let Some(&host) = state.hosts.get(nodes.trailing_zeros() as usize) {
+            sum = sum.wrapping_add(self.parts.hosts[host].outline);
+            nodes &= nodes - 1;
+        }
+        sum
     }
 
     /// An order reads the operator's place in its script, and the contact.
@@ -68,25 +98,19 @@ impl Packed {
             };
             let list =
                 caches.orders.answer(key(read), || self.ask(&mut caches.actions, state, &rule));
-            actions.extend_from_slice(caches.actions.get(list));
+            caches.actions.copy(list, actions);
         }
     }
 
-    /// The sum of the hashes of all timers that have work.
-    fn work(&self, caches: &mut Caches, state: &PackedState, scene: &Scene) -> u128 {
-        let mut sum = 0_u128;
-        for (node, host) in self.hosts(state).enumerate() {
-            for (place, &(timer, hash, peer)) in (0..).zip(&host.chores) {
-                // A node can have heard of a peer that the model does not have.
-                let Some(&other) = state.hosts.get(peer.0 as usize) else { continue };
-                let read = [state.hosts[node], place, other, scene.ambients[peer.0 as usize]];
-                let ask = || {
-                    let state = self.unpack_without_network(state);
-                    self.model.has_work(&state, NodeId(node as u64), timer)
-                };
-                if caches.has_work.answer(key(read), ask) {
-                    sum = sum.wrapping_add(hash);
-                }
+    /// The sum of the hashes of a node's timers that have work.
+    #[inline(always)]
+    fn work(&self, caches: &mut Caches, state: &PackedState, scene: &Scene, node: NodeId) -> u128 {
+        let (host, mut sum) = (state.hosts[node.0 as usize], 0_u128);
+        for (place, &(timer, hash, peer)) in (0..).zip(&self.parts.hosts[host].chores) {
+            let read = [host, place, state.hosts[peer.0 as usize], scene.ambients[peer.0 as usize]];
+            let ask = || self.model.has_work(&self.unpack_without_network(state), node, timer);
+            if caches.has_work.answer(key(read), ask) {
+                sum = sum.wrapping_add(hash);
             }
         }
         sum

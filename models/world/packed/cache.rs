@@ -1,13 +1,12 @@
 //! The cached answers of the model. Each thread has its own, so that none waits for another.
 
-use super::{PackedAction, PackedState};
 use super::parts::Letter;
 use super::steps::Change;
+use super::{PackedAction, PackedState};
 use crate::world::Violated;
-use hashbrown::HashTable;
 use std::cell::Cell;
 use std::ops::Range;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 /// A question as 128 bits: up to four numbers of parts, or a sum of their hashes.
 pub(super) type Key = u128;
@@ -21,7 +20,13 @@ pub(super) fn spread(number: u128) -> u128 {
     number.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645)
 }
 
-pub(super) struct Cache<A>(HashTable<([u64; 2], A)>);
+/// A hash table with linear probing. A search waits mostly for memory, and this table reads one place where a Swiss table
+/// reads two, one after the other.
+pub(super) struct Cache<A> {
+    /// Their number is a power of two, and at least half of them are empty.
+    slots: Vec<Option<([u64; 2], A)>>,
+    answers: usize,
+}
 
 /// A full cache is cleared.
 const MOST_ANSWERS: usize = 1 << 22;
@@ -29,11 +34,34 @@ const MOST_ANSWERS: usize = 1 << 22;
 impl<A: Copy> Cache<A> {
     #[inline(always)]
     pub(super) fn answer(&mut self, key: Key, ask: impl FnOnce() -> A) -> A {
-        let key = [key as u64, (key >> 64) as u64];
-        match self.0.find(hash(key), |(other, _)| *other == key) {
-            Some((_, answer)) => *answer,
+        let key = halves(key);
+        match self.slots[self.place(key)] {
+            Some((_, answer)) => answer,
             None => self.learn(key, ask),
         }
+    }
+
+    /// Lets the processor fetch the place of a key, while it goes on with other work.
+    #[inline(always)]
+    pub(super) fn prefetch(&self, key: Key) {
+        std::hint::black_box(self.slots[self.first_place(halves(key))].map(|(key, _)| key[0]));
+    }
+
+    #[inline(always)]
+    fn first_place(&self, [low, high]: [u64; 2]) -> usize {
+        let [low, high] = [low ^ 0x243f_6a88_85a3_08d3, high ^ 0x9e37_79b9_7f4a_7c15];
+        let [low, high] = halves(u128::from(low) * u128::from(high));
+        ((low ^ high).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize & (self.slots.len() - 1)
+    }
+
+    /// The slot of a key, or the empty one that it would take.
+    #[inline(always)]
+    fn place(&self, key: [u64; 2]) -> usize {
+        let mut place = self.first_place(key);
+        while self.slots[place].as_ref().is_some_and(|(other, _)| *other != key) {
+            place = (place + 1) & (self.slots.len() - 1);
+        }
+        place
     }
 
     #[cold]
@@ -46,22 +74,26 @@ impl<A: Copy> Cache<A> {
 
     #[inline(never)]
     fn keep(&mut self, key: [u64; 2], answer: A) {
-        if self.0.len() >= MOST_ANSWERS {
-            self.0.clear();
+        if self.answers >= MOST_ANSWERS {
+            *self = Cache::default();
+        } else if 2 * (self.answers + 1) > self.slots.len() {
+            let larger = Cache { slots: vec![None; (2 * self.slots.len()).max(64)], answers: 0 };
+            let old = std::mem::replace(self, larger).slots.into_iter().flatten();
+            old.for_each(|(key, answer)| self.keep(key, answer));
         }
-        self.0.insert_unique(hash(key), (key, answer), |(key, _)| hash(*key));
+        let place = self.place(key);
+        self.slots[place] = Some((key, answer));
+        self.answers += 1;
     }
 }
 
-fn hash([low, high]: [u64; 2]) -> u64 {
-    let product =
-        u128::from(low ^ 0x243f_6a88_85a3_08d3) * u128::from(high ^ 0x9e37_79b9_7f4a_7c15);
-    product as u64 ^ (product >> 64) as u64
+pub(super) fn halves(number: u128) -> [u64; 2] {
+    [number as u64, (number >> 64) as u64]
 }
 
-impl<A> Default for Cache<A> {
+impl<A: Copy> Default for Cache<A> {
     fn default() -> Self {
-        Cache(HashTable::new())
+        Cache { slots: vec![None; 2], answers: 0 }
     }
 }
 
@@ -72,11 +104,17 @@ pub(super) struct List(u32, u32);
 /// Many short lists in one vector.
 pub(super) struct Lists<T>(Vec<T>);
 
-impl<T> Lists<T> {
+impl<T: Copy> Lists<T> {
     pub(super) fn add(&mut self, items: impl IntoIterator<Item = T>) -> List {
         let start = self.0.len() as u32;
         self.0.extend(items);
         List(start, self.0.len() as u32)
+    }
+
+    /// Most lists are empty or short, so this calls no `memcpy`.
+    #[inline(always)]
+    pub(super) fn copy(&self, list: List, to: &mut Vec<T>) {
+        self.get(list).iter().for_each(|item| to.push(*item));
     }
 
     pub(super) fn get(&self, List(start, end): List) -> &[T] {
@@ -97,6 +135,7 @@ pub(super) struct Caches {
     pub(super) client_actions: Cache<List>,
     pub(super) orders: Cache<List>,
     pub(super) node_actions: Cache<List>,
+    pub(super) partitions: Cache<List>,
     pub(super) actions: Lists<PackedAction>,
     pub(super) has_work: Cache<bool>,
     /// `None` if the change reads the scene, and stands in `changes_in_scene`.
@@ -120,7 +159,7 @@ const SHARDS: usize = 64;
 /// The caches of a thread begin anew when their lists have so many items.
 const MOST_ITEMS: usize = 1 << 26;
 
-pub(super) struct Shards(Vec<Mutex<Caches>>);
+pub(super) struct Shards([LazyLock<Box<Mutex<Caches>>>; SHARDS]);
 
 impl Shards {
     /// Caches that no other thread uses now; if possible those that this thread had last.
@@ -143,6 +182,6 @@ impl Shards {
 
 impl Default for Shards {
     fn default() -> Self {
-        Shards((0..SHARDS).map(|_| Mutex::default()).collect())
+        Shards(std::array::from_fn(|_| LazyLock::default()))
     }
 }

@@ -14,7 +14,8 @@ impl Packed {
             whole.violated
         };
         // `unique-dots` also reads the messages.
-        let is_of_disks = |it: Property| it.subject() == Subject::Stores && it != Property::UniqueDots;
+        let is_of_disks =
+            |it: Property| it.subject() == Subject::Stores && it != Property::UniqueDots;
         let read = self.shown(state).wrapping_add(self.parts.scenes[state.scene].ghost);
         let violated = caches.stores.answer(read, || judge(&is_of_disks));
         match self.asks_unique_dots && self.dots_may_clash(state) {
@@ -32,11 +33,12 @@ impl Packed {
     /// Judges `no-resurrection` after a step, and records what is gone now.
     pub(super) fn judge_resurrection(&self, caches: &mut Caches, state: &mut PackedState) {
         let old = self.parts.scenes[state.scene].hash;
-        let (scene, holds) = caches.resurrections.answer(self.shown(state).wrapping_add(old), || {
-            let mut whole = self.unpack_without_network(state);
-            let holds = self.model.no_resurrection(&mut whole);
-            (self.pack_scene(&whole), holds)
-        });
+        let (scene, holds) =
+            caches.resurrections.answer(self.shown(state).wrapping_add(old), || {
+                let mut whole = self.unpack_without_network(state);
+                let holds = self.model.no_resurrection(&mut whole);
+                (self.pack_scene(&whole), holds)
+            });
         state.scene = scene;
         state.sum = state.sum.wrapping_sub(old).wrapping_add(self.parts.scenes[scene].hash);
         state.violated.judge(Property::NoResurrection, holds);

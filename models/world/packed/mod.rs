@@ -157,6 +157,7 @@ impl Space for Packed {
         let (mut actions, mut after) = std::mem::take(&mut caches.scratch);
         actions.clear();
         self.offer(&mut caches, state, &mut actions);
+        actions.iter().for_each(|action| self.prefetch(&caches, state, *action));
         for action in &actions {
             self.go(&mut caches, &mut after, state, *action, marks);
             meet(action, &mut after);

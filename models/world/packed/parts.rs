@@ -1,6 +1,6 @@
 //! Gives numbers to the parts of states, and keeps with each part what is often asked about it.
 
-use super::reads::{self, Watch};
+use super::reads::{self, Topic, Watch};
 use super::{Packed, PackedAction, PackedState};
 use crate::scenario::{FaultCounts, MAX_NODES, Subject};
 use crate::seal::{Sealed, long_fingerprint};
@@ -30,6 +30,10 @@ pub(super) struct HostPart {
     pub(super) shown: u128,
     pub(super) dots: Dots,
     pub(super) is_up: bool,
+    /// The topics that its timers ask about, as a set of bits.
+    pub(super) interests: u128,
+    /// The set of nodes whose outlines its actions depend on.
+    pub(super) looks_at: u8,
     /// The timers that fire only if there is work, each with its hash and the peer that the work depends on.
     pub(super) chores: Vec<(Timer, u128, NodeId)>,
     pub(super) host: Sealed<Host>,
@@ -75,6 +79,8 @@ pub(super) struct Scene {
     pub(super) ghost: u128,
     /// For each node, its time and its fresh epoch as one number.
     pub(super) ambients: [u32; MAX_NODES as usize],
+    /// The set of nodes that clients wait for.
+    pub(super) awaited: u8,
     pub(super) run: Sealed<Run>,
     pub(super) spent: FaultCounts,
     pub(super) left: FaultCounts,
@@ -190,7 +196,7 @@ impl Packed {
     pub(super) fn pack_host(&self, node: usize, host: &Sealed<Host>) -> u32 {
         let hash = long_fingerprint(&(node, host));
         self.parts.hosts.number(hash, || {
-            let shown = self.model.disk(host);
+            let (shown, nodes) = (self.model.disk(host), self.model.scenario().cluster.nodes);
             let chore = |&timer: &Timer| {
                 let peer = reads::peer_of_chore(NodeId(node as u64), timer)?;
                 Some((timer, long_fingerprint(&(node, timer)), peer))
@@ -201,6 +207,8 @@ impl Packed {
                 shown: long_fingerprint(&(node, &shown)),
                 dots: Dots::of(&shown.dots),
                 is_up: host.up().is_some(),
+                interests: self.topics(reads::interests(NodeId(node as u64), host, nodes)),
+                looks_at: if reads::looks_at_all(host) { (1 << nodes) - 1 } else { 1 << node },
                 chores: host.timers.iter().filter_map(chore).collect(),
                 host: host.clone(),
             }
@@ -209,18 +217,24 @@ impl Packed {
 
     pub(super) fn pack_envelope(&self, envelope: &Sealed<Envelope>) -> Letter {
         let hash = long_fingerprint(envelope);
-        let number = self.parts.envelopes.number(hash, || {
-            let number = |topic| self.parts.topics.number(long_fingerprint(&topic), || ());
-            let numbers = reads::topics(envelope).into_iter().map(number);
-            EnvelopePart {
-                hash,
-                topics: numbers.fold(0, |set, number| set | 1 << number.min(OTHER_TOPICS)),
-                dots: self.model.in_flight(envelope, Dots::of),
-                envelope: envelope.clone(),
-            }
+        let number = self.parts.envelopes.number(hash, || EnvelopePart {
+            hash,
+            topics: self.topics(reads::topics(envelope)),
+            dots: self.model.in_flight(envelope, Dots::of),
+            envelope: envelope.clone(),
         });
         let ends = (envelope.from.0 << 4 | envelope.to.0) as u8;
-        Letter { number, watches: reads::watches(&self.model, envelope), ends, is_orphan: envelope.orphan }
+        Letter {
+            number,
+            watches: reads::watches(&self.model, envelope),
+            ends,
+            is_orphan: envelope.orphan,
+        }
+    }
+
+    fn topics(&self, topics: Vec<Topic>) -> u128 {
+        let number = |topic| self.parts.topics.number(long_fingerprint(&topic), || ());
+        topics.into_iter().map(number).fold(0, |set, number| set | 1 << number.min(OTHER_TOPICS))
     }
 
     pub(super) fn pack_scene(&self, state: &State) -> u32 {
@@ -232,11 +246,13 @@ impl Packed {
                 let ambient = self.model.ambient(state, NodeId(node));
                 *number = (ambient.stamp.0 << 16 | ambient.epoch.0) as u32;
             }
+            let waiting = run.clients.iter().flat_map(|client| &client.waiting);
             Scene {
                 hash,
                 faults: long_fingerprint(&(spent, far_side)),
                 ghost: long_fingerprint(&run.ghost),
                 ambients,
+                awaited: waiting.fold(0, |set, waiting| set | 1 << waiting.node.0),
                 run: run.clone(),
                 spent: *spent,
                 left: self.model.faults().left(*spent),

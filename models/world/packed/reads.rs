@@ -9,7 +9,7 @@ use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use std::hash::Hash;
 
-/// What `client_actions` and `node_actions` read of a host, but for `has_work`.
+/// What `client_actions` and `actions_of` read of a host, but for `has_work`.
 pub(super) fn outline(host: &Host) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
@@ -19,7 +19,12 @@ pub(super) fn outline(host: &Host) -> impl Hash {
     (requests, &host.timers, disk.has_buffered(), disk.is_full, disk.records().next().is_some())
 }
 
-/// `node_actions` asks of the network only whether some message has a topic.
+/// Whether `actions_of` a host reads the outlines of other hosts, and not only whether they are up.
+pub(super) fn looks_at_all(host: &Host) -> bool {
+    host.up().is_some_and(|node| node.pending().any(|id| node.is_forwarded(id)))
+}
+
+/// `actions_of` asks of the network only whether some message has a topic.
 #[derive(Hash)]
 pub(super) enum Topic {
     Request(RequestId),
@@ -30,6 +35,10 @@ pub(super) enum Topic {
     DiesFor(NodeId),
 }
 
+fn exchange(one: NodeId, other: NodeId) -> Topic {
+    Topic::Exchange([one.min(other), one.max(other)])
+}
+
 pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
     let Envelope { from, to, ref message, .. } = *envelope;
     let is_marked = matches!(message, Message::AnyLayout(AnyLayout::Marked { .. }));
@@ -37,10 +46,23 @@ pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
     topics.extend([from, to].into_iter().filter(|_| is_gossip(message)).map(Topic::Gossip));
     topics.extend([from, to].into_iter().filter(|_| is_mark(message)).map(Topic::Mark));
     topics.extend(is_marked.then_some(Topic::MarkedBy(from)));
-    topics.extend(is_exchange(message).then_some(Topic::Exchange([from.min(to), from.max(to)])));
+    topics.extend(is_exchange(message).then(|| exchange(from, to)));
     let reapers = (0..u8::BITS.into()).map(NodeId).filter(|reaper| envelope.dies_for(*reaper));
     topics.extend(reapers.map(Topic::DiesFor));
     topics
+}
+
+/// The topics that `actions_of` a host asks about, in a cluster of so many nodes.
+pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
+    let of_timer = |timer: &Timer| match *timer {
+        Timer::Request(id) | Timer::Straggler(id) => vec![Topic::Request(id), Topic::Gossip(node)],
+        Timer::Verify => vec![Topic::Mark(node)],
+        Timer::Exchange(peer) => vec![exchange(node, peer)],
+        Timer::Reap => vec![Topic::DiesFor(node)],
+        Timer::Gossip(_) => (0..nodes.into()).map(NodeId).map(Topic::Gossip).collect(),
+        Timer::Retry(_) | Timer::Handoff(_) | Timer::Settle => Vec::new(),
+    };
+    host.timers.iter().flat_map(of_timer).chain([Topic::MarkedBy(node)]).collect()
 }
 
 /// `has_work` reads the timer's host, and this peer with its time. `None` for a timer that always has work.
@@ -71,7 +93,8 @@ impl Watch {
 /// What `bury_the_dead` reads to decide about a message: nothing, one outline, or the hosts of sender and receiver.
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
-    let has_view = model.scenario().membership.is_some() && (message.is_bound() || is_gossip(message));
+    let has_view =
+        model.scenario().membership.is_some() && (message.is_bound() || is_gossip(message));
     match message {
         _ if !model.buries() => Watch(0),
         _ if has_view || compares_trees(message) => Watch(Watch::host(from).0 | Watch::host(to).0),

@@ -1,6 +1,6 @@
 //! The steps of a packed state.
 
-use super::cache::{Cache, Caches, List, Lists, key};
+use super::cache::{Cache, Caches, Key, List, Lists, halves, key};
 use super::parts::Letter;
 use super::reads::Watch;
 use super::{Packed, PackedAction, PackedState};
@@ -13,9 +13,9 @@ use dynamo_protocol::ids::NodeId;
 /// What an action does, apart from the messages that are already in flight.
 #[derive(Clone, Copy)]
 pub(super) struct Change {
-    /// The next host of the action's node; `None` if it stays.
-    host: Option<u32>,
-    scene: Option<u32>,
+    /// What is added to the numbers of the action's host and of the scene.
+    host: u32,
+    scene: u32,
     /// What these two add to the sum of hashes.
     sum: [u64; 2],
     /// What has changed of all that messages can watch.
@@ -55,8 +55,8 @@ impl Packed {
         let node = usize::from(action.node);
         *marks = marks.with(change.marks);
         after.hosts = state.hosts;
-        after.hosts[node] = change.host.unwrap_or(state.hosts[node]);
-        after.scene = change.scene.unwrap_or(state.scene);
+        after.hosts[node] = state.hosts[node].wrapping_add(change.host);
+        after.scene = state.scene.wrapping_add(change.scene);
         after.violated = state.violated.without(ANSWERS).with(change.wrong_answers);
         after.sum =
             state.sum.wrapping_add(u128::from(change.sum[0]) | u128::from(change.sum[1]) << 64);
@@ -65,7 +65,7 @@ impl Packed {
         for &letter in sent.get(change.sent) {
             self.send(is_dead, is_before, after, letter);
         }
-        if self.asks_resurrection && (change.has_new_disk || change.scene.is_some()) {
+        if self.asks_resurrection && (change.has_new_disk || change.scene != 0) {
             self.judge_resurrection(caches, after);
         }
     }
@@ -116,7 +116,8 @@ impl Packed {
         network.truncate(kept);
         after.network = network;
         for letter in state.network.iter().take_while(|_| goes_down).filter(|it| is_orphaned(it)) {
-            let ask = || self.pack_envelope(&self.model.memo.orphaned(self.envelope(letter.number)));
+            let ask =
+                || self.pack_envelope(&self.model.memo.orphaned(self.envelope(letter.number)));
             let orphan = caches.orphans.answer(letter.number.into(), ask);
             self.send(&mut caches.is_dead, &mut caches.is_before, after, orphan);
         }
@@ -175,20 +176,32 @@ impl Packed {
         action: PackedAction,
     ) -> Option<Change> {
         let Caches { changes, changes_in_scene, sent, .. } = caches;
-        let PackedAction { kind, node, number } = action;
-        let is_loss = matches!(kind, Kind::Lose | Kind::Drop);
-        let host = if is_loss { 0 } else { state.hosts[usize::from(node)] };
-        let ambient = self.parts.scenes[state.scene].ambients[usize::from(node)];
+        let (alone, in_scene) = self.keys(state, action);
         let mut up_to = |most: Reads| {
             let (reads, change) = self.work_out(sent, state, action);
             (reads <= most).then_some(change)
         };
+        let alone = alone.and_then(|key| changes.answer(key, || up_to(Reads::Host)));
+        alone.or_else(|| changes_in_scene.answer(in_scene, || up_to(Reads::HostAndScene)))
+    }
+
+    #[inline(always)]
+    pub(super) fn prefetch(&self, caches: &Caches, state: &PackedState, action: PackedAction) {
+        match self.keys(state, action) {
+            (Some(key), _) => caches.changes.prefetch(key),
+            (None, key) => caches.changes_in_scene.prefetch(key),
+        }
+    }
+
+    /// The keys of a change: for [`Reads::Host`], if that can be enough, and for [`Reads::HostAndScene`].
+    #[inline(always)]
+    fn keys(&self, state: &PackedState, action: PackedAction) -> (Option<Key>, Key) {
+        let PackedAction { kind, node, number } = action;
+        let has_no_host = matches!(kind, Kind::Lose | Kind::Drop | Kind::Partition | Kind::Heal);
+        let host = if has_no_host { 0 } else { state.hosts[usize::from(node)] };
+        let ambient = self.parts.scenes[state.scene].ambients[usize::from(node)];
         let read = |rest| key([kind as u32, number, host, rest]);
-        let alone = match kind.fault().is_some() || reads_scene(kind) {
-            true => None,
-            false => changes.answer(read(ambient), || up_to(Reads::Host)),
-        };
-        alone.or_else(|| changes_in_scene.answer(read(state.scene), || up_to(Reads::HostAndScene)))
+        ((!reads_scene(kind)).then(|| read(ambient)), read(state.scene))
     }
 
     /// Lets the model take the step, with an empty network.
@@ -225,9 +238,9 @@ impl Packed {
             (parts.scenes[state.scene].ambients != parts.scenes[scene].ambients, Watch::ALL_HOSTS),
         ];
         let change = Change {
-            host: (host != state.hosts[node]).then_some(host),
-            scene: (scene != state.scene).then_some(scene),
-            sum: [sum as u64, (sum >> 64) as u64],
+            host: host.wrapping_sub(state.hosts[node]),
+            scene: scene.wrapping_sub(state.scene),
+            sum: halves(sum),
             stirs: Watch(stirs.into_iter().filter(|it| it.0).fold(0, |all, it| all | it.1.0)),
             has_new_disk: old.shown != new.shown,
             sent: sent.add(after.network.iter().map(|envelope| self.pack_envelope(envelope))),
@@ -238,8 +251,8 @@ impl Packed {
     }
 }
 
-/// Whether actions of a kind that is no fault always read the scene.
+/// Whether actions of a kind always read the scene.
 fn reads_scene(kind: Kind) -> bool {
     use Kind::{Call, FinalRead, GiveUp, Heal, Order, Recover};
-    matches!(kind, Call | FinalRead | GiveUp | Heal | Order | Recover)
+    kind.fault().is_some() || matches!(kind, Call | FinalRead | GiveUp | Heal | Order | Recover)
 }

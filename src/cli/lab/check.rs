@@ -221,7 +221,14 @@ pub(super) fn check_all<'a>(
         let mut report =
             |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
         let checked = match &args.spill {
-            Some(folder) => dynamo_models::check::check_spilled(&named.scenario, &how(place), folder, None, &mut report).map_err(Into::into),
+            Some(folder) => dynamo_models::check::check_spilled(
+                &named.scenario,
+                &how(place),
+                folder,
+                None,
+                &mut report,
+            )
+            .map_err(Into::into),
             None => args.engine.check(&named.scenario, &how(place), &mut report),
         };
         meter.finish();
