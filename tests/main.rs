@@ -31,6 +31,7 @@ mod ring_cli;
 mod routing;
 mod sealed;
 mod sessions;
+mod shards;
 mod simulate_cli;
 mod support;
 mod theorems_cli;

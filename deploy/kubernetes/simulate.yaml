@@ -3,13 +3,12 @@
 #   kubectl create configmap simulation --from-file=setup.toml=models/simulations/faults.toml
 #   kubectl apply -f deploy/kubernetes/simulate.yaml
 #   kubectl wait --for=condition=complete job/dynamo-simulate --timeout=1h
-#   for pod in $(kubectl get pods -l job-name=dynamo-simulate -o name); do
+#   for pod in $(kubectl get pods -l job-name=dynamo-simulate --field-selector=status.phase=Succeeded -o name); do
 #     kubectl logs "$pod" > "results-${pod##*-}.json"
 #   done
 #   dynamo merge results-*.json
 #
-# `completions` is the number of shares; --shard below must say the same. The image has the binary
-# `dynamo` on its path.
+# `completions` is the number of shares; --shard below must say the same. `deploy/Containerfile` says how to make the image.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -24,7 +23,8 @@ spec:
       restartPolicy: Never
       containers:
         - name: simulate
-          image: dynamo:latest
+          image: dynamo-lab:0.1.0
+          imagePullPolicy: IfNotPresent
           # 1 says that something was wrong in some run: a result like any other.
           command: ["/bin/sh", "-c"]
           args:

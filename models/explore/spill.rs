@@ -136,7 +136,7 @@ pub fn explore_in_team<S: Space>(
             findings.clone_from(&ledger.findings);
         }
         let is_last = stopped.is_some() || matches!(ledger.phase, Phase::Done { .. });
-        if worker.gather(&(is_last || kept.elapsed() >= spill.every))?.contains(&true) {
+        if worker.gather(&(is_last || kept.elapsed() >= spill.sizes.pause))?.contains(&true) {
             ledger.elapsed = earlier + began.elapsed();
             worker.keep(&mut ledger)?;
             kept = Instant::now();

@@ -79,18 +79,15 @@ impl Answer {
         let smallest = smallest(*cluster);
         // What is settled is about one fault. What breaks a promise with one breaks it with two.
         let settled = settled(&smallest, promise).filter(|it| most <= 1 || !it.by.is_empty());
-        let (broken_by, is_example, source, states) = match settled {
-            Some(known) => {
-                let within = known.by.into_iter().filter(|way| way.total() <= most);
-                (Some(within.collect()), known.is_example, known.source, known.states)
+        let answer = match settled {
+            Some(super::Settled { by, is_example, source, states }) => {
+                let broken_by = Some(by.into_iter().filter(|way| way.total() <= most).collect());
+                let (remedies, condition) = (Vec::new(), condition(promise, &smallest));
+                Answer { promise, most, broken_by, is_example, source, states, remedies, condition }
             }
-            None => {
-                let Explored { broken_by, is_example, states } =
-                    explored(&smallest, promise, most, limits, report)?;
-                (broken_by, is_example, Source::Search, states)
-            }
+            None => Answer::searched(cluster, promise, most, limits, report)?,
         };
-        let mut remedies = match &broken_by {
+        let mut remedies = match &answer.broken_by {
             Some(ways) if !ways.is_empty() && most <= 1 => {
                 remedies(cluster, promise, ways, limits, report)
             }
@@ -102,7 +99,21 @@ impl Answer {
             let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
             remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
         }
-        let condition = condition(promise, &smallest);
+        Ok(Answer { remedies, ..answer })
+    }
+
+    /// The answer of a search now, also where the table or a rule has one. It has no remedies.
+    pub fn searched(
+        cluster: &Cluster,
+        promise: Promise,
+        most: u8,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Answer, ModelError> {
+        let smallest = smallest(*cluster);
+        let Explored { broken_by, is_example, states } =
+            explored(&smallest, promise, most, limits, report)?;
+        let (source, remedies, condition) = (Source::Search, vec![], condition(promise, &smallest));
         Ok(Answer { promise, most, broken_by, is_example, source, states, remedies, condition })
     }
 
@@ -169,6 +180,7 @@ impl Answer {
             "sentence": self.sentence(),
             "broken-by": self.broken_by.as_deref().map(faults),
             "others-may-break-it": self.is_example,
+            "states": self.states,
             "by-rule": self.source == Source::Rule,
             "show": (verdict == "refuted").then_some(show),
             "remedies": self.remedies.iter().map(remedy).collect::<Vec<_>>(),

@@ -25,6 +25,7 @@ mod promises;
 mod reductions;
 mod scenario_files;
 mod setups;
+mod spill;
 mod stateright_actor_defects;
 mod stateright_defects;
 mod stuck;

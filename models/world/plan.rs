@@ -115,11 +115,10 @@ impl Plan {
     }
 
     /// Whether the client, before its step `next`, must keep what it last read of `key`: a later put
-    /// uses it as context before another get replaces it.
+    /// may use it as context. A get in between does not end the need, because it can fail.
     pub fn needs_context(&self, client: usize, next: usize, key: usize) -> bool {
         let mut later = self.scripts.get(client).into_iter().flatten().skip(next);
-        let next = later.find(|step| self.key(step) == key && step.op != Op::PutBlind);
-        next.is_some_and(|step| step.op != Op::Get)
+        later.any(|step| self.key(step) == key && matches!(step.op, Op::Put | Op::Delete))
     }
 
     pub fn reads_later(&self, client: usize, next: usize, key: usize) -> bool {

@@ -3,6 +3,7 @@
 
 use super::SpillError;
 use super::ledger::Ledger;
+use super::paths::CHUNK;
 use super::shelf::encode;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
@@ -15,29 +16,55 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Spill {
     folder: PathBuf,
     pub(super) key: String,
-    /// The least time between two checkpoints.
-    pub(super) every: Duration,
-    small_bytes: u64,
+    pub(super) sizes: Sizes,
 }
+
+/// No result depends on these.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sizes {
+    /// The least time between two checkpoints.
+    pub(super) pause: Duration,
+    /// The largest shelf that stays in memory.
+    pub(super) shelf_bytes: u64,
+    /// The most memory for the questions of a level.
+    pub(super) inbox_bytes: u64,
+    pub(super) chunk_states: u64,
+    /// The questions that an owner answers between two looks at the limits.
+    pub(super) pass_questions: u64,
+}
+
+const USUAL: Sizes = Sizes {
+    pause: Duration::from_secs(1),
+    shelf_bytes: 1 << 20,
+    inbox_bytes: 1 << 30,
+    chunk_states: CHUNK,
+    pass_questions: 1 << 20,
+};
+
+const TINY: Sizes = Sizes {
+    pause: Duration::ZERO,
+    shelf_bytes: 64,
+    inbox_bytes: 512,
+    chunk_states: 8,
+    pass_questions: 32,
+};
 
 impl Spill {
     /// `key` stands for everything that the result depends on.
     pub fn new(folder: &Path, key: &str) -> Spill {
-        let (every, small_bytes) = (Duration::from_secs(1), 1 << 20);
-        Spill { folder: folder.into(), key: key.into(), every, small_bytes }
+        Spill { folder: folder.into(), key: key.into(), sizes: USUAL }
     }
 
-    /// Treats a small search like a large one: it writes files, and a checkpoint after each level.
+    /// Treats a small search like a large one: it has many chunks, writes files, and a checkpoint after each level.
     #[must_use]
     pub fn eager(self) -> Spill {
-        Spill { every: Duration::ZERO, small_bytes: 64, ..self }
+        Spill { sizes: TINY, ..self }
     }
 }
 
 pub(super) struct Folder {
     path: PathBuf,
-    /// The largest shelf that stays in memory.
-    pub(super) small_bytes: u64,
+    pub(super) sizes: Sizes,
     _lock: File,
 }
 
@@ -53,7 +80,7 @@ impl Folder {
         match lock.try_lock() {
             Err(TryLockError::WouldBlock) => Err(SpillError::Taken(path)),
             // Some file systems of clusters have no locks.
-            _ => Ok(Folder { path, small_bytes: spill.small_bytes, _lock: lock }),
+            _ => Ok(Folder { path, sizes: spill.sizes, _lock: lock }),
         }
     }
 

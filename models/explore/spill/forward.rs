@@ -3,7 +3,7 @@
 use super::backward::Sweep;
 use super::ledger::{Counts, Findings, Layer, Ledger, Phase};
 use super::owner::{Inbox, Outbox, Recent, Reply, Ticket, place_and_action};
-use super::paths::{CHUNK, Chunk, MOST_ACTIONS, Path};
+use super::paths::{Chunk, MOST_ACTIONS, Path};
 use super::shelf::{Shelf, Writer, encode};
 use super::{Halt, SpillError, Worker};
 use crate::explore::{Agreement, Coverage, Known, Marks, Space, Stopped};
@@ -264,7 +264,7 @@ fn next_layer(
     let (me, workers, depth) = (worker.team.index(), worker.team.size(), ledger.layers.len() - 1);
     let won: Vec<Vec<u64>> = worker.gather(&winners.iter().map(|it| it.len() as u64).collect())?;
     let states: u64 = won.iter().flatten().sum();
-    let rounds = states.div_ceil(CHUNK * workers as u64).max(1);
+    let rounds = states.div_ceil(worker.folder.sizes.chunk_states * workers as u64).max(1);
     let chunk_states = states.div_ceil(rounds * workers as u64);
     let mut paths = Writer::new(ledger.name("paths"));
     let (mut earlier, mut filling) = (0, (me as u64, Chunk::default()));

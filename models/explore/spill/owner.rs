@@ -120,9 +120,6 @@ pub(super) struct Inbox {
     all: u64,
 }
 
-/// The questions that an owner answers between two looks at the limits.
-const PASS: u64 = 1 << 20;
-
 impl Inbox {
     /// `name` is that of the run that it writes.
     pub(super) fn new(worker: &Worker, name: String) -> Inbox {
@@ -163,7 +160,8 @@ impl Inbox {
         let most = worker.gather(&self.all)?.into_iter().max().unwrap_or(0);
         let mut run = Writer::new(self.name.clone());
         let (mut new, mut buffer) = (HashTable::new(), Vec::new());
-        let at_a_time = (buckets as u64 * PASS / most.max(PASS)).max(1) as usize;
+        let pass = worker.folder.sizes.pass_questions;
+        let at_a_time = (buckets as u64 * pass / most.max(pass)).max(1) as usize;
         for first in (0..buckets).step_by(at_a_time) {
             worker.heed_limits()?;
             let mut replies = vec![Vec::new(); workers];
@@ -213,7 +211,7 @@ impl Inbox {
 fn most_bytes(worker: &Worker) -> u64 {
     let threads = worker.limits.threads.map_or(worker.team.size(), usize::from) as u64;
     let share = worker.limits.process.map_or(u64::MAX, |it| it.limit_bytes / 8 / threads);
-    share.min(1024 * worker.folder.small_bytes)
+    share.min(worker.folder.sizes.inbox_bytes)
 }
 
 fn first_tickets(table: &mut HashTable<(u64, Ticket)>, questions: &[Question]) {

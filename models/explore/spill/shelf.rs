@@ -32,6 +32,9 @@ impl Shelf {
     ) -> Result<&'a [u8], SpillError> {
         let Some(&(end, sum)) = self.segments.get(place) else { return Ok(&[]) };
         let start = place.checked_sub(1).map_or(0, |before| self.segments[before].0);
+        if start == end {
+            return Ok(&[]);
+        }
         let Some(name) = &self.file else { return Ok(&self.bytes[start as usize..end as usize]) };
         let (path, len) = (folder.path(name), (end - start) as usize);
         buffer.resize(len.max(buffer.len()), 0);
@@ -60,7 +63,7 @@ impl Writer {
     pub(super) fn push(&mut self, folder: &Folder, segment: &[u8]) -> Result<(), SpillError> {
         let shelf = &mut self.shelf;
         shelf.segments.push((shelf.bytes() + segment.len() as u64, xxh3_64(segment)));
-        if shelf.bytes() <= folder.small_bytes {
+        if shelf.bytes() <= folder.sizes.shelf_bytes {
             shelf.bytes.extend_from_slice(segment);
             return Ok(());
         }

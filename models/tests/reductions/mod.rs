@@ -1,9 +1,10 @@
 //! Reductions do not change verdicts. There are four: no repair without faults, fewer orders of steps that commute, no messages that can
 //! never matter, and one order for clients that are alike. Each small world is explored with and without them.
-//! Other tests show that a wrong reduction is noticed.
+//! `packed` compares the model with its form for searches. Other tests show that a wrong reduction is noticed.
 
 mod messages;
 mod orders;
+mod packed;
 mod repair;
 mod symmetry;
 

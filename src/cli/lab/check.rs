@@ -2,6 +2,7 @@
 
 pub(super) mod commands;
 mod json;
+mod large;
 pub(super) mod progress;
 pub(super) mod question;
 mod shrink;
@@ -9,7 +10,10 @@ mod summary;
 mod table;
 mod verdicts;
 
+pub(super) use json::merged;
+
 use super::colour::say_findings;
+use super::shards;
 use super::{cores, heed_interruptions, interruptible, is_interrupted, judged, say, scenarios};
 use crate::report::coverage;
 use crate::report::suite::{Checked, FOLDER, Named};
@@ -19,7 +23,9 @@ use dynamo_models::check::{How, Outcome, Report, can_judge_depth_first, check, c
 use dynamo_models::explore::{Crew, Limits, ProcessMemory, Progress, Stopped};
 use dynamo_models::scenario::{Part, Property, Scenario, Switch, Tier};
 use dynamo_models::stateright::{self, Order};
+use dynamo_sim::Shard;
 use indicatif::HumanBytes;
+use large::Large;
 use progress::Meters;
 use question::Question;
 use std::num::NonZero;
@@ -43,7 +49,8 @@ first), 64 bad usage or input.
 Examples:
   dynamo check
   dynamo check --n 3 --r 2 --w 2 --faults crashes=1
-  dynamo check hints --table")]
+  dynamo check hints --table
+  dynamo check large.toml --spill /var/tmp/states")]
 pub(crate) struct CheckArgs {
     /// Scenarios or topics of the suite by their names, files, or folders [default: the whole suite]
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
@@ -90,9 +97,11 @@ pub(crate) struct CheckArgs {
     /// Save the search in this folder once a minute and when it ends early. The same command continues it
     #[arg(long, value_name = "FOLDER")]
     checkpoint: Option<PathBuf>,
-    /// Keep the visited states in this folder, for a search that does not fit into memory. The same command continues it
-    #[arg(long, visible_alias = "resume", value_name = "FOLDER", conflicts_with_all = ["checkpoint", "engine", "jobs"])]
-    spill: Option<PathBuf>,
+    #[command(flatten)]
+    large: Large,
+    /// Check only this share of the scenarios: 0/4 to 3/4 are all of them. `dynamo merge` combines the --json of all
+    #[arg(long, value_name = "I/N")]
+    shard: Option<Shard>,
     /// Scenarios that are checked at the same time [default: one per thread]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZero<usize>>,
@@ -162,21 +171,42 @@ pub(crate) fn run(args: CheckArgs) -> anyhow::Result<ExitCode> {
     judge(&args)
 }
 
+/// Gets each report as soon as it is done.
+type Tell<'a> = dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send + 'a;
+
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let scenarios = args.scenarios()?;
-    let (started, is_alone) = (Instant::now(), scenarios.len() == 1);
+    let name = |named: &Named| format!("{} {}", named.name, named.scenario.content_hash());
+    let share = shards::share(args.scenarios()?, args.shard.unwrap_or(Shard::WHOLE), name);
+    let (parts, scenarios): (Vec<_>, Vec<_>) = share.into_iter().unzip();
+    if scenarios.is_empty() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    // The search for smaller questions would keep the other workers waiting.
+    let is_alone = scenarios.len() == 1 && args.shard.is_none() && !args.large.is_asked();
+    let (started, is_silent) = (Instant::now(), args.large.is_silent());
     let mut tell = |named: &Named, report: &Report| {
-        if !args.json {
+        if !args.json || is_silent {
             return Ok(());
         }
         let mut line = json::of(&named.name, report, args.engine);
         if is_alone {
             line["smaller"] = shrink::answerable(args, named, report)?.json();
         }
+        let place = scenarios.iter().position(|other| std::ptr::eq(other, named));
+        if let Some(place) = place.filter(|_| args.shard.is_some()) {
+            parts[place].mark(&mut line, report.outcome());
+        }
         say(format_args!("{line}\n"))
     };
-    let reports = check_all(&scenarios, args, &mut tell)?;
-    if !args.json {
+    let reports = match args.large.is_asked() {
+        true => args.large.check_all(&scenarios, args, &mut tell),
+        false => check_all(&scenarios, args, &mut tell),
+    };
+    let reports = match reports {
+        Ok(reports) => reports,
+        Err(error) => return args.large.failed(error),
+    };
+    if !args.json && !is_silent {
         say_findings(&args.text(&reports, scenarios.len(), started.elapsed()))?;
         if let [(named, report)] = &reports[..]
             && is_alone
@@ -185,7 +215,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         }
     }
     args.tell_what_is_kept(&reports);
-    if args.json && reports.len() < scenarios.len() {
+    if args.json && !is_silent && reports.len() < scenarios.len() {
         eprintln!("interrupted: {} of {} scenarios checked", reports.len(), scenarios.len());
     }
     let worst = reports.iter().map(|(_, report)| report.outcome()).max();
@@ -200,11 +230,10 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
 pub(super) fn check_all<'a>(
     scenarios: &'a [Named],
     args: &CheckArgs,
-    tell: &mut (dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send),
+    tell: &mut Tell,
 ) -> anyhow::Result<Vec<Checked<'a>>> {
     let threads = args.threads.unwrap_or_else(cores).get();
-    let jobs = if args.spill.is_some() { 1 } else { args.jobs.map_or(threads, usize::from) };
-    let jobs = jobs.clamp(1, scenarios.len().max(1));
+    let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
     let tell = Mutex::new(tell);
     let how = |place: usize| How {
         // The last scenarios get the threads of those that are done.
@@ -220,17 +249,7 @@ pub(super) fn check_all<'a>(
         let meter = meters.start(&named.name);
         let mut report =
             |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let checked = match &args.spill {
-            Some(folder) => dynamo_models::check::check_spilled(
-                &named.scenario,
-                &how(place),
-                folder,
-                None,
-                &mut report,
-            )
-            .map_err(Into::into),
-            None => args.engine.check(&named.scenario, &how(place), &mut report),
-        };
+        let checked = args.engine.check(&named.scenario, &how(place), &mut report);
         meter.finish();
         let checked = checked.with_context(|| named.name.clone()).and_then(|report| {
             if !failed.load(Ordering::Relaxed) {
@@ -312,13 +331,15 @@ impl CheckArgs {
             Some(_) => "",
             None => ", three quarters of what was available",
         };
+        let disk = if self.large.is_asked() { "" } else { "--spill FOLDER searches on disk.\n" };
         let limit = HumanBytes(memory.limit_bytes);
-        Some(format!("The limit of memory is {limit}{origin}; --max-memory sets another.\n"))
+        Some(format!("The limit of memory is {limit}{origin}; --max-memory sets another.\n{disk}"))
     }
 
     /// Says where an unfinished search is saved, or why it could not be.
     fn tell_what_is_kept(&self, reports: &[Checked]) {
-        let Some(folder) = &self.checkpoint else { return };
+        let folder = self.checkpoint.as_ref().or(self.large.spill.as_ref());
+        let Some(folder) = folder.filter(|_| !self.large.is_silent()) else { return };
         for (named, report) in reports {
             match (report.unkept(), report.limited_by()) {
                 (Some(why), _) => eprintln!("{}: it is not kept: {why}", named.name),

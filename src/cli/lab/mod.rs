@@ -14,6 +14,7 @@ mod promises;
 mod replay;
 mod report;
 mod scenarios;
+mod shards;
 mod simulate;
 mod theorems;
 mod torture;
@@ -40,7 +41,7 @@ pub(super) enum Ask {
     Report(report::ReportArgs),
     Pbs(pbs::PbsArgs),
     Simulate(simulate::SimulateArgs),
-    Merge(simulate::MergeArgs),
+    Merge(shards::MergeArgs),
 }
 
 impl Ask {
@@ -56,7 +57,7 @@ impl Ask {
             Ask::Report(args) => report::run(args),
             Ask::Pbs(args) => pbs::run(args),
             Ask::Simulate(args) => simulate::run(args),
-            Ask::Merge(args) => simulate::merge(args),
+            Ask::Merge(args) => shards::merge(args),
         }
     }
 }

@@ -1,13 +1,18 @@
 //! `dynamo promises`: what a cluster promises its clients.
 
+mod every;
+
+pub(super) use every::table;
+
 use super::check::progress::Meters;
 use super::check::question::duration;
 use super::colour::say_findings;
 use super::columns::paragraph;
-use super::{heed_interruptions, interruptible, is_interrupted, say};
+use super::{heed_interruptions, interruptible, is_interrupted, judged, say, shards};
 use crate::cli::settings::SettingFlags;
 use anyhow::ensure;
 use clap::{Args, ValueEnum, value_parser};
+use dynamo_models::check::Outcome;
 use dynamo_models::explore::{Limits, Progress};
 use dynamo_models::promises::words::{
     Answer, MOST_FAULTS, bounds, down, flags, not_covered, notes, title,
@@ -19,6 +24,8 @@ use dynamo_node::config::NodeConfig;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Versioning;
+use dynamo_sim::Shard;
+use every::Every;
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -35,7 +42,8 @@ Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 ba
 Examples:
   dynamo promises --n 3 --r 2 --w 2
   dynamo promises --n 3 --r 2 --w 2 --show regular
-  dynamo promises --like cassandra-quorum")]
+  dynamo promises --like cassandra-quorum
+  dynamo promises --n 5 --quorum strict --every r,w")]
 pub(crate) struct PromisesArgs {
     /// Take the settings from a node's configuration file; flags change them
     #[arg(long, value_name = "FILE")]
@@ -59,7 +67,22 @@ pub(crate) struct PromisesArgs {
     /// Stop looking for one answer after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
-    /// Print a JSON object instead of sentences
+    /// Search for every answer, also where the table of theorems or a rule has one
+    #[arg(long)]
+    search: bool,
+    /// Print a table with a row for each value of these settings
+    #[arg(
+        long,
+        value_enum,
+        value_name = "SETTING,...",
+        value_delimiter = ',',
+        conflicts_with = "show"
+    )]
+    every: Vec<Every>,
+    /// Answer only this share of the rows: 0/4 to 3/4 are all of them. `dynamo merge` combines the --json of all
+    #[arg(long, value_name = "I/N", requires = "every")]
+    shard: Option<Shard>,
+    /// Print a JSON object instead of sentences, or one for each row
     #[arg(long)]
     json: bool,
 }
@@ -95,82 +118,111 @@ impl Like {
 }
 
 pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
-    let cluster = args.cluster()?;
+    let (base, nodes) = args.settings()?;
+    let clusters = every::settings(base, &args.every).into_iter().map(|it| cluster(it, nodes));
+    let clusters = clusters.collect::<anyhow::Result<Vec<_>>>()?;
     heed_interruptions()?;
     if let Some(promise) = args.show {
-        return args.tell_run(&cluster, promise);
+        return args.tell_run(&clusters[0], promise);
     }
-    if !args.json {
-        say(format_args!("{}\n", title(&cluster)))?;
-    }
-    let is_known = |promise: &&Promise| is_settled(&cluster, **promise, args.faults);
-    let (known, mut open): (Vec<Promise>, Vec<Promise>) = Promise::ALL.iter().partition(is_known);
-    // A run that breaks a read is found soon.
-    open.sort_by_key(|promise| !promise.is_about_reads());
-    let meters = Meters::new(Promise::ALL.len());
-    let (mut answers, mut last): (Vec<Answer>, _) = (Vec::new(), None);
-    // A search takes a while, so what is known comes first, and then each answer by itself.
-    for promises in [known].into_iter().chain(open.into_iter().map(|promise| vec![promise])) {
-        let before = answers.len();
-        for promise in promises {
-            // If a single fault already loses a write, the loss of two disks does so, too.
-            let is_lost =
-                |it: &Answer| it.promise == Promise::NoLostWrite && it.holds() == Some(false);
-            if promise != Promise::DurableF || !answers.iter().any(is_lost) {
-                answers.push(args.answer(&cluster, promise, &meters)?);
-            }
+    let name = |it: &Cluster| format!("{} {} {}", flags(it), args.faults, args.search);
+    let mine = shards::share(clusters, args.shard.unwrap_or(Shard::WHOLE), name);
+    let (mut rows, mut is_whole) = (Vec::new(), true);
+    for (part, cluster) in &mine {
+        let (mut row, is_answered) = args.ask(cluster)?;
+        is_whole &= is_answered;
+        if args.shard.is_some() {
+            part.mark(
+                &mut row,
+                if is_answered { Outcome::AsExpected } else { Outcome::Inconclusive },
+            );
         }
-        if !args.json {
-            meters.hidden(|| say_findings(&args.list(&cluster, &answers[before..], &mut last)))?;
+        if args.json {
+            say(format_args!("{row}\n"))?;
+        }
+        rows.push(row);
+        if is_interrupted() {
+            break;
         }
     }
-    let down = down(&cluster, args.limits(), &mut |_| !is_interrupted())?;
-    drop(meters);
-    answers.sort_by_key(|answer| answer.promise);
-    match args.json {
-        true => say(format_args!("{}\n", args.json(&cluster, &answers, &down)))?,
-        false => say(end(&cluster, args.faults, &down))?,
+    if !args.json && !args.every.is_empty() && !rows.is_empty() {
+        say(table(&rows))?;
     }
-    let is_whole = answers.iter().all(|answer| answer.broken_by.is_some());
-    Ok(if is_whole { ExitCode::SUCCESS } else { 2.into() })
+    Ok(judged(false, is_whole && rows.len() == mine.len()))
+}
+
+/// Without a number of nodes it has N, and if quorums are sloppy enough to show what fallbacks do.
+fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
+    let nodes = nodes.unwrap_or(enough_nodes(&settings));
+    let cluster = Cluster { nodes, settings, policy: Policy::default() };
+    ensure!(
+        enough_nodes(&settings) <= MAX_NODES,
+        "n is {}; there are answers for n up to {MAX_NODES} with --quorum strict, and {} with sloppy quorums",
+        settings.n,
+        MAX_NODES - 1
+    );
+    smallest(cluster).check()?;
+    Ok(cluster)
 }
 
 impl PromisesArgs {
-    /// The cluster that the flags describe. Without `--nodes` or a file it has N nodes, and if quorums are sloppy enough
-    /// to show what fallbacks do.
-    fn cluster(&self) -> anyhow::Result<Cluster> {
+    /// All answers about a cluster as JSON, and whether none is open. Prints the sentences, if they are wanted.
+    fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, bool)> {
+        let has_sentences = !self.json && self.every.is_empty();
+        if has_sentences {
+            say(format_args!("{}\n", title(cluster)))?;
+        }
+        let is_known = |it: &&Promise| !self.search && is_settled(cluster, **it, self.faults);
+        let (known, mut open): (Vec<Promise>, Vec<Promise>) =
+            Promise::ALL.iter().partition(is_known);
+        // A run that breaks a read is found soon.
+        open.sort_by_key(|promise| !promise.is_about_reads());
+        let meters = Meters::new(Promise::ALL.len());
+        let (mut answers, mut last): (Vec<Answer>, _) = (Vec::new(), None);
+        // A search takes a while, so what is known comes first, and then each answer by itself.
+        for promises in [known].into_iter().chain(open.into_iter().map(|promise| vec![promise])) {
+            let before = answers.len();
+            for promise in promises {
+                // If a single fault already loses a write, the loss of two disks does so, too.
+                let is_lost =
+                    |it: &Answer| it.promise == Promise::NoLostWrite && it.holds() == Some(false);
+                if promise != Promise::DurableF || !answers.iter().any(is_lost) {
+                    answers.push(self.answer(cluster, promise, &meters)?);
+                }
+            }
+            if has_sentences {
+                meters
+                    .hidden(|| say_findings(&self.list(cluster, &answers[before..], &mut last)))?;
+            }
+        }
+        let down = down(cluster, self.limits(), &mut |_| !is_interrupted())?;
+        drop(meters);
+        answers.sort_by_key(|answer| answer.promise);
+        if has_sentences {
+            say(end(cluster, self.faults, &down))?;
+        }
+        Ok((self.json(cluster, &answers, &down), answers.iter().all(|it| it.broken_by.is_some())))
+    }
+
+    /// The settings that the flags describe, and the number of nodes if a flag or a file gives it.
+    fn settings(&self) -> anyhow::Result<(Settings, Option<u8>)> {
         let given = self.nodes.map(u32::from);
-        let (settings, nodes) = match &self.config {
-            Some(file) => {
+        Ok(match (&self.config, self.like) {
+            (Some(file), _) => {
                 let config = NodeConfig::read(file)?;
                 let members = config.nodes.len() + usize::from(config.joiner.is_some());
-                let settings = self.settings.over(config.cluster.settings, given)?;
-                (settings, u8::try_from(members).unwrap_or(u8::MAX))
+                let members = u8::try_from(members).unwrap_or(u8::MAX);
+                (self.settings.over(config.cluster.settings, given)?, self.nodes.or(Some(members)))
             }
-            None if self.like.is_some() => {
-                let like = self.like.map_or(Settings::new(3, 2, 2), Like::settings);
-                let settings = self.settings.over(like, given)?;
-                (settings, enough_nodes(&settings))
-            }
-            None => {
+            (None, Some(like)) => (self.settings.over(like.settings(), given)?, self.nodes),
+            (None, None) => {
                 ensure!(
                     self.settings.keys().any(|key| key == "n"),
                     "no cluster was given: add --n, as in --n 3 --r 2 --w 2, or --config with a node's file"
                 );
-                let settings = self.settings.new_cluster(3, given)?;
-                (settings, enough_nodes(&settings))
+                (self.settings.new_cluster(3, given)?, self.nodes)
             }
-        };
-        let nodes = self.nodes.unwrap_or(nodes);
-        let cluster = Cluster { nodes, settings, policy: Policy::default() };
-        ensure!(
-            enough_nodes(&settings) <= MAX_NODES,
-            "n is {}; there are answers for n up to {MAX_NODES} with --quorum strict, and {} with sloppy quorums",
-            settings.n,
-            MAX_NODES - 1
-        );
-        smallest(cluster).check()?;
-        Ok(cluster)
+        })
     }
 
     fn limits(&self) -> Limits {
@@ -188,7 +240,8 @@ impl PromisesArgs {
             meter.show(progress);
             !is_interrupted()
         };
-        let answer = Answer::find(cluster, promise, self.faults, self.limits(), &mut report)?;
+        let find = if self.search { Answer::searched } else { Answer::find };
+        let answer = find(cluster, promise, self.faults, self.limits(), &mut report)?;
         meter.finish();
         Ok(answer)
     }
@@ -241,7 +294,8 @@ fn bounded(most: u8) -> String {
 impl PromisesArgs {
     /// The command that shows a run.
     fn show(&self, cluster: &Cluster, promise: Promise) -> String {
-        let is_changed = self.settings.keys().next().is_some() || self.nodes.is_some();
+        let is_changed =
+            self.settings.keys().next().is_some() || self.nodes.is_some() || !self.every.is_empty();
         let like = self.like.filter(|_| !is_changed).and_then(|like| like.to_possible_value());
         let cluster = match like {
             Some(like) => format!("--like {}", like.get_name()),

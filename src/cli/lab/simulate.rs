@@ -1,4 +1,4 @@
-//! `dynamo simulate` and `dynamo merge`: seeded runs of a cluster with faults.
+//! `dynamo simulate`: seeded runs of a cluster with faults.
 
 mod incident;
 mod text;
@@ -52,24 +52,6 @@ pub(crate) struct SimulateArgs {
     json: bool,
 }
 
-/// Combine the shards of a simulation that ran on several machines.
-#[derive(Args)]
-#[command(after_help = "\
-Exit codes: 0 every promise was kept, 1 one was broken, 2 a shard is missing or was interrupted, 64 bad \
-usage or input.
-
-Example:
-  for i in 0 1; do dynamo simulate --runs 20 --shard $i/2 --json > shard-$i.json; done
-  dynamo merge shard-0.json shard-1.json")]
-pub(crate) struct MergeArgs {
-    /// Files with the output of `dynamo simulate --json`
-    #[arg(value_name = "FILE", required = true)]
-    files: Vec<PathBuf>,
-    /// Print one JSON object
-    #[arg(long)]
-    json: bool,
-}
-
 /// Runs `dynamo simulate`.
 ///
 /// # Errors
@@ -98,13 +80,13 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     Ok(code(&sum, sum.is_complete))
 }
 
-/// Runs `dynamo merge`.
+/// Runs `dynamo merge` on the shards of a simulation.
 ///
 /// # Errors
 /// A file that cannot be read or does not fit the others, in one sentence.
-pub(crate) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
+pub(super) fn merge(files: &[PathBuf], json: bool) -> anyhow::Result<ExitCode> {
     let mut whole: Option<Sum> = None;
-    for file in &args.files {
+    for file in files {
         let name = || file.display().to_string();
         let text = crate::cli::read(file)?;
         let sum: Sum = serde_json::from_str(&text)
@@ -116,7 +98,7 @@ pub(crate) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
         }
     }
     let Some(whole) = whole else { bail!("there is no file") };
-    tell(&whole, None, args.json)?;
+    tell(&whole, None, json)?;
     Ok(code(&whole, whole.is_whole()))
 }
 

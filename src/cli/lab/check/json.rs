@@ -1,21 +1,24 @@
-//! `--json`: prints one object for each scenario.
+//! `--json`: prints one object for each scenario, and sums up such objects for `dynamo merge`.
 
 use super::Engine;
+use crate::cli::lab::columns::paragraph;
 use crate::report::coverage;
-use dynamo_models::check::{Judgement, Report, Verdict};
+use crate::report::tally::Tally;
+use dynamo_models::check::{Judgement, NEVER_COVERED, Outcome, Report, Verdict};
+use dynamo_models::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Trace, TraceFile, model_for};
 use dynamo_models::world::Action;
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// The run that refutes a property, as a file for `dynamo replay`.
-fn counterexample(report: &Report, property: Property, actions: &[Action]) -> serde_json::Value {
+fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Value {
     let model = model_for(report.model.scenario(), Some(property));
     let trace = model.map(|model| TraceFile::of(&Trace::new(&model, Some(property), actions)));
     trace.ok().and_then(|file| serde_json::to_value(file).ok()).unwrap_or_default()
 }
 
-pub(super) fn of(name: &str, report: &Report, engine: Engine) -> serde_json::Value {
+pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
     let property = |judgement: &Judgement| {
         let mut object = json!({
             "name": judgement.property.name(),
@@ -52,5 +55,44 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> serde_json::Val
         "coverage": (!engine.is_stateright()).then(|| coverage::json(report)),
         "not-asked-of-engine": unasked.map(|(property, _)| property.name()).collect::<Vec<_>>(),
         "properties": report.judgements.iter().map(property).collect::<Vec<_>>(),
+    })
+}
+
+/// The verdicts of many objects as text: the result, then each scenario that is not as expected.
+pub(in crate::cli::lab) fn merged(objects: &[Value]) -> String {
+    let (mut tally, mut surprises) = (Tally::default(), String::new());
+    for object in objects {
+        let list = |key: &str| object[key].as_array().cloned().unwrap_or_default();
+        let judgements: Vec<Judgement> = list("properties").iter().filter_map(judgement).collect();
+        tally = judgements.iter().fold(tally, Tally::with);
+        let odd = judgements.iter().filter(|one| one.outcome() != Outcome::AsExpected);
+        let odd = odd.map(|one| format!("{}: {}", one.property, one.verdict.name()));
+        let unreached = list("unreached").into_iter().map(|name| format!("{name} is not reached"));
+        let odd: Vec<String> = odd.chain(unreached).collect();
+        if !odd.is_empty() {
+            let name = crate::cli::visible(object["scenario"].as_str().unwrap_or_default());
+            surprises += &(paragraph(&format!("{name}: "), &odd.join(", ")) + "\n");
+        }
+    }
+    let count = |outcome: &str| objects.iter().filter(|it| it["outcome"] == outcome).count();
+    let all = objects.len();
+    let headline = match (count("different"), count("inconclusive")) {
+        (0, 0) => "As expected:".into(),
+        (0, open) => format!("INCONCLUSIVE in {open} of {all} scenarios. In all,"),
+        (different, _) => format!("NOT AS EXPECTED in {different} of {all} scenarios. In all,"),
+    };
+    let states = objects.iter().filter_map(|it| it["unique"].as_u64()).fold(0, u64::saturating_add);
+    let effort =
+        format!("{all} scenarios, {} states. Not covered: {NEVER_COVERED}.", grouped(states));
+    format!("{headline} {}.\n{surprises}\n{}\n", tally.sentence(), paragraph("", &effort))
+}
+
+/// A verdict without its counterexample.
+fn judgement(object: &Value) -> Option<Judgement> {
+    let verdicts = [Verdict::Holds, Verdict::Refuted(Vec::new()), Verdict::Inconclusive];
+    Some(Judgement {
+        property: object["name"].as_str()?.parse().ok()?,
+        verdict: verdicts.into_iter().find(|verdict| object["verdict"] == verdict.name())?,
+        expected: object["expected"].as_str().and_then(|expected| expected.parse().ok()),
     })
 }

@@ -3,7 +3,7 @@
 use crate::cli::lab::is_interrupted;
 use dynamo_models::explore::Progress;
 use dynamo_models::numbers::grouped;
-use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressStyle};
+use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// One line for all searches, and one for each that is under way.
 pub(crate) struct Meters {
@@ -22,6 +22,12 @@ impl Meters {
         let total =
             ProgressBar::new(searches as u64).with_style(style("{pos} of {len}  {elapsed}"));
         Meters { total: lines.add(total), lines }
+    }
+
+    /// Meters that show nothing.
+    pub(crate) fn none() -> Meters {
+        let lines = MultiProgress::with_draw_target(ProgressDrawTarget::hidden());
+        Meters { total: ProgressBar::hidden(), lines }
     }
 
     /// Takes the lines from the screen while something is printed.

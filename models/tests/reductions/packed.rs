@@ -1,0 +1,62 @@
+//! The packed model is the cluster model: at each state it has the same actions in the same order, and each leads to the
+//! same state with the same verdicts. Small scenarios are compared at every state, large ones along seeded runs.
+
+use crate::{is_whole, suite_up_to};
+use dynamo_models::explore::{Marks, Space};
+use dynamo_models::world::{ClusterModel, Packed, PackedState, State};
+use rand::{RngExt, SeedableRng};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use std::collections::HashSet;
+
+/// Compares one state, and returns its successors in both models.
+fn compare(
+    name: &str,
+    (model, packed): (&ClusterModel, &Packed),
+    (state, twin): &(State, PackedState),
+) -> Vec<(State, PackedState)> {
+    assert_eq!(packed.violated(twin), state.violated, "{name}: verdicts");
+    assert_eq!(packed.agreement(twin), model.agreement(state), "{name}: agreement");
+    let (actions, twins) = (model.actions(state), packed.actions(twin));
+    let unpacked: Vec<_> = twins.iter().map(|action| packed.unpack_action(*action)).collect();
+    assert_eq!(unpacked, actions, "{name}: actions");
+    let step = |(action, its_twin)| {
+        let [mut marks, mut twin_marks] = [Marks::default(); 2];
+        let after = Space::step(model, state, action, &mut marks);
+        let twin = packed.step(twin, its_twin, &mut twin_marks);
+        assert_eq!(twin_marks, marks, "{name}: marks of {action}");
+        let fingerprints = [&twin, &packed.pack(&after)].map(|it| packed.fingerprint(it));
+        assert_eq!(fingerprints[0], fingerprints[1], "{name}: state after {action}");
+        (after, twin)
+    };
+    actions.iter().zip(&twins).map(step).collect()
+}
+
+/// Compares up to `most` states. Takes a random one of the newest, so that runs get long. Returns their number.
+fn walk(name: &str, model: &ClusterModel, most: usize) -> usize {
+    let (packed, mut random) = (model.packed(), Xoshiro256PlusPlus::seed_from_u64(0));
+    let (mut seen, mut waiting) = (HashSet::new(), vec![(model.initial(), packed.initial())]);
+    let mut compared = 0;
+    while !waiting.is_empty() && compared < most {
+        let oldest = if compared % 32 == 0 { 0 } else { waiting.len().saturating_sub(4) };
+        let next = waiting.swap_remove(random.random_range(oldest..waiting.len()));
+        let successors = compare(name, (model, &packed), &next).into_iter();
+        waiting.extend(successors.filter(|(_, twin)| seen.insert(packed.fingerprint(twin))));
+        compared += 1;
+    }
+    compared
+}
+
+#[test]
+fn the_packed_model_takes_the_steps_of_the_cluster_model() {
+    let (most, mut compared) = (if is_whole() { usize::MAX } else { 500 }, 0);
+    for (place, (name, scenario)) in suite_up_to(u64::MAX).into_iter().enumerate() {
+        let model = ClusterModel::new(&scenario).expect("a model");
+        compared += walk(&name, &model.clone().up_to_symmetry(), most);
+        compared += match place % 3 {
+            0 => walk(&name, &model.with_history(), 100),
+            1 => walk(&name, &model.with_the_dead(), 100),
+            _ => walk(&name, &model.reduced(), 100),
+        };
+    }
+    assert!(compared > 80_000, "only {compared} states were compared");
+}

@@ -1,0 +1,262 @@
+//! The search on disk finds what the search in memory finds: by any number of workers, and after any interruption.
+
+use crate::{sampled, suite_up_to};
+use dynamo_models::check::{How, check, check_spilled};
+use dynamo_models::explore::{
+    Agreement, Exploration, Limits, Marks, Space, Spill, SpillError, Stopped, Team, explore,
+    explore_in_team, explore_spilled,
+};
+use dynamo_models::scenario::Property;
+use dynamo_models::world::Violated;
+use rand::{RngExt, SeedableRng};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use std::fmt::Debug;
+use std::fs;
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::sync::{Barrier, Mutex};
+
+/// All of a result that depends on no engine.
+fn result<A: Debug>(found: &Exploration<A>) -> String {
+    let Exploration { progress: p, stopped, refuted, marks, coverage, .. } = found;
+    let counts = [p.unique, p.generated, p.depth.into(), p.agreed, p.agreed_on_something];
+    format!("{counts:?} {stopped:?} {refuted:?} {marks:?} {coverage:?}")
+}
+
+fn by(threads: usize) -> Limits {
+    Limits { threads: NonZero::new(threads), ..Limits::default() }
+}
+
+#[test]
+fn scenarios_have_the_same_result_on_disk() {
+    let (folder, mut refuted) = (tempfile::tempdir().unwrap(), 0);
+    for (place, (name, scenario)) in sampled(suite_up_to(3_000), 5).enumerate() {
+        let how = How::from(by(1 + place % 4));
+        let in_memory = check(&scenario, &how, &mut |_| true).unwrap();
+        let on_disk = check_spilled(&scenario, &how, folder.path(), None, &mut |_| true).unwrap();
+        let [ours, theirs] =
+            [&on_disk, &in_memory].map(|it| Vec::from_iter(it.passes().map(result)));
+        assert_eq!(ours, theirs, "{name}");
+        refuted += on_disk.passes().map(|pass| pass.refuted.len()).sum::<usize>();
+    }
+    assert!(refuted >= 10, "only {refuted} counterexamples were compared");
+}
+
+/// A random graph. Each state has its steps, and a number that decides all else about it.
+struct Graph(Vec<(Vec<usize>, u32)>);
+
+const SAFETY: [Property; 2] = [Property::NoLostWrite, Property::Regular];
+const ALL: [Property; 3] = [Property::NoLostWrite, Property::Regular, Property::Converges];
+
+impl Graph {
+    fn of(seed: u64, states: usize) -> Graph {
+        let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
+        let state = |_| {
+            // Some states have no steps, so that agreement can be out of reach.
+            let steps = 0..if random.random_ratio(1, 200) { 0 } else { random.random_range(2..6) };
+            (steps.map(|_| random.random_range(0..states)).collect(), random.random())
+        };
+        Graph((0..states).map(state).collect())
+    }
+
+    fn spilled(
+        &self,
+        asked: &[Property],
+        threads: usize,
+        folder: &Path,
+    ) -> Result<String, SpillError> {
+        let found = explore_spilled(self, asked, by(threads), &spill(folder), &mut |_| true);
+        found.map(|found| result(&found))
+    }
+
+    fn expected(&self, asked: &[Property]) -> String {
+        result(&explore(self, asked, by(1), &mut |_| true))
+    }
+}
+
+fn spill(folder: &Path) -> Spill {
+    Spill::new(folder, "a graph").eager()
+}
+
+impl Space for Graph {
+    type State = usize;
+    type Action = usize;
+
+    fn initial(&self) -> usize {
+        0
+    }
+
+    fn actions(&self, state: &usize) -> Vec<usize> {
+        self.0[*state].0.clone()
+    }
+
+    fn step(&self, state: &usize, to: &usize, marks: &mut Marks) -> usize {
+        marks.add((self.0[*state].1 ^ self.0[*to].1) % 31);
+        *to
+    }
+
+    fn violated(&self, state: &usize) -> Violated {
+        let mut violated = Violated::default();
+        violated.judge(Property::NoLostWrite, self.0[*state].1 % 23 > 0);
+        violated.judge(Property::Regular, self.0[*state].1 % 29 > 0);
+        violated
+    }
+
+    fn wanted(&self) -> Marks {
+        Marks(0b11)
+    }
+
+    fn is_fault(&self, to: &usize) -> bool {
+        self.0[*to].1.is_multiple_of(7 + self.0[0].1 % 60)
+    }
+
+    fn kind(&self, to: &usize) -> u8 {
+        (to % 32) as u8
+    }
+
+    fn agreement(&self, state: &usize) -> Agreement {
+        if self.0[*state].1.is_multiple_of(37) { Agreement::OnSomething } else { Agreement::Apart }
+    }
+}
+
+#[test]
+fn graphs_have_the_same_result_by_any_number_of_workers() {
+    let mut results = Vec::new();
+    for seed in 0..24 {
+        let (graph, folder) = (Graph::of(seed, 150), tempfile::tempdir().unwrap());
+        let asked = if seed % 3 == 0 { &ALL[..] } else { &SAFETY };
+        let expected = graph.expected(asked);
+        let found = graph.spilled(asked, 1 + seed as usize % 5, folder.path());
+        assert_eq!(found.unwrap(), expected, "seed {seed}");
+        assert!(files(folder.path(), "visited").is_empty(), "a finished search frees its disk");
+        results.push(expected);
+    }
+    let count = |text: &str| results.iter().filter(|result| result.contains(text)).count();
+    assert!(count("AllRefuted") >= 8 && (1..8).contains(&count("Converges")), "{results:#?}");
+}
+
+#[test]
+fn a_search_that_is_interrupted_again_and_again_has_the_same_end() {
+    for asked in [&ALL[..], &SAFETY] {
+        let (graph, folder) = (Graph::of(3, 150), tempfile::tempdir().unwrap());
+        let attempt = |reports: u32| {
+            let mut left = 0..reports;
+            let mut goes_on = |_: &_| left.next().is_some();
+            explore_spilled(&graph, asked, by(2), &spill(folder.path()), &mut goes_on).unwrap()
+        };
+        let attempts = (1..200).map(attempt).enumerate();
+        let mut ends = attempts.filter(|(_, it)| it.stopped != Some(Stopped::Interrupted));
+        let (interruptions, end) = ends.next().expect("an end");
+        assert_eq!(result(&end), graph.expected(asked));
+        assert!(interruptions >= 3, "{interruptions}");
+        assert_eq!(result(&attempt(0)), result(&end), "a finished search is not begun anew");
+    }
+}
+
+/// One of two workers. Worker 1 is lost at the exchange `last`, and worker 0 notices it at the next one.
+struct Doomed<'a> {
+    index: usize,
+    exchanges: usize,
+    last: usize,
+    mail: &'a (Barrier, Mutex<[Vec<Vec<u8>>; 2]>),
+}
+
+impl Team for Doomed<'_> {
+    fn index(&self) -> usize {
+        self.index
+    }
+
+    fn size(&self) -> usize {
+        2
+    }
+
+    fn exchange(&mut self, parcels: Vec<Vec<u8>>) -> Result<Vec<Vec<u8>>, SpillError> {
+        let (barrier, mail) = self.mail;
+        self.exchanges += 1;
+        if self.exchanges > self.last {
+            return Err(SpillError::Lost);
+        }
+        mail.lock().unwrap()[self.index] = parcels;
+        barrier.wait();
+        let mine = mail.lock().unwrap().iter().map(|sent| sent[self.index].clone()).collect();
+        barrier.wait();
+        let is_lost = self.index == 1 && self.exchanges == self.last;
+        if is_lost { Err(SpillError::Lost) } else { Ok(mine) }
+    }
+}
+
+/// Worker 0 gets one step further each time, so its checkpoint is sometimes newer than that of worker 1.
+#[test]
+fn a_worker_can_be_lost_at_any_exchange() {
+    let (graph, folder) = (Graph::of(6, 100), tempfile::tempdir().unwrap());
+    let attempt = |last: usize| {
+        let mail = (Barrier::new(2), Mutex::default());
+        let work = |index| {
+            let (spill, mut team) =
+                (spill(folder.path()), Doomed { index, exchanges: 0, last, mail: &mail });
+            explore_in_team(&graph, &ALL, by(1), &spill, &mut team, &mut |_| true)
+                .map(|it| result(&it))
+        };
+        std::thread::scope(|scope| {
+            let other = scope.spawn(|| work(1));
+            [work(0), other.join().unwrap()]
+        })
+    };
+    let mut losses = 0;
+    for last in (1..2000).map(|attempt| 1 + attempt * 7 % 40 + attempt / 4) {
+        match attempt(last) {
+            [Ok(one), Ok(other)] => {
+                assert_eq!([one, other], [graph.expected(&ALL), graph.expected(&ALL)]);
+                return assert!(losses >= 10, "{losses}");
+            }
+            [Ok(_) | Err(SpillError::Lost), Err(SpillError::Lost)] => losses += 1,
+            other => panic!("{other:?}"),
+        }
+    }
+    panic!("the search does not get on");
+}
+
+fn files(folder: &Path, part: &str) -> Vec<PathBuf> {
+    let within = |folder: &Path| fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let all = within(folder).flat_map(|worker| within(&worker));
+    all.filter(|file| file.file_name().unwrap().to_str().unwrap().contains(part)).collect()
+}
+
+#[test]
+fn a_changed_byte_is_an_error_and_no_verdict() {
+    let graph = Graph::of(9, 1500);
+    for part in ["ledger", "visited", "paths"] {
+        let folder = tempfile::tempdir().unwrap();
+        let limits = Limits { states: Some(300), ..by(2) };
+        let found = explore_spilled(&graph, &ALL, limits, &spill(folder.path()), &mut |_| true);
+        assert_eq!(found.unwrap().stopped, Some(Stopped::States));
+        for file in files(folder.path(), part) {
+            let bytes = fs::read(&file).unwrap();
+            fs::write(file, Vec::from_iter(bytes.iter().map(|byte| byte ^ 1))).unwrap();
+        }
+        let found = graph.spilled(&ALL, 2, folder.path());
+        assert!(matches!(found, Err(SpillError::Damaged(_))), "{part}: {found:?}");
+    }
+}
+
+#[test]
+fn two_searches_do_not_share_their_files() {
+    let (graph, folder, mut second) = (Graph::of(0, 10), tempfile::tempdir().unwrap(), None);
+    let mut begin_another = |_: &_| {
+        second = Some(graph.spilled(&ALL, 1, folder.path()));
+        false
+    };
+    explore_spilled(&graph, &ALL, by(1), &spill(folder.path()), &mut begin_another).unwrap();
+    assert!(matches!(second, Some(Err(SpillError::Taken(_)))), "{second:?}");
+}
+
+#[test]
+fn a_state_may_have_1024_actions() {
+    let folder = tempfile::tempdir().unwrap();
+    let star = |actions: usize| {
+        let ends = (0..actions).map(|_| (Vec::new(), 1));
+        Graph([((1..=actions).collect(), 1)].into_iter().chain(ends).collect())
+    };
+    assert_eq!(star(1024).spilled(&[], 2, folder.path()).unwrap(), star(1024).expected(&[]));
+    assert!(matches!(star(1025).spilled(&[], 1, folder.path()), Err(SpillError::TooManyActions)));
+}

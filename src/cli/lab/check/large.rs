@@ -1,0 +1,161 @@
+//! `--spill` and `--workers`: searches that keep their states on disk, by threads or by processes on many machines.
+
+use super::progress::Meters;
+use super::{CheckArgs, Tell};
+use crate::cli::lab::INCONCLUSIVE;
+use crate::cli::{BAD_USAGE, tell};
+use crate::report::suite::{Checked, Named};
+use anyhow::Context as _;
+use clap::Args;
+use dynamo_models::check::{CheckError, Report, check_spilled};
+use dynamo_models::explore::{MOST_WORKERS, SpillError, Stopped, Team};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+#[derive(Args, Default)]
+#[group(id = "Large", multiple = true, conflicts_with_all = ["checkpoint", "engine", "jobs"])]
+pub(super) struct Large {
+    /// Keep the visited states in this folder, for a search that does not fit into memory. The same command continues it
+    #[arg(long, visible_alias = "resume", value_name = "FOLDER")]
+    pub(super) spill: Option<PathBuf>,
+    /// Share each search among N processes on this machine, or among the machines of a file with a line `HOST[:PORT]` for
+    /// each worker. Needs a build with `--features workers`
+    #[arg(long, value_name = "N|HOSTFILE", value_parser = Workers::parse, conflicts_with = "threads")]
+    workers: Option<Workers>,
+    /// Which line of HOSTFILE this process is, from 0. Worker 0 prints the result
+    #[arg(long, value_name = "I", requires = "workers")]
+    worker: Option<usize>,
+}
+
+#[derive(Clone)]
+#[cfg_attr(not(feature = "workers"), expect(dead_code))]
+enum Workers {
+    Here(usize),
+    Listed(PathBuf),
+}
+
+impl Workers {
+    fn parse(text: &str) -> Result<Workers, String> {
+        match text.parse() {
+            Ok(count @ 1..=MOST_WORKERS) => Ok(Workers::Here(count)),
+            Ok(_) => Err(format!("use 1 to {MOST_WORKERS} workers")),
+            Err(_) => Ok(Workers::Listed(text.into())),
+        }
+    }
+}
+
+impl Large {
+    pub(super) fn is_asked(&self) -> bool {
+        self.spill.is_some() || self.workers.is_some()
+    }
+
+    /// Whether another worker prints the result.
+    pub(super) fn is_silent(&self) -> bool {
+        self.worker.is_some_and(|index| index > 0)
+    }
+
+    /// A lost worker leaves the verdicts inconclusive. Other errors stay errors. Only worker 0 prints JSON, so the others
+    /// say theirs on standard error.
+    pub(super) fn failed(&self, error: anyhow::Error) -> anyhow::Result<ExitCode> {
+        let is_lost = matches!(error.downcast_ref(), Some(CheckError::Spill(SpillError::Lost)));
+        let advice = match &self.spill {
+            Some(_) => "the same command continues at the last finished level",
+            None => "with --spill FOLDER the same command would continue",
+        };
+        match (is_lost, self.worker.filter(|_| self.is_silent())) {
+            (false, None) => return Err(error),
+            (false, Some(index)) => tell(format_args!("error: worker {index}: {error:#}")),
+            (true, None) => tell(format_args!("inconclusive: {error:#}; {advice}")),
+            (true, Some(_)) => {}
+        }
+        Ok(if is_lost { INCONCLUSIVE } else { BAD_USAGE }.into())
+    }
+
+    /// Checks one scenario after the other, each by all workers.
+    pub(super) fn check_all<'a>(
+        &self,
+        scenarios: &'a [Named],
+        args: &CheckArgs,
+        tell: &mut Tell,
+    ) -> anyhow::Result<Vec<Checked<'a>>> {
+        let temporary = self.spill.is_none().then(tempfile::tempdir).transpose();
+        let temporary =
+            temporary.context("cannot make a temporary folder: name one with --spill")?;
+        let folder = self.spill.as_deref().or(temporary.as_ref().map(|it| it.path()));
+        let folder = folder.unwrap_or(Path::new("."));
+        let mut check = |mut team: Option<&mut dyn Team>| {
+            let meters =
+                if self.is_silent() { Meters::none() } else { Meters::new(scenarios.len()) };
+            let mut reports = Vec::new();
+            for named in scenarios {
+                let (meter, team) =
+                    (meters.start(&named.name), team.as_mut().map(|it| &mut **it as _));
+                let mut show = |progress: &_| meter.show(progress);
+                let report = check_spilled(&named.scenario, &args.how(), folder, team, &mut show);
+                let report: Report = report.with_context(|| named.name.clone())?;
+                meter.finish();
+                tell(named, &report)?;
+                // All workers know of this interruption. Of Ctrl-C itself, some may not know yet.
+                let is_last = report.passes().any(|it| it.stopped == Some(Stopped::Interrupted));
+                reports.push((named, report));
+                if is_last {
+                    break;
+                }
+            }
+            Ok(reports)
+        };
+        match &self.workers {
+            None => check(None),
+            Some(workers) => self.in_team(workers, |team| check(Some(team))),
+        }
+    }
+
+    #[cfg(feature = "workers")]
+    fn in_team<T>(
+        &self,
+        workers: &Workers,
+        work: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        use dynamo_workers::{Children, Hosts};
+        let (mut team, children) = match (workers, self.worker) {
+            (Workers::Here(count), None) => Children::start(*count)?,
+            (Workers::Here(_), Some(index)) => (Children::join(index)?, Children::default()),
+            (Workers::Listed(file), index) => {
+                let hosts = Hosts::read(file)?;
+                let index =
+                    index.context("say which line of the file this process is: --worker I")?;
+                (hosts.join(index, &mut waiting())?, Children::default())
+            }
+        };
+        let result = work(&mut team)?;
+        team.finish();
+        children.wait();
+        Ok(result)
+    }
+
+    #[cfg(not(feature = "workers"))]
+    fn in_team<T>(
+        &self,
+        _: &Workers,
+        _: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        anyhow::bail!(
+            "this build has no --workers: build with `cargo build --release --features workers`, or use \
+             --spill FOLDER, which takes all cores of this machine"
+        )
+    }
+}
+
+/// Says every ten seconds whom a worker waits for, and gives up at Ctrl-C.
+#[cfg(feature = "workers")]
+fn waiting() -> impl FnMut(&str) -> anyhow::Result<()> {
+    let mut told = std::time::Instant::now();
+    move |whom| {
+        anyhow::ensure!(!super::is_interrupted(), "interrupted while waiting for {whom}");
+        if told.elapsed().as_secs() >= 10 {
+            tell(format_args!("waiting for {whom}"));
+            told = std::time::Instant::now();
+        }
+        Ok(())
+    }
+}

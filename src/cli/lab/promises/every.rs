@@ -1,0 +1,86 @@
+//! `dynamo promises --every`: a table with a row for each configuration.
+
+use crate::cli::lab::columns::{self, paragraph};
+use clap::ValueEnum;
+use comfy_table::presets;
+use dynamo_models::promises::Promise;
+use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
+use serde_json::Value;
+
+/// A setting that takes each of its values.
+#[derive(Clone, Copy, ValueEnum)]
+pub(super) enum Every {
+    Quorum,
+    ReadRepair,
+    R,
+    W,
+}
+
+/// All settings that differ from `base` in these only.
+pub(super) fn settings(base: Settings, every: &[Every]) -> Vec<Settings> {
+    let values = |every: Every, it: Settings| -> Vec<Settings> {
+        match every {
+            Every::Quorum => Quorum::ALL.iter().map(|&quorum| Settings { quorum, ..it }).collect(),
+            Every::ReadRepair => {
+                ReadRepair::ALL.iter().map(|&read_repair| Settings { read_repair, ..it }).collect()
+            }
+            Every::R => (1..=it.n).map(|r| Settings { r, ..it }).collect(),
+            Every::W => (1..=it.n).map(|w| Settings { w, ..it }).collect(),
+        }
+    };
+    every.iter().fold(vec![base], |all, &every| {
+        let mut more = Vec::new();
+        for settings in all.into_iter().flat_map(|it| values(every, it)) {
+            if !more.contains(&settings) {
+                more.push(settings);
+            }
+        }
+        more
+    })
+}
+
+const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Letters: it breaks with these faults (c crash, \
+    l lost disk, d lost message, u duplicate, t early timeout, p partition; … and others). ?: a limit came first. \
+    -: not asked, because one fault loses a write. *: by a rule; --search asks the checker instead.";
+
+/// The table of answers as `--json` prints them.
+pub(in crate::cli::lab) fn table(answers: &[Value]) -> String {
+    let headings = Promise::ALL.iter().map(|promise| match promise {
+        Promise::ConcurrentWrites => "two\nwrites".into(),
+        _ => promise.property().heading().replace(' ', "\n"),
+    });
+    let headings: Vec<String> = ["configuration".into()].into_iter().chain(headings).collect();
+    let row = |answer: &Value| {
+        let word = |key: &str| answer["cluster"][key].to_string().replace('"', "");
+        let [n, r, w, quorum, repair] = ["n", "r", "w", "quorum", "read-repair"].map(word);
+        let promises = answer["promises"].as_array().map_or(&[][..], Vec::as_slice);
+        let cells = Promise::ALL.iter().map(|promise| {
+            promises.iter().find(|it| it["name"] == promise.name()).map_or("-".into(), cell)
+        });
+        [format!("{n}{r}{w}-{quorum}-{repair}")].into_iter().chain(cells).collect()
+    };
+    let headings: Vec<&str> = headings.iter().map(String::as_str).collect();
+    let table = columns::print(presets::NOTHING, &headings, 0..0, answers.iter().map(row));
+    let text = |key: &str| answers.first().and_then(|it| it[key].as_str()).unwrap_or_default();
+    let bounds = format!("{} Not covered: {}.", text("bounds"), text("not-covered"));
+    format!("{table}\n\n{}\n\n{}\n", paragraph("", LEGEND), paragraph("", &bounds))
+}
+
+fn cell(promise: &Value) -> String {
+    let letters = |way: &Value| -> String {
+        let times = |name: &str| way[name].as_u64().unwrap_or(0).min(9) as usize;
+        let faults = dynamo_models::scenario::Fault::ALL.iter();
+        faults.flat_map(|it| vec![it.words().letter; times(it.name())]).collect()
+    };
+    let text = match promise["broken-by"]
+        .as_array()
+        .map(|it| it.iter().map(letters).collect::<Vec<_>>())
+    {
+        None => "?".into(),
+        Some(ways) if ways.is_empty() => "Yes".into(),
+        Some(ways) if ways[0].is_empty() => "No".into(),
+        Some(ways) => ways.join(" "),
+    };
+    let mark = |key: &str, mark| if promise[key] == true { mark } else { "" };
+    text + mark("others-may-break-it", " …") + mark("by-rule", "*")
+}

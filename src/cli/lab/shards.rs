@@ -1,0 +1,120 @@
+//! Many questions as an array job: `--shard` takes a share of them, and `dynamo merge` puts the answers together.
+//!
+//! Each line of `dynamo check --json` and `dynamo promises --json` then says which part of the whole it is. So a merge can
+//! tell what is missing, and refuses answers to other questions.
+
+use super::{check, judged, promises, say, simulate};
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use dynamo_models::check::Outcome;
+use dynamo_sim::Shard;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// Combine the shards of a simulation, a check or a table of promises that ran on several machines.
+#[derive(Args)]
+#[command(after_help = "\
+Exit codes: 0 all is as expected, 1 a promise was broken or a verdict is not as expected, 2 a shard is missing \
+or inconclusive, 64 bad usage or input.
+
+Examples:
+  for i in 0 1; do dynamo simulate --runs 20 --shard $i/2 --json > shard-$i.json; done
+  dynamo merge shard-0.json shard-1.json
+  for i in 0 1; do dynamo check --shard $i/2 --json > check-$i.json; done
+  dynamo merge check-0.json check-1.json")]
+pub(crate) struct MergeArgs {
+    /// Files with the output of `dynamo simulate`, `check` or `promises`, with --shard and --json
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+    /// Print JSON, as the command without --shard does
+    #[arg(long)]
+    json: bool,
+}
+
+/// The place of an answer among all.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Part {
+    /// A hash of this version and of all questions.
+    of: String,
+    place: u64,
+    count: u64,
+    shards: u64,
+}
+
+/// The questions of a shard: every n-th one. `name` gives everything that an answer depends on.
+pub(super) fn share<T>(all: Vec<T>, shard: Shard, name: impl Fn(&T) -> String) -> Vec<(Part, T)> {
+    let names: Vec<String> = all.iter().map(name).collect();
+    let of = blake3::hash(format!("{} {names:?}", dynamo_models::SOURCES).as_bytes()).to_hex();
+    let (count, shards) = (all.len() as u64, shard.of);
+    let mine = (0..).zip(all).filter(|(place, _)| place % shards == shard.index);
+    mine.map(|(place, it)| (Part { of: of[..16].into(), place, count, shards }, it)).collect()
+}
+
+const OUTCOMES: [(Outcome, &str); 3] = [
+    (Outcome::AsExpected, "as-expected"),
+    (Outcome::Inconclusive, "inconclusive"),
+    (Outcome::Different, "different"),
+];
+
+impl Part {
+    /// Adds to an answer what a merge needs.
+    pub(super) fn mark(&self, answer: &mut Value, outcome: Outcome) {
+        answer["part"] = serde_json::json!(self);
+        answer["outcome"] = OUTCOMES.iter().find(|it| it.0 == outcome).map(|it| it.1).into();
+    }
+
+    fn of(line: &str) -> Option<(Part, Outcome, Value)> {
+        let mut answer: Value = serde_json::from_str(line).ok()?;
+        let part = Part::deserialize(answer.as_object_mut()?.remove("part")?).ok()?;
+        let (outcome, _) = OUTCOMES.iter().find(|it| answer["outcome"] == it.1)?;
+        let is_possible = part.place < part.count && part.count <= 1 << 24 && part.shards > 0;
+        is_possible.then_some((part, *outcome, answer))
+    }
+}
+
+pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
+    let texts = args.files.iter().map(|file| crate::cli::read(file));
+    let texts = texts.collect::<anyhow::Result<Vec<String>>>()?;
+    let is_answer = |line: &str| line.contains("\"scenario\":") || line.contains("\"promises\":[");
+    if !texts.iter().flat_map(|text| text.lines().next()).any(is_answer) {
+        return simulate::merge(&args.files, args.json);
+    }
+    let (mut answers, mut whole) = (BTreeMap::<u64, (Outcome, Value)>::new(), None::<Part>);
+    for (file, text) in args.files.iter().map(|file| file.display()).zip(&texts) {
+        for (number, line) in (1..).zip(text.lines()).filter(|(_, it)| !it.trim().is_empty()) {
+            let (part, outcome, answer) = Part::of(line).with_context(|| {
+                format!("line {number} of {file} is no answer of a command with --shard and --json")
+            })?;
+            ensure!(
+                whole.get_or_insert_with(|| part.clone()).of == part.of,
+                "{file} answers other questions than the files before it, or is of another version"
+            );
+            // A shard may have run twice: an answer that is conclusive stays.
+            if answers.get(&part.place).is_none_or(|(old, _)| *old == Outcome::Inconclusive) {
+                answers.insert(part.place, (outcome, answer));
+            }
+        }
+    }
+    let Part { count, shards, .. } = whole.context("the files have no answer")?;
+    let missing = (0..count).filter(|place| !answers.contains_key(place));
+    let missing: BTreeSet<u64> = missing.map(|place| place % shards).collect();
+    let worst = answers.values().map(|(outcome, _)| *outcome).max();
+    let answers: Vec<Value> = answers.into_values().map(|(_, answer)| answer).collect();
+    if !missing.is_empty() {
+        let again: Vec<String> = missing.iter().map(|it| format!("{it}/{shards}")).collect();
+        let (left, again) = (count - answers.len() as u64, again.join(", "));
+        let text =
+            format!("INCOMPLETE: {left} of {count} answers are missing; run --shard {again}.");
+        if args.json { crate::cli::tell(text) } else { say(text + "\n\n")? }
+    }
+    match args.json {
+        true => answers.iter().try_for_each(|answer| say(format_args!("{answer}\n")))?,
+        false if answers[0].get("scenario").is_some() => say(check::merged(&answers))?,
+        false => say(promises::table(&answers))?,
+    }
+    let is_whole = missing.is_empty() && worst == Some(Outcome::AsExpected);
+    Ok(judged(worst == Some(Outcome::Different), is_whole))
+}

@@ -1,0 +1,149 @@
+//! The workers of a search as processes on many machines, which timely dataflow connects (`dynamo check --workers`).
+//!
+//! The dataflow routes each parcel to its worker. Each exchange of the search is one timestamp, and timely's progress
+//! tracking says when all its parcels have arrived. Timely has no fault tolerance: if a connection breaks, its threads
+//! panic. Here that becomes [`SpillError::Lost`], and the search continues later from its checkpoint.
+
+mod hosts;
+mod local;
+
+pub use hosts::Hosts;
+pub use local::Children;
+
+use dynamo_models::explore::{SpillError, Team};
+use serde_bytes::ByteBuf;
+use std::cell::RefCell;
+use std::net::TcpStream;
+use std::panic::{self, AssertUnwindSafe};
+use std::rc::Rc;
+use std::time::Duration;
+use timely::WorkerConfig;
+use timely::communication::Hooks;
+use timely::communication::allocator::zero_copy::initialize::{
+    CommsGuard, initialize_networking_from_sockets,
+};
+use timely::communication::allocator::{Allocator, ProcessBuilder};
+use timely::container::CapacityContainerBuilder;
+use timely::dataflow::operators::{Exchange, Input, Inspect, Probe};
+use timely::dataflow::{InputHandle, ProbeHandle};
+use timely::worker::Worker;
+
+/// Receiver, number of the exchange, sender, and content.
+type Parcel = (usize, u64, usize, ByteBuf);
+
+pub struct Timely {
+    index: usize,
+    size: usize,
+    /// `None` once a worker is lost.
+    dataflow: Option<Dataflow>,
+}
+
+struct Dataflow {
+    input: InputHandle<u64, CapacityContainerBuilder<Vec<Parcel>>>,
+    probe: ProbeHandle<u64>,
+    /// A worker that is ahead already sends the parcels of the next exchange.
+    arrived: Rc<RefCell<Vec<Parcel>>>,
+    worker: Worker,
+    threads: CommsGuard,
+}
+
+/// A worker that waits looks this often whether a connection is broken.
+const LOOK_EVERY: Option<Duration> = Some(Duration::from_secs(1));
+
+impl Timely {
+    /// `sockets` has a connection to each other worker, and `None` at `index`.
+    fn over(sockets: Vec<Option<TcpStream>>, index: usize) -> anyhow::Result<Timely> {
+        silence_broken_connections();
+        let (size, hooks) = (sockets.len(), Hooks::default());
+        let within = ProcessBuilder::new_typed_vector(1, hooks.refill.clone(), None);
+        let (mut builders, threads) =
+            initialize_networking_from_sockets(within, sockets, index, 1, hooks)?;
+        let allocator = Allocator::Tcp(builders.remove(0).build());
+        let mut worker = Worker::new(WorkerConfig::default(), allocator, None);
+        let (mut input, probe) = (InputHandle::new(), ProbeHandle::new());
+        let arrived = Rc::new(RefCell::new(Vec::new()));
+        let inbox = Rc::clone(&arrived);
+        worker.dataflow(|scope| {
+            let routed = scope.input_from(&mut input).exchange(|it: &Parcel| it.0 as u64);
+            let keep = move |it: &Parcel| inbox.borrow_mut().push(it.clone());
+            routed.inspect(keep).probe_with(&probe);
+        });
+        Ok(Timely {
+            index,
+            size,
+            dataflow: Some(Dataflow { input, probe, arrived, worker, threads }),
+        })
+    }
+
+    /// Waits until all workers have all that they need. Without this, the others take this one for lost.
+    pub fn finish(mut self) {
+        let Some(Dataflow { input, mut worker, threads, .. }) = self.dataflow.take() else {
+            return;
+        };
+        drop(input);
+        let drain = || {
+            while worker.has_dataflows() {
+                worker.step_or_park(LOOK_EVERY);
+            }
+        };
+        let mut threads = Some(threads);
+        match panic::catch_unwind(AssertUnwindSafe(drain)) {
+            Ok(()) => _ = panic::catch_unwind(AssertUnwindSafe(|| drop(worker))),
+            Err(_) => std::mem::forget((worker, threads.take())),
+        }
+        let _ = panic::catch_unwind(AssertUnwindSafe(|| drop(threads)));
+    }
+}
+
+/// Timely's own clean-up would wait for workers that wait for this one. The end of the process closes the connections.
+impl Drop for Timely {
+    fn drop(&mut self) {
+        std::mem::forget(self.dataflow.take());
+    }
+}
+
+impl Team for Timely {
+    fn index(&self) -> usize {
+        self.index
+    }
+
+    fn size(&self) -> usize {
+        self.size
+    }
+
+    fn exchange(&mut self, parcels: Vec<Vec<u8>>) -> Result<Vec<Vec<u8>>, SpillError> {
+        let (index, dataflow) = (self.index, self.dataflow.as_mut().ok_or(SpillError::Lost)?);
+        let arrived = panic::catch_unwind(AssertUnwindSafe(|| dataflow.exchange(index, parcels)));
+        arrived.ok().filter(|arrived| arrived.len() == self.size).ok_or_else(|| {
+            std::mem::forget(self.dataflow.take());
+            SpillError::Lost
+        })
+    }
+}
+
+impl Dataflow {
+    fn exchange(&mut self, from: usize, parcels: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+        let Dataflow { input, probe, arrived, worker, .. } = self;
+        let time = *input.time();
+        for (to, parcel) in parcels.into_iter().enumerate() {
+            input.send((to, time, from, parcel.into()));
+        }
+        input.advance_to(time + 1);
+        worker.step_or_park_while(LOOK_EVERY, || probe.less_equal(&time));
+        let mut arrived = arrived.borrow_mut();
+        let mut parcels: Vec<_> = arrived.extract_if(.., |(_, at, ..)| *at == time).collect();
+        parcels.sort_by_key(|(.., from, _)| *from);
+        parcels.into_iter().map(|(.., content)| content.into_vec()).collect()
+    }
+}
+
+/// Prints no message for the panics by which timely reports a broken connection.
+fn silence_broken_connections() {
+    let print = panic::take_hook();
+    panic::set_hook(Box::new(move |panic| {
+        let file = panic.location().map_or("", |location| location.file());
+        if !file.contains("timely_communication") {
+            print(panic);
+        }
+    }));
+}

@@ -1,0 +1,70 @@
+//! Workers on this machine: the command starts itself once for each further worker. It opens all listening sockets first,
+//! and hands each child its own as standard input, so no port can be taken meanwhile.
+
+use super::{Hosts, Timely};
+use anyhow::{Context as _, bail};
+use std::net::{Ipv4Addr, TcpListener};
+use std::os::fd::{AsFd, OwnedFd};
+use std::process::{Child, Command, Stdio};
+use std::{env, io};
+
+/// Gives a child the addresses of all workers.
+const ADDRESSES: &str = "DYNAMO_WORKERS";
+
+/// The other workers. They are killed when this is dropped.
+#[derive(Default)]
+pub struct Children(Vec<Child>);
+
+impl Children {
+    /// Starts workers 1 to `size - 1`, and joins them as worker 0.
+    pub fn start(size: usize) -> anyhow::Result<(Timely, Children)> {
+        let listeners = (0..size).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)));
+        let mut listeners = listeners.collect::<io::Result<Vec<_>>>().context("cannot listen")?;
+        let addresses = listeners.iter().map(|it| Ok(it.local_addr()?.to_string()));
+        let hosts = Hosts(addresses.collect::<io::Result<_>>()?);
+        let mut children = Children::default();
+        for (index, listener) in (1..).zip(listeners.split_off(1)) {
+            let mut words = env::args_os().skip(1);
+            let mut child = Command::new(env::current_exe()?);
+            child.args(words.next()).arg(format!("--worker={index}")).args(words);
+            child.env(ADDRESSES, hosts.0.join(" ")).stdin(OwnedFd::from(listener));
+            children.0.push(child.stdout(Stdio::null()).spawn().context("cannot start a worker")?);
+        }
+        let mut may_wait = |whom: &str| match children.0.iter_mut().any(has_ended) {
+            true => bail!("a worker has ended before {whom} was connected"),
+            false => Ok(()),
+        };
+        Ok((hosts.connect(0, &listeners[0], &mut may_wait)?, children))
+    }
+
+    /// Joins the team as one of these children.
+    pub fn join(index: usize) -> anyhow::Result<Timely> {
+        let addresses = env::var(ADDRESSES).context("--worker needs --workers with a file")?;
+        let listener = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?);
+        let parent = std::os::unix::process::parent_id();
+        let mut may_wait = |_: &str| match std::os::unix::process::parent_id() == parent {
+            true => Ok(()),
+            false => bail!("worker 0 has ended"),
+        };
+        Hosts(addresses.split(' ').map(String::from).collect()).connect(
+            index,
+            &listener,
+            &mut may_wait,
+        )
+    }
+
+    /// Waits for their end, so that they have said what went wrong and removed their files.
+    pub fn wait(mut self) {
+        self.0.iter_mut().for_each(|child| _ = child.wait());
+    }
+}
+
+fn has_ended(child: &mut Child) -> bool {
+    !matches!(child.try_wait(), Ok(None))
+}
+
+impl Drop for Children {
+    fn drop(&mut self) {
+        self.0.iter_mut().for_each(|child| _ = child.kill());
+    }
+}

@@ -1,0 +1,151 @@
+//! `dynamo check --workers` with real processes: `cargo test --features workers --test workers`. `benches/workers.sh`
+//! compares the whole suite, also between network namespaces.
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use std::io::Write;
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::{Child, Command, Output, Stdio};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+/// With a counterexample of each kind, a history, and searches that end early.
+const SAMPLE: &str =
+    "hint-handoff-off lecture-311-sequential available-322-two-down crash-322 converges-drop";
+
+/// It has no end that a test would wait for.
+const ENDLESS: &str = "models/large/crash-and-partition.toml";
+
+fn start(arguments: &str) -> Child {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    command.args(["check", "--json"]).args(arguments.split(' '));
+    command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+}
+
+fn end(child: Child) -> (Option<i32>, String, String) {
+    let Output { status, stdout, stderr } = child.wait_with_output().unwrap();
+    (status.code(), String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap())
+}
+
+/// The objects of a check that ends as expected, without what depends on the engine.
+fn results(child: Child) -> Vec<Value> {
+    let (code, stdout, stderr) = end(child);
+    assert_eq!((code, &*stderr), (Some(0), ""), "{stdout}");
+    let object = |line: &str| {
+        let mut object: serde_json::Map<_, _> = serde_json::from_str(line).unwrap();
+        object.retain(|key, _| !["seconds", "exchanged-bytes", "smaller"].contains(&&**key));
+        object.into()
+    };
+    stdout.lines().map(object).collect()
+}
+
+fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(120);
+    while !condition() {
+        assert!(Instant::now() < deadline, "waited in vain: {what}");
+        thread::sleep(Duration::from_millis(5));
+    }
+}
+
+/// Writes a file with free ports of this machine. Returns the flag for it, and the first address.
+fn hosts(folder: &Path, count: usize) -> (String, String) {
+    let listeners: Vec<_> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+    let lines: Vec<_> = listeners.iter().map(|it| it.local_addr().unwrap().to_string()).collect();
+    let file = folder.join("hosts");
+    fs::write(&file, format!("\u{feff}# workers\r\n{}\r\n", lines.join("  # one\r\n\r\n")))
+        .unwrap();
+    (format!("--workers {}", file.display()), lines[0].clone())
+}
+
+fn has_a_checkpoint(folder: &Path) -> bool {
+    let within = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
+    let mut files = within(folder).flat_map(|worker| within(&worker.path()));
+    files.any(|file| file.file_name().to_string_lossy().starts_with("ledger"))
+}
+
+#[test]
+fn two_three_and_four_workers_find_what_one_thread_finds() {
+    let expected = results(start(&format!("{SAMPLE} --threads 1")));
+    assert_eq!(expected.len(), 5);
+    for workers in 1..=4 {
+        assert_eq!(results(start(&format!("{SAMPLE} --workers {workers}"))), expected);
+    }
+}
+
+#[test]
+fn a_search_goes_on_after_a_worker_was_killed() {
+    let folder = tempfile::tempdir().unwrap();
+    let ((workers, _), spill) = (hosts(folder.path(), 3), folder.path().join("states"));
+    let question = "join-absent-heir";
+    let worker = |index| {
+        start(&format!("{question} {workers} --worker {index} --resume {}", spill.display()))
+    };
+    let [first, mut victim, last] = [0, 1, 2].map(worker);
+    // A checkpoint is due after a second, and a fast machine would be done by then.
+    wait_until("the files of a worker", || spill.exists());
+    kill_process(Pid::from_child(&victim), Signal::STOP).unwrap();
+    thread::sleep(Duration::from_secs(1));
+    kill_process(Pid::from_child(&victim), Signal::CONT).unwrap();
+    wait_until("a checkpoint", || has_a_checkpoint(&spill));
+    victim.kill().unwrap();
+    victim.wait().unwrap();
+    let (code, stdout, stderr) = end(first);
+    assert_eq!((code, &*stdout, stderr.lines().count()), (Some(2), "", 1), "{stderr}");
+    assert!(stderr.contains("the same command continues"), "{stderr}");
+    assert_eq!(end(last), (Some(2), String::new(), String::new()));
+
+    let [first, second, third] = [0, 1, 2].map(worker).map(results);
+    assert_eq!(first, results(start(question)));
+    assert!(second.is_empty() && third.is_empty(), "only worker 0 prints");
+}
+
+#[test]
+fn ctrl_c_at_one_worker_ends_all_with_a_checkpoint() {
+    let folder = tempfile::tempdir().unwrap();
+    let spill = folder.path().join("states");
+    let first = start(&format!("{ENDLESS} --workers 2 --spill {}", spill.display()));
+    wait_until("the files of a worker", || spill.exists());
+    kill_process(Pid::from_child(&first), Signal::INT).unwrap();
+    let (code, stdout, stderr) = end(first);
+    assert!(code == Some(2) && stdout.contains("an interruption"), "{stdout} {stderr}");
+    assert!(has_a_checkpoint(&spill) && stderr.contains("kept in"), "{stderr}");
+}
+
+#[test]
+fn a_stranger_is_ignored_and_another_question_is_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let (workers, address) = hosts(folder.path(), 2);
+    let first = start(&format!("converges-drop {workers} --worker 0"));
+    let greet = |mut socket: TcpStream| socket.write_all(b"GET / HTTP/1.1\r\n\r\n").is_ok();
+    wait_until("worker 0 listens", || TcpStream::connect(&address).is_ok_and(greet));
+    let second = start(&format!("crash-322 {workers} --worker 1"));
+    let both = [first, second].map(end);
+    assert!(both.iter().all(|(code, ..)| *code != Some(0)), "{both:?}");
+    let says_why =
+        |(_, out, err): &(_, String, String)| format!("{out}{err}").contains("another question");
+    assert!(both.iter().any(says_why), "{both:?}");
+}
+
+#[test]
+fn a_bad_list_of_workers_is_one_sentence() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("hosts");
+    let too_many: String = (0..1025).map(|_| "localhost\n").collect();
+    for (text, flags, sentence) in [
+        ("", "--worker 0", "0 workers"),
+        (&too_many, "--worker 0", "1025 workers"),
+        ("localhost:http", "--worker 0", "line 1 has no valid port"),
+        ("localhost slots=4", "--worker 0", "line 1 is no address"),
+        ("localhost\nlocalhost:7500", "--worker 0", "line 2 repeats localhost:7500"),
+        ("localhost\nlocalhost", "--worker 2", "the workers are 0 to 1"),
+        ("localhost\nlocalhost", "--table", "cannot be used"),
+        ("localhost\nlocalhost", "--all", "--worker I"),
+    ] {
+        fs::write(&file, text).unwrap();
+        let (code, stdout, stderr) =
+            end(start(&format!("crash-322 --workers {} {flags}", file.display())));
+        let said = stdout + &stderr;
+        assert!(code == Some(64) && said.contains(sentence) && said.lines().count() == 1, "{said}");
+    }
+}
