@@ -11,7 +11,7 @@
 
 mod shared;
 
-use dynamo_models::explore::{Exploration, Limits, explore, explore_depth_first};
+use dynamo_models::explore::{Exploration, Limits};
 use dynamo_models::scenario::{Property, Scenario, Tier};
 use dynamo_models::stateright::{ActorEncoding, Order, run};
 use dynamo_models::world::ClusterModel;
@@ -111,16 +111,16 @@ fn one_run(engine: &str, scenario: &Scenario, limits: Limits, judges: bool) -> S
     let asked = if judges { encoding.asked() } else { Vec::new() };
     let model = ClusterModel::new(scenario).expect("a valid cluster");
     // Without properties, the exploration does not stop when all are refuted.
-    let whole = || explore(&model, &[], limits, &mut |_| true);
+    let whole = || model.search(&[], limits, &mut |_| true);
     let depth_first = Order::DepthFirst;
     match engine {
         "dynamo" => {
             let size = whole();
-            let judged = judges.then(|| explore(&model, &asked, limits, &mut |_| true));
+            let judged = judges.then(|| model.search(&asked, limits, &mut |_| true));
             line(&size, &asked, judged.as_ref().unwrap_or(&size))
         }
         "dynamo-dfs" => {
-            let size = explore_depth_first(&model, &[], limits, &mut |_| true);
+            let size = model.search_depth_first(&[], limits, &mut |_| true);
             line(&size, &[], &size)
         }
         "stateright-cluster" => {

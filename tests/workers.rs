@@ -11,8 +11,7 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 /// With a counterexample of each kind, a history, and searches that end early.
-const SAMPLE: &str =
-    "hint-handoff-off lecture-311-sequential available-322-two-down crash-322 converges-drop";
+const SAMPLE: &str = "hint-handoff-off lecture-311-sequential available-322-two-down lecture-331-concurrent converges-drop";
 
 /// It has no end that a test would wait for.
 const ENDLESS: &str = "models/large/crash-and-partition.toml";
@@ -77,7 +76,7 @@ fn two_three_and_four_workers_find_what_one_thread_finds() {
 fn a_search_goes_on_after_a_worker_was_killed() {
     let folder = tempfile::tempdir().unwrap();
     let ((workers, _), spill) = (hosts(folder.path(), 3), folder.path().join("states"));
-    let question = "join-absent-heir";
+    let question = "forwarding-timeouts";
     let worker = |index| {
         start(&format!("{question} {workers} --worker {index} --resume {}", spill.display()))
     };

@@ -6,6 +6,7 @@
 mod answers;
 mod canaries;
 mod checkpoints;
+mod clients;
 mod continuations;
 mod counts;
 mod encodings;

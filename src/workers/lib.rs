@@ -16,7 +16,7 @@ use std::cell::RefCell;
 use std::net::TcpStream;
 use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use timely::WorkerConfig;
 use timely::communication::Hooks;
 use timely::communication::allocator::zero_copy::initialize::{
@@ -59,7 +59,8 @@ impl Timely {
         let (mut builders, threads) =
             initialize_networking_from_sockets(within, sockets, index, 1, hooks)?;
         let allocator = Allocator::Tcp(builders.remove(0).build());
-        let mut worker = Worker::new(WorkerConfig::default(), allocator, None);
+        // Without a clock, a worker that waits would spin.
+        let mut worker = Worker::new(WorkerConfig::default(), allocator, Some(Instant::now()));
         let (mut input, probe) = (InputHandle::new(), ProbeHandle::new());
         let arrived = Rc::new(RefCell::new(Vec::new()));
         let inbox = Rc::clone(&arrived);

@@ -1,0 +1,21 @@
+//! The clients of the model forget only what no later step can need.
+
+use dynamo_models::check::{How, Outcome, check};
+use dynamo_models::scenario::Scenario;
+
+/// If the client forgot the context of its first get, its put would be blind after the second get has failed, and the
+/// judge would blame the store for two siblings.
+#[test]
+fn a_get_that_fails_leaves_the_context_of_the_one_before() {
+    let text = r#"
+        format = 1
+        title = "A put after a get that has failed"
+        cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = "strict", read-repair = "off", anti-entropy = "off" }
+        client = [{ steps = ["put k@0", "get k@0", "get k@2", "put k@1"] }]
+        faults = { partitions = 1 }
+        expect = { no-false-concurrency = "holds", bounded-siblings = "holds" }
+    "#;
+    let scenario = Scenario::parse(text, "test").unwrap_or_else(|error| panic!("{error}"));
+    let report = check(&scenario, &How::default(), &mut |_| true).expect("a model");
+    assert_eq!(report.outcome(), Outcome::AsExpected, "{:?}", report.judgements);
+}
