@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures a sealed cluster at work, for reports/operations.md. Needs jq and GNU time.
 #
-#   benches/operations.sh [move] [disks] [replace] [soak]
+#   benches/operations.sh [move] [disks] [replace] [dead] [soak]
 #
 # KEYS: keys that are moved. TURN: seconds of one measurement. TURNS: those of the soak. LOAD: percent of the highest rate.
 set -euo pipefail
@@ -107,14 +107,34 @@ replace() {
   end 3
 }
 
+# The node that is replaced is gone for good, so three processes share the machine all the time.
+dead() {
+  fill
+  start 3 0 "joiner = { name = 'n3', address = '$(address 3)' }" --bootstrap
+  await 3
+  turn "usual"
+  end 2
+  "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null
+  during "replacement" replace_the_dead
+  turn "usual"
+  process[2]=${process[3]}
+}
+replace_the_dead() {
+  "$dynamo" admin commit --wait >/dev/null 2>&1 &
+  local commit=$!
+  sleep 1
+  "$dynamo" admin down n2 >/dev/null
+  wait "$commit"
+}
+
 soak() { for number in $(seq "$TURNS"); do turn "turn $number, $(memory)"; done; }
 
-[ $# -gt 0 ] || set -- move disks replace soak
+[ $# -gt 0 ] || set -- move disks replace dead soak
 for part; do
   echo "== $part"
   export DYNAMO_NODES="$(address 0),$(address 1)"
   # No client asks the node whose disk fails.
-  [ "$part" = disks ] || DYNAMO_NODES+=",$(address 2)"
+  [ "$part" = disks ] || [ "$part" = dead ] || DYNAMO_NODES+=",$(address 2)"
   found 0 1 2
   "${bench[@]}" --seconds "$TURN" >load.json || true
   row "highest rate"

@@ -82,6 +82,9 @@ fn a_merge_keeps_what_is_wrong_or_open() {
     let (code, text) = run(folder, &format!("merge {open}"));
     assert!(code == Some(2) && text.starts_with("INCONCLUSIVE in 1 of 1"), "{text}");
     let again = array_job(folder, "3", 1, "check lecture-322-concurrent").remove(0);
+    let other =
+        array_job(folder, "4", 1, "check lecture-322-concurrent --engine dynamo-dfs").remove(0);
+    assert_eq!(run(folder, &format!("merge {other} {again}")).0, Some(64), "it judges less");
     for files in [format!("{open} {again}"), format!("{again} {open}")] {
         assert_eq!(run(folder, &format!("merge {files}")).0, Some(0));
     }

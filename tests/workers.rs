@@ -60,7 +60,8 @@ fn hosts(folder: &Path, count: usize) -> (String, String) {
 fn has_a_checkpoint(folder: &Path) -> bool {
     let within = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
     let mut files = within(folder).flat_map(|worker| within(&worker.path()));
-    files.any(|file| file.file_name().to_string_lossy().starts_with("ledger"))
+    let is_later = |name: &str| name.starts_with("ledger-") && name != "ledger-0";
+    files.any(|file| is_later(&file.file_name().to_string_lossy()))
 }
 
 #[test]
@@ -90,9 +91,10 @@ fn a_search_goes_on_after_a_worker_was_killed() {
     victim.kill().unwrap();
     victim.wait().unwrap();
     let (code, stdout, stderr) = end(first);
+    assert_eq!((code, stdout.lines().count(), &*stderr), (Some(2), 1, ""), "{stdout}");
+    assert!(stdout.contains("the same command continues"), "{stdout}");
+    let (code, stdout, stderr) = end(last);
     assert_eq!((code, &*stdout, stderr.lines().count()), (Some(2), "", 1), "{stderr}");
-    assert!(stderr.contains("the same command continues"), "{stderr}");
-    assert_eq!(end(last), (Some(2), String::new(), String::new()));
 
     let [first, second, third] = [0, 1, 2].map(worker).map(results);
     assert_eq!(first, results(start(question)));
@@ -108,7 +110,15 @@ fn ctrl_c_at_one_worker_ends_all_with_a_checkpoint() {
     kill_process(Pid::from_child(&first), Signal::INT).unwrap();
     let (code, stdout, stderr) = end(first);
     assert!(code == Some(2) && stdout.contains("an interruption"), "{stdout} {stderr}");
-    assert!(has_a_checkpoint(&spill) && stderr.contains("kept in"), "{stderr}");
+    assert!(stderr.contains("kept in"), "{stderr}");
+
+    // Starting again does not mend a worker's files, so the exit code is not that of a lost worker.
+    let mut folders = fs::read_dir(&spill).unwrap().map(|entry| entry.unwrap().path());
+    let second = folders.find(|folder| folder.to_str().unwrap().ends_with("1-of-2")).unwrap();
+    fs::read_dir(second).unwrap().for_each(|file| fs::write(file.unwrap().path(), "?").unwrap());
+    let (code, _, stderr) =
+        end(start(&format!("{ENDLESS} --workers 2 --spill {}", spill.display())));
+    assert!(code == Some(64) && stderr.contains("is damaged"), "{stderr}");
 }
 
 #[test]

@@ -5,7 +5,7 @@
 #   kubectl logs -f -l job-name=dynamo-workers,batch.kubernetes.io/job-completion-index=0 --tail=-1
 #
 # If a worker ends, all end with code 2, start again, and continue from their checkpoints. A pod that moves to another
-# machine loses its `emptyDir`, and the search begins anew: mount a volume that all pods share to prevent that.
+# machine loses its `emptyDir`, and the Job fails: mount a volume that all pods share to prevent that.
 # `completions`, `parallelism` and `seq` below must agree. `deploy/Containerfile` says how to make the image.
 apiVersion: v1
 kind: Service

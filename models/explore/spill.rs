@@ -45,10 +45,14 @@ pub const MOST_WORKERS: usize = owner::BUCKETS;
 pub enum SpillError {
     #[error("cannot {what} {}: {error}", path.display())]
     Io { what: &'static str, path: PathBuf, error: io::Error },
-    #[error("{} is damaged: remove its folder to begin anew", .0.display())]
+    #[error("{} is damaged or missing: remove the folders of all workers to begin anew", .0.display())]
     Damaged(PathBuf),
     #[error("another search uses {}: wait for it, or name another folder", .0.display())]
     Taken(PathBuf),
+    #[error(
+        "worker {0} does not have the checkpoint of the others: give it its folder again, or remove the folders of all"
+    )]
+    Missing(usize),
     #[error("a worker has ended, or its connection is lost")]
     Lost,
     #[error("worker {0} has another question or another version: give all the same command")]
@@ -70,7 +74,7 @@ impl From<SpillError> for Halt {
 }
 
 /// Explores like [`super::explore`], with the visited states on disk and a worker for each thread. A later call with as
-/// many threads continues at the level where this one ended. The limit of states counts between two levels.
+/// many threads continues at the level where this one ended. The limit of states counts when a level is judged.
 pub fn explore_spilled<S: Space>(
     space: &S,
     asked: &[Property],
@@ -111,7 +115,7 @@ pub fn explore_in_team<S: Space>(
     let folder = Folder::open(spill, team.index(), team.size())?;
     let progress = Progress::default();
     let mut worker = Worker { team, folder, limits, began, report, progress, sent_bytes: 0 };
-    let mut ledger = worker.resume(spill)?.unwrap_or_else(|| Ledger::new(asked));
+    let mut ledger = worker.resume(spill, asked)?;
     let mut known = Known::default();
     known.keep_to(limits, began);
     let mut explorer = forward::Explorer::new(space, known);
@@ -204,9 +208,13 @@ impl Worker<'_> {
         self.swap(&vec![mine; self.team.size()])
     }
 
-    /// Stops all workers if one has met a limit.
+    /// Stops all workers if one has met a limit other than that of states.
     fn heed_limits(&mut self) -> Result<(), Halt> {
-        let met = self.limits.met(&self.progress, 0, self.began.elapsed());
+        self.heed(Limits { states: None, ..self.limits })
+    }
+
+    fn heed(&mut self, limits: Limits) -> Result<(), Halt> {
+        let met = limits.met(&self.progress, 0, self.began.elapsed());
         let met = met.or_else(|| (!(self.report)(&self.progress)).then_some(Stopped::Interrupted));
         self.gather(&met)?
             .into_iter()
@@ -215,18 +223,26 @@ impl Worker<'_> {
             .map_or(Ok(()), |met| Err(Halt::Stopped(met)))
     }
 
-    /// The newest checkpoint that all workers have.
-    fn resume(&mut self, spill: &Spill) -> Result<Option<Ledger>, SpillError> {
+    /// The newest checkpoint that all workers have. A new search writes one at once: so a worker without any has lost its
+    /// folder, and the others must not give up theirs for that.
+    fn resume(&mut self, spill: &Spill, asked: &[Property]) -> Result<Ledger, SpillError> {
         let all = self.gather(&(spill.key.clone(), self.folder.checkpoints()?))?;
         if let Some(stranger) = all.iter().position(|(key, _)| *key != spill.key) {
             return Err(SpillError::Stranger(stranger));
         }
         let is_everywhere = |levels: &&u32| all.iter().all(|(_, theirs)| theirs.contains(levels));
-        let newest = all[0].1.iter().filter(is_everywhere).max();
-        let ledger = newest.map(|&levels| self.folder.load(levels)).transpose()?;
+        let Some(&newest) = all[0].1.iter().filter(is_everywhere).max() else {
+            let newest = |worker: &usize| all[*worker].1.iter().max();
+            if (0..all.len()).any(|worker| newest(&worker) > Some(&0)) {
+                return Err(SpillError::Missing((0..all.len()).min_by_key(newest).unwrap_or(0)));
+            }
+            let mut ledger = Ledger::new(asked);
+            return self.keep(&mut ledger).map(|()| ledger);
+        };
+        let ledger = self.folder.load(newest)?;
         // No worker removes anything before all have read their checkpoint.
         self.gather(&())?;
-        self.folder.keep_only(ledger.as_ref())?;
+        self.folder.keep_only(&ledger)?;
         Ok(ledger)
     }
 
@@ -236,6 +252,6 @@ impl Worker<'_> {
         ledger.exchanged_bytes += self.gather(&sent)?.into_iter().sum::<u64>();
         self.folder.save(ledger)?;
         self.gather(&())?;
-        self.folder.keep_only(Some(ledger))
+        self.folder.keep_only(ledger)
     }
 }

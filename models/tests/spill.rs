@@ -225,18 +225,45 @@ fn files(folder: &Path, part: &str) -> Vec<PathBuf> {
 #[test]
 fn a_changed_byte_is_an_error_and_no_verdict() {
     let graph = Graph::of(9, 1500);
-    for part in ["ledger", "visited", "paths"] {
+    for (part, is_cut) in
+        [("ledger", false), ("visited", false), ("paths", false), ("visited", true)]
+    {
         let folder = tempfile::tempdir().unwrap();
         let limits = Limits { states: Some(300), ..by(2) };
         let found = explore_spilled(&graph, &ALL, limits, &spill(folder.path()), &mut |_| true);
         assert_eq!(found.unwrap().stopped, Some(Stopped::States));
         for file in files(folder.path(), part) {
             let bytes = fs::read(&file).unwrap();
-            fs::write(file, Vec::from_iter(bytes.iter().map(|byte| byte ^ 1))).unwrap();
+            let changed = Vec::from_iter(bytes.iter().map(|byte| byte ^ 1));
+            fs::write(file, if is_cut { &bytes[..8] } else { &changed }).unwrap();
         }
         let found = graph.spilled(&ALL, 2, folder.path());
         assert!(matches!(found, Err(SpillError::Damaged(_))), "{part}: {found:?}");
     }
+}
+
+#[test]
+fn a_folder_that_is_missing_costs_the_others_nothing() {
+    let (graph, folder) = (Graph::of(3, 150), tempfile::tempdir().unwrap());
+    let limits = Limits { states: Some(30), ..by(2) };
+    explore_spilled(&graph, &ALL, limits, &spill(folder.path()), &mut |_| true).unwrap();
+    let is_second = |file: &PathBuf| file.to_str().unwrap().contains("-1-of-2");
+    let ledger = files(folder.path(), "ledger").into_iter().find(is_second).unwrap();
+    let (home, away) = (ledger.parent().unwrap(), folder.path().join("away"));
+    fs::rename(home, &away).unwrap();
+    assert!(matches!(graph.spilled(&ALL, 2, folder.path()), Err(SpillError::Missing(1))));
+    fs::remove_dir_all(home).and_then(|()| fs::rename(away, home)).unwrap();
+    assert_eq!(graph.spilled(&ALL, 2, folder.path()).unwrap(), graph.expected(&ALL));
+}
+
+/// The last state of this line is the first that breaks a promise.
+#[test]
+fn a_state_that_is_counted_is_judged() {
+    let (line, folder) =
+        (Graph(vec![(vec![1], 1), (vec![2], 1), (vec![0], 0)]), tempfile::tempdir().unwrap());
+    let limits = Limits { states: Some(3), ..by(1) };
+    let found = explore_spilled(&line, &ALL, limits, &spill(folder.path()), &mut |_| true).unwrap();
+    assert_eq!(found.trace(Property::Regular), Some(&[1, 2][..]));
 }
 
 #[test]

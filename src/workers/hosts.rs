@@ -41,6 +41,11 @@ impl Hosts {
             if line.is_empty() {
                 continue;
             }
+            let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-_:[]%".contains(c);
+            ensure!(
+                line.chars().all(is_plain),
+                "line {number} is no address: write HOST or HOST:PORT"
+            );
             let address = match line.rsplit_once(':').filter(|_| !line.ends_with(']')) {
                 Some((_, port)) if port.parse::<u16>().is_ok_and(|port| port > 0) => line.into(),
                 None => {
@@ -49,11 +54,6 @@ impl Hosts {
                 }
                 Some(_) => bail!("line {number} has no valid port: write HOST or HOST:PORT"),
             };
-            let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-_:[]%".contains(c);
-            ensure!(
-                line.chars().all(is_plain),
-                "line {number} is no address: write HOST or HOST:PORT"
-            );
             ensure!(
                 !hosts.contains(&address),
                 "line {number} repeats {address}: give it another port"

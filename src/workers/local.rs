@@ -3,6 +3,7 @@
 
 use super::{Hosts, Timely};
 use anyhow::{Context as _, bail};
+use std::ffi::OsStr;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::fd::{AsFd, OwnedFd};
 use std::process::{Child, Command, Stdio};
@@ -16,8 +17,8 @@ const ADDRESSES: &str = "DYNAMO_WORKERS";
 pub struct Children(Vec<Child>);
 
 impl Children {
-    /// Starts workers 1 to `size - 1`, and joins them as worker 0.
-    pub fn start(size: usize) -> anyhow::Result<(Timely, Children)> {
+    /// Starts workers 1 to `size - 1`, with `more` arguments than this process has, and joins them as worker 0.
+    pub fn start(size: usize, more: &[&OsStr]) -> anyhow::Result<(Timely, Children)> {
         let listeners = (0..size).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)));
         let mut listeners = listeners.collect::<io::Result<Vec<_>>>().context("cannot listen")?;
         let addresses = listeners.iter().map(|it| Ok(it.local_addr()?.to_string()));
@@ -26,7 +27,7 @@ impl Children {
         for (index, listener) in (1..).zip(listeners.split_off(1)) {
             let mut words = env::args_os().skip(1);
             let mut child = Command::new(env::current_exe()?);
-            child.args(words.next()).arg(format!("--worker={index}")).args(words);
+            child.args(words.next()).arg(format!("--worker={index}")).args(more).args(words);
             child.env(ADDRESSES, hosts.0.join(" ")).stdin(OwnedFd::from(listener));
             children.0.push(child.stdout(Stdio::null()).spawn().context("cannot start a worker")?);
         }
@@ -39,7 +40,7 @@ impl Children {
 
     /// Joins the team as one of these children.
     pub fn join(index: usize) -> anyhow::Result<Timely> {
-        let addresses = env::var(ADDRESSES).context("--worker needs --workers with a file")?;
+        let addresses = env::var(ADDRESSES).ok().context("--worker needs --workers with a file")?;
         let listener = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?);
         let parent = std::os::unix::process::parent_id();
         let mut may_wait = |_: &str| match std::os::unix::process::parent_id() == parent {
@@ -53,9 +54,9 @@ impl Children {
         )
     }
 
-    /// Waits for their end, so that they have said what went wrong and removed their files.
-    pub fn wait(mut self) {
-        self.0.iter_mut().for_each(|child| _ = child.wait());
+    /// Waits for their end, and returns the exit codes. Each ends by itself if any worker is lost.
+    pub fn wait(mut self) -> Vec<i32> {
+        self.0.iter_mut().filter_map(|child| child.wait().ok()?.code()).collect()
     }
 }
 
@@ -65,6 +66,6 @@ fn has_ended(child: &mut Child) -> bool {
 
 impl Drop for Children {
     fn drop(&mut self) {
-        self.0.iter_mut().for_each(|child| _ = child.kill());
+        self.0.iter_mut().for_each(|child| _ = child.kill().and_then(|()| child.wait()));
     }
 }

@@ -1,6 +1,6 @@
 //! Decides `converges` without a graph of the steps. The layers hold the states that are not known to reach agreement, the
 //! runs the fingerprints of those that are. A state moves from its layer to a run if it agrees, or if a step without a
-//! fault leads into a run. The search sweeps over the layers, down and up, until none changes. What is left is cut off.
+//! fault leads into a run. The search sweeps over the layers, from the deepest and back, until none changes. What is left is cut off.
 
 use super::ledger::{Ledger, Phase};
 use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
@@ -16,21 +16,21 @@ use std::ops::ControlFlow::{Break, Continue};
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Sweep {
     depth: usize,
-    is_rising: bool,
+    goes_deeper: bool,
 }
 
 impl From<usize> for Sweep {
     fn from(depth: usize) -> Sweep {
-        Sweep { depth, is_rising: false }
+        Sweep { depth, goes_deeper: false }
     }
 }
 
 impl Sweep {
     fn next(self, deepest: usize) -> Sweep {
-        match self.is_rising {
+        match self.goes_deeper {
             true if self.depth < deepest => Sweep { depth: self.depth + 1, ..self },
             false if self.depth > 0 => Sweep { depth: self.depth - 1, ..self },
-            is_rising => Sweep { is_rising: !is_rising, ..self },
+            goes_deeper => Sweep { goes_deeper: !goes_deeper, ..self },
         }
     }
 }

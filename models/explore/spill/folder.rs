@@ -26,11 +26,11 @@ pub(super) struct Sizes {
     pub(super) pause: Duration,
     /// The largest shelf that stays in memory.
     pub(super) shelf_bytes: u64,
-    /// The most memory for the questions of a level.
+    /// The most memory for the queries of a level.
     pub(super) inbox_bytes: u64,
     pub(super) chunk_states: u64,
-    /// The questions that an owner answers between two looks at the limits.
-    pub(super) pass_questions: u64,
+    /// The queries that an owner answers between two looks at the limits.
+    pub(super) pass_queries: u64,
 }
 
 const USUAL: Sizes = Sizes {
@@ -38,7 +38,7 @@ const USUAL: Sizes = Sizes {
     shelf_bytes: 1 << 20,
     inbox_bytes: 1 << 30,
     chunk_states: CHUNK,
-    pass_questions: 1 << 20,
+    pass_queries: 1 << 20,
 };
 
 const TINY: Sizes = Sizes {
@@ -46,7 +46,7 @@ const TINY: Sizes = Sizes {
     shelf_bytes: 64,
     inbox_bytes: 512,
     chunk_states: 8,
-    pass_questions: 32,
+    pass_queries: 32,
 };
 
 impl Spill {
@@ -55,7 +55,7 @@ impl Spill {
         Spill { folder: folder.into(), key: key.into(), sizes: USUAL }
     }
 
-    /// Treats a small search like a large one: it has many chunks, writes files, and a checkpoint after each level.
+    /// For tests. Treats a small search like a large one: it has many chunks, writes files, and a checkpoint after each level.
     #[must_use]
     pub fn eager(self) -> Spill {
         Spill { sizes: TINY, ..self }
@@ -124,10 +124,10 @@ impl Folder {
     }
 
     /// Removes all files but those of this checkpoint. Other ledgers go first, so that none is without its shelves.
-    pub(super) fn keep_only(&self, ledger: Option<&Ledger>) -> Result<(), SpillError> {
-        let own = ledger.map(|ledger| format!("{LEDGER}{}", ledger.levels));
-        let shelves = ledger.iter().flat_map(|ledger| ledger.shelves());
-        let needed: Vec<&String> = shelves.flat_map(|shelf| &shelf.file).chain(&own).collect();
+    pub(super) fn keep_only(&self, ledger: &Ledger) -> Result<(), SpillError> {
+        let own = format!("{LEDGER}{}", ledger.levels);
+        let shelves = ledger.shelves();
+        let needed: Vec<&String> = shelves.flat_map(|shelf| &shelf.file).chain([&own]).collect();
         let mut names = self.names()?;
         names.retain(|name| name != LOCK && !needed.contains(&name));
         names.sort_by_key(|name| !name.starts_with(LEDGER));

@@ -84,6 +84,8 @@ impl<'a, S: Space> Explorer<'a, S> {
             ledger.finish(false);
             return Ok(());
         };
+        // Every state that is counted is also judged now.
+        worker.heed(worker.limits)?;
         let (run, winners) = sift(worker, ledger, depth, inbox, &mut counts)?;
         let next =
             next_layer(worker, ledger, winners, Counts { depth: depth as u32 + 1, ..counts })?;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Ledger {
-    /// The levels that are finished, forward or backward. Names of files begin with this number.
+    /// How often the search has taken a layer, forward or backward. Names of files begin with this number.
     pub(super) levels: u32,
     pub(super) phase: Phase,
     /// The states of each depth. Those that are not needed any more have an empty shelf.

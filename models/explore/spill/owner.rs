@@ -1,7 +1,7 @@
 //! Delayed duplicate detection. Fingerprints are divided into buckets, and each bucket has an owner. The owner collects
-//! the questions of a whole level. Then it takes a bucket at a time: the questions go into a hash table, and the bucket's
+//! the queries of a whole level. Then it takes a bucket at a time: the queries go into a hash table, and the bucket's
 //! segment of every run streams past it. So the disk is read in sequence, and nothing is sorted (Korf, "Best-first frontier
-//! search with delayed duplicate detection", AAAI 2004).
+//! search with delayed duplicate detection", AAAI 2004). A *run* is the fingerprints that one level has added.
 
 use super::paths::{CHUNK, MOST_ACTIONS};
 use super::shelf::{Shelf, Writer};
@@ -45,15 +45,15 @@ pub(super) fn place_and_action(step: u32) -> (usize, u16) {
 }
 
 /// Whether a fingerprint is known: its lower 64 bits, then the ticket with the bucket's place at its owner.
-type Question = [u8; 16];
+type Query = [u8; 16];
 
-fn parts(question: &Question) -> (u64, Ticket, usize) {
-    let question = u128::from_le_bytes(*question);
-    let rest = (question >> 64) as u64;
-    (question as u64, Ticket(rest >> BUCKET_BITS), rest as usize % BUCKETS)
+fn parts(query: &Query) -> (u64, Ticket, usize) {
+    let query = u128::from_le_bytes(*query);
+    let rest = (query >> 64) as u64;
+    (query as u64, Ticket(rest >> BUCKET_BITS), rest as usize % BUCKETS)
 }
 
-/// The questions of one round, for each worker.
+/// The queries of one round, for each worker.
 pub(super) struct Outbox(Vec<Vec<u8>>);
 
 impl Outbox {
@@ -65,13 +65,13 @@ impl Outbox {
     pub(super) fn ask(&mut self, fingerprint: u128, ticket: Ticket) {
         let (bucket, workers) = ((fingerprint >> 64) as u32 % BUCKETS as u32, self.0.len() as u32);
         let rest = ticket.0 << BUCKET_BITS | u64::from(bucket / workers);
-        let question = u128::from(rest) << 64 | u128::from(fingerprint as u64);
-        self.0[(bucket % workers) as usize].extend_from_slice(&question.to_le_bytes());
+        let query = u128::from(rest) << 64 | u128::from(fingerprint as u64);
+        self.0[(bucket % workers) as usize].extend_from_slice(&query.to_le_bytes());
     }
 }
 
 /// Fingerprints that a worker has asked about, each at the place of its upper bits. It need not ask again: the first
-/// question had the earlier ticket. This saves about half of all questions.
+/// query had the earlier ticket. This saves about half of all queries.
 pub(super) struct Recent(Vec<u64>);
 
 /// A multiple of the number of buckets, so that a place includes the bucket.
@@ -111,11 +111,11 @@ pub(super) enum Reply {
     Never,
 }
 
-/// The questions of a level that a worker owns, by bucket and in the order of their tickets.
+/// The queries of a level that a worker owns, by bucket and in the order of their tickets.
 pub(super) struct Inbox {
     name: String,
     spilled: Vec<Shelf>,
-    buckets: Vec<Vec<Question>>,
+    buckets: Vec<Vec<Query>>,
     in_memory: u64,
     all: u64,
 }
@@ -127,16 +127,16 @@ impl Inbox {
         Inbox { name, spilled: Vec::new(), buckets, in_memory: 0, all: 0 }
     }
 
-    /// Sends this worker's questions of a round, and takes those of all workers.
+    /// Sends this worker's queries of a round, and takes those of all workers.
     pub(super) fn swap(&mut self, worker: &mut Worker, outbox: Outbox) -> Result<(), SpillError> {
         for parcel in worker.exchange(outbox.0)? {
-            let questions: &[Question] = parcel.as_chunks().0;
-            questions.iter().for_each(|question| self.buckets[parts(question).2].push(*question));
-            self.in_memory += questions.len() as u64;
-            self.all += questions.len() as u64;
+            let queries: &[Query] = parcel.as_chunks().0;
+            queries.iter().for_each(|query| self.buckets[parts(query).2].push(*query));
+            self.in_memory += queries.len() as u64;
+            self.all += queries.len() as u64;
         }
-        if self.in_memory * size_of::<Question>() as u64 > most_bytes(worker) {
-            let mut writer = Writer::new(format!("{}-questions-{}", self.name, self.spilled.len()));
+        if self.in_memory * size_of::<Query>() as u64 > most_bytes(worker) {
+            let mut writer = Writer::new(format!("{}-queries-{}", self.name, self.spilled.len()));
             for bucket in &mut self.buckets {
                 writer.push(&worker.folder, bucket.as_flattened())?;
                 bucket.clear();
@@ -147,7 +147,7 @@ impl Inbox {
         Ok(())
     }
 
-    /// Compares all questions with `runs`. `hear` gets the tickets that come back to this worker. Returns the run of the
+    /// Compares all queries with `runs`. `hear` gets the tickets that come back to this worker. Returns the run of the
     /// fingerprints that are new.
     pub(super) fn answer(
         mut self,
@@ -160,7 +160,7 @@ impl Inbox {
         let most = worker.gather(&self.all)?.into_iter().max().unwrap_or(0);
         let mut run = Writer::new(self.name.clone());
         let (mut new, mut buffer) = (HashTable::new(), Vec::new());
-        let pass = worker.folder.sizes.pass_questions;
+        let pass = worker.folder.sizes.pass_queries;
         let at_a_time = (buckets as u64 * pass / most.max(pass)).max(1) as usize;
         for first in (0..buckets).step_by(at_a_time) {
             worker.heed_limits()?;
@@ -169,14 +169,14 @@ impl Inbox {
                 replies[ticket.chunk() % workers].extend_from_slice(&ticket.0.to_le_bytes());
             };
             for bucket in first..buckets.min(first + at_a_time) {
-                let questions = self.take(worker, bucket, &mut buffer)?;
-                first_tickets(&mut new, &questions);
-                for run in runs.iter().filter(|_| !questions.is_empty()) {
+                let queries = self.take(worker, bucket, &mut buffer)?;
+                first_tickets(&mut new, &queries);
+                for run in runs.iter().filter(|_| !queries.is_empty()) {
                     remove_known(&mut new, run.read(&worker.folder, bucket, &mut buffer)?);
                 }
                 if reply == Reply::AllOfKnown {
                     let is_known = |&(it, ..): &(u64, _, _)| new.find(it, |e| e.0 == it).is_none();
-                    questions.iter().map(parts).filter(is_known).for_each(|it| send(it.1));
+                    queries.iter().map(parts).filter(is_known).for_each(|it| send(it.1));
                     continue;
                 }
                 let segment: Vec<[u8; 8]> = new.iter().map(|(it, _)| it.to_le_bytes()).collect();
@@ -197,26 +197,26 @@ impl Inbox {
         worker: &Worker,
         bucket: usize,
         buffer: &mut Vec<u8>,
-    ) -> Result<Vec<Question>, SpillError> {
-        let mut questions = Vec::new();
+    ) -> Result<Vec<Query>, SpillError> {
+        let mut queries = Vec::new();
         for shelf in &self.spilled {
-            questions.extend_from_slice(shelf.read(&worker.folder, bucket, buffer)?.as_chunks().0);
+            queries.extend_from_slice(shelf.read(&worker.folder, bucket, buffer)?.as_chunks().0);
         }
-        questions.extend(std::mem::take(&mut self.buckets[bucket]));
-        Ok(questions)
+        queries.extend(std::mem::take(&mut self.buckets[bucket]));
+        Ok(queries)
     }
 }
 
-/// The memory for questions. The rest is better used by the system, to cache the runs.
+/// The memory for queries. The rest is better used by the system, to cache the runs.
 fn most_bytes(worker: &Worker) -> u64 {
     let threads = worker.limits.threads.map_or(worker.team.size(), usize::from) as u64;
     let share = worker.limits.process.map_or(u64::MAX, |it| it.limit_bytes / 8 / threads);
     share.min(worker.folder.sizes.inbox_bytes)
 }
 
-fn first_tickets(table: &mut HashTable<(u64, Ticket)>, questions: &[Question]) {
+fn first_tickets(table: &mut HashTable<(u64, Ticket)>, queries: &[Query]) {
     table.clear();
-    for (fingerprint, ticket, _) in questions.iter().map(parts) {
+    for (fingerprint, ticket, _) in queries.iter().map(parts) {
         let entry = table.entry(fingerprint, |it| it.0 == fingerprint, |it| it.0);
         entry.or_insert((fingerprint, ticket));
     }

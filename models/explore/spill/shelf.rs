@@ -5,6 +5,7 @@ use super::SpillError;
 use super::folder::{Folder, io};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
+use std::io::ErrorKind::{NotFound, UnexpectedEof};
 use std::io::{Read, Seek, SeekFrom, Write};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -43,8 +44,13 @@ impl Shelf {
             file.seek(SeekFrom::Start(start))?;
             file.read_exact(segment)
         });
-        read.map_err(io("read", &path))?;
-        if xxh3_64(segment) == sum { Ok(segment) } else { Err(SpillError::Damaged(path)) }
+        match read {
+            Ok(()) if xxh3_64(segment) == sum => Ok(segment),
+            Err(error) if !matches!(error.kind(), NotFound | UnexpectedEof) => {
+                Err(io("read", &path)(error))
+            }
+            _ => Err(SpillError::Damaged(path)),
+        }
     }
 }
 

@@ -70,7 +70,7 @@ impl Packed {
         caches.actions.copy(list, actions);
     }
 
-    /// The sum of the outlines of a set of nodes.
+    /// The sum of the outlines of a set of nodes. In an empty set, the lowest bit is no node.
     #[inline(always)]
     fn outlines(&self, state: &PackedState, mut nodes: u8) -> u128 {
         let mut sum = 0_u128;

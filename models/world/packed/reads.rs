@@ -1,6 +1,7 @@
 //! What the rules of the model read of a host, a message or an action. Their answers are cached under exactly this, so
 //! whatever is missing here makes the packed model wrong. What is here without need only makes it slower.
 
+use crate::scenario::MAX_NODES;
 use crate::world::faults::is_mark;
 use crate::world::network::{compares_trees, is_exchange, is_gossip};
 use crate::world::{Action, ClusterModel, Envelope, Host};
@@ -74,9 +75,12 @@ pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     }
 }
 
-/// A set of outlines and of whole hosts, by their nodes. A whole host includes its time.
+/// A set of outlines and of whole hosts, by their nodes: bit `n` is the outline of node `n`, bit `8 + n` its host, with the
+/// time and the epoch that it is given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Watch(pub(super) u16);
+
+const _: () = assert!(MAX_NODES <= 8, "sets of nodes are bytes");
 
 impl Watch {
     pub(super) const ALL_HOSTS: Watch = Watch(0xff00);

@@ -49,7 +49,7 @@ impl Packed {
         action: PackedAction,
         marks: &mut Marks,
     ) {
-        // Only the initial state can hold a dead message that no change concerns.
+        // A change buries only the messages that it concerns. In the initial state, none may have been buried yet.
         let change = self.change(caches, state, action).filter(|_| state.sum != self.initial.sum);
         let Some(change) = change else { return self.go_unpacked(after, state, action, marks) };
         let node = usize::from(action.node);
@@ -148,7 +148,7 @@ impl Packed {
         state.sum = state.sum.wrapping_add(self.parts.envelopes[letter.number].hash);
     }
 
-    /// For a message that watches something.
+    /// For a message that watches something. The lowest bit of its [`Watch`] is a node only if that is an outline.
     #[inline(always)]
     fn is_dead(&self, cache: &mut Cache<bool>, state: &PackedState, letter: Letter) -> bool {
         let read = match state.hosts.get(letter.watches.0.trailing_zeros() as usize) {

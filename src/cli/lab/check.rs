@@ -94,7 +94,7 @@ pub(crate) struct CheckArgs {
     /// may follow takes about as long, from 2s to 30s
     #[arg(long, value_name = "TIME", value_parser = question::duration)]
     timeout: Option<Duration>,
-    /// Save the search in this folder once a minute and when it ends early. The same command continues it
+    /// Save a search in memory in this folder, once a minute and when it ends early. The same command continues it
     #[arg(long, value_name = "FOLDER")]
     checkpoint: Option<PathBuf>,
     #[command(flatten)]
@@ -175,10 +175,14 @@ pub(crate) fn run(args: CheckArgs) -> anyhow::Result<ExitCode> {
 type Tell<'a> = dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let name = |named: &Named| format!("{} {}", named.name, named.scenario.content_hash());
+    let how = format!("{:?} {:?}", args.engine, args.how().reductions);
+    let name = |named: &Named| format!("{} {} {how}", named.name, named.scenario.content_hash());
     let share = shards::share(args.scenarios()?, args.shard.unwrap_or(Shard::WHOLE), name);
     let (parts, scenarios): (Vec<_>, Vec<_>) = share.into_iter().unzip();
     if scenarios.is_empty() {
+        if !args.json {
+            say("This shard has no scenario.\n")?;
+        }
         return Ok(ExitCode::SUCCESS);
     }
     // The search for smaller questions would keep the other workers waiting.
@@ -204,7 +208,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     };
     let reports = match reports {
         Ok(reports) => reports,
-        Err(error) => return args.large.failed(error),
+        Err(error) => return args.large.failed(error, args.json),
     };
     if !args.json && !is_silent {
         say_findings(&args.text(&reports, scenarios.len(), started.elapsed()))?;
@@ -320,7 +324,9 @@ impl CheckArgs {
     }
 
     fn memory(&self) -> Option<ProcessMemory> {
-        self.max_memory.map(ProcessMemory::limited_to).or_else(ProcessMemory::by_default)
+        let share = |all: ProcessMemory| all.limit_bytes / self.large.processes_here();
+        let bytes = self.max_memory.or_else(|| ProcessMemory::by_default().map(share));
+        bytes.map(ProcessMemory::limited_to)
     }
 
     /// The limit of memory and how to raise it, if it ended a search.

@@ -29,7 +29,7 @@ pub(crate) struct MergeArgs {
     /// Files with the output of `dynamo simulate`, `check` or `promises`, with --shard and --json
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
-    /// Print JSON, as the command without --shard does
+    /// Print JSON: one object for a simulation, otherwise one for each answer
     #[arg(long)]
     json: bool,
 }
@@ -66,7 +66,7 @@ impl Part {
         answer["outcome"] = OUTCOMES.iter().find(|it| it.0 == outcome).map(|it| it.1).into();
     }
 
-    fn of(line: &str) -> Option<(Part, Outcome, Value)> {
+    fn parse(line: &str) -> Option<(Part, Outcome, Value)> {
         let mut answer: Value = serde_json::from_str(line).ok()?;
         let part = Part::deserialize(answer.as_object_mut()?.remove("part")?).ok()?;
         let (outcome, _) = OUTCOMES.iter().find(|it| answer["outcome"] == it.1)?;
@@ -85,15 +85,16 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
     let (mut answers, mut whole) = (BTreeMap::<u64, (Outcome, Value)>::new(), None::<Part>);
     for (file, text) in args.files.iter().map(|file| file.display()).zip(&texts) {
         for (number, line) in (1..).zip(text.lines()).filter(|(_, it)| !it.trim().is_empty()) {
-            let (part, outcome, answer) = Part::of(line).with_context(|| {
-                format!("line {number} of {file} is no answer of a command with --shard and --json")
+            let (part, outcome, answer) = Part::parse(line).with_context(|| {
+                format!("line {number} of {file} is cut off, or no output of --shard with --json")
             })?;
             ensure!(
                 whole.get_or_insert_with(|| part.clone()).of == part.of,
                 "{file} answers other questions than the files before it, or is of another version"
             );
-            // A shard may have run twice: an answer that is conclusive stays.
-            if answers.get(&part.place).is_none_or(|(old, _)| *old == Outcome::Inconclusive) {
+            // A shard may have run twice. A conclusive answer stays, and of two such the worse one.
+            let weight = |outcome| (outcome != Outcome::Inconclusive, outcome);
+            if answers.get(&part.place).is_none_or(|(old, _)| weight(*old) < weight(outcome)) {
                 answers.insert(part.place, (outcome, answer));
             }
         }
@@ -112,7 +113,9 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
     }
     match args.json {
         true => answers.iter().try_for_each(|answer| say(format_args!("{answer}\n")))?,
-        false if answers[0].get("scenario").is_some() => say(check::merged(&answers))?,
+        false if answers[0].get("scenario").is_some() => {
+            say(check::merged(&answers, missing.is_empty()))?
+        }
         false => say(promises::table(&answers))?,
     }
     let is_whole = missing.is_empty() && worst == Some(Outcome::AsExpected);

@@ -59,7 +59,7 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
 }
 
 /// The verdicts of many objects as text: the result, then each scenario that is not as expected.
-pub(in crate::cli::lab) fn merged(objects: &[Value]) -> String {
+pub(in crate::cli::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
     let (mut tally, mut surprises) = (Tally::default(), String::new());
     for object in objects {
         let list = |key: &str| object[key].as_array().cloned().unwrap_or_default();
@@ -77,7 +77,8 @@ pub(in crate::cli::lab) fn merged(objects: &[Value]) -> String {
     let count = |outcome: &str| objects.iter().filter(|it| it["outcome"] == outcome).count();
     let all = objects.len();
     let headline = match (count("different"), count("inconclusive")) {
-        (0, 0) => "As expected:".into(),
+        (0, 0) if is_whole => "As expected:".into(),
+        (0, 0) => "So far,".into(),
         (0, open) => format!("INCONCLUSIVE in {open} of {all} scenarios. In all,"),
         (different, _) => format!("NOT AS EXPECTED in {different} of {all} scenarios. In all,"),
     };

@@ -3,12 +3,13 @@
 use super::progress::Meters;
 use super::{CheckArgs, Tell};
 use crate::cli::lab::INCONCLUSIVE;
-use crate::cli::{BAD_USAGE, tell};
+use crate::cli::{BAD_USAGE, say_error, tell};
 use crate::report::suite::{Checked, Named};
 use anyhow::Context as _;
 use clap::Args;
 use dynamo_models::check::{CheckError, Report, check_spilled};
 use dynamo_models::explore::{MOST_WORKERS, SpillError, Stopped, Team};
+use std::io::ErrorKind::StorageFull;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -49,26 +50,44 @@ impl Large {
         self.spill.is_some() || self.workers.is_some()
     }
 
+    /// The processes that share this machine's memory, as far as this one knows.
+    pub(super) fn processes_here(&self) -> u64 {
+        if let Some(Workers::Here(count)) = self.workers { count as u64 } else { 1 }
+    }
+
     /// Whether another worker prints the result.
     pub(super) fn is_silent(&self) -> bool {
         self.worker.is_some_and(|index| index > 0)
     }
 
-    /// A lost worker leaves the verdicts inconclusive. Other errors stay errors. Only worker 0 prints JSON, so the others
-    /// say theirs on standard error.
-    pub(super) fn failed(&self, error: anyhow::Error) -> anyhow::Result<ExitCode> {
-        let is_lost = matches!(error.downcast_ref(), Some(CheckError::Spill(SpillError::Lost)));
-        let advice = match &self.spill {
-            Some(_) => "the same command continues at the last finished level",
+    /// A lost worker, a full disk and Ctrl-C leave the verdicts inconclusive. Other errors are those of bad input. Only
+    /// worker 0 prints JSON, so the others say theirs on standard error.
+    pub(super) fn failed(&self, error: anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
+        let again = match &self.spill {
+            Some(_) => "the same command continues the search",
             None => "with --spill FOLDER the same command would continue",
         };
-        match (is_lost, self.worker.filter(|_| self.is_silent())) {
-            (false, None) => return Err(error),
-            (false, Some(index)) => tell(format_args!("error: worker {index}: {error:#}")),
-            (true, None) => tell(format_args!("inconclusive: {error:#}; {advice}")),
-            (true, Some(_)) => {}
+        let is_child = matches!(self.workers, Some(Workers::Here(_))) && self.is_silent();
+        let (code, text) = match error.downcast_ref() {
+            Some(CheckError::Spill(SpillError::Lost)) if is_child => return Ok(INCONCLUSIVE.into()),
+            Some(CheckError::Spill(SpillError::Lost)) => {
+                (INCONCLUSIVE, format!("{error:#}; unless that worker names an error, {again}"))
+            }
+            Some(CheckError::Spill(SpillError::Io { error: why, .. }))
+                if why.kind() == StorageFull =>
+            {
+                (INCONCLUSIVE, format!("{error:#}; after you have made room, {again}"))
+            }
+            _ if self.is_asked() && super::is_interrupted() => (INCONCLUSIVE, format!("{error:#}")),
+            _ if self.is_silent() => (BAD_USAGE, format!("{error:#}")),
+            _ => return Err(error),
+        };
+        match self.worker.filter(|_| self.is_silent()) {
+            Some(index) => tell(format_args!("worker {index}: {text}")),
+            None if json => say_error(&anyhow::anyhow!(text))?,
+            None => tell(format_args!("inconclusive: {text}")),
         }
-        Ok(if is_lost { INCONCLUSIVE } else { BAD_USAGE }.into())
+        Ok(code.into())
     }
 
     /// Checks one scenario after the other, each by all workers.
@@ -78,7 +97,11 @@ impl Large {
         args: &CheckArgs,
         tell: &mut Tell,
     ) -> anyhow::Result<Vec<Checked<'a>>> {
-        let temporary = self.spill.is_none().then(tempfile::tempdir).transpose();
+        let temporary = self
+            .spill
+            .is_none()
+            .then(|| tempfile::TempDir::with_prefix("dynamo-states-"))
+            .transpose();
         let temporary =
             temporary.context("cannot make a temporary folder: name one with --spill")?;
         let folder = self.spill.as_deref().or(temporary.as_ref().map(|it| it.path()));
@@ -106,7 +129,7 @@ impl Large {
         };
         match &self.workers {
             None => check(None),
-            Some(workers) => self.in_team(workers, |team| check(Some(team))),
+            Some(workers) => self.in_team(workers, folder, |team| check(Some(team))),
         }
     }
 
@@ -114,11 +137,16 @@ impl Large {
     fn in_team<T>(
         &self,
         workers: &Workers,
+        folder: &Path,
         work: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         use dynamo_workers::{Children, Hosts};
         let (mut team, children) = match (workers, self.worker) {
-            (Workers::Here(count), None) => Children::start(*count)?,
+            // The children use this process's temporary folder, so that one that is killed leaves nothing.
+            (Workers::Here(count), None) => {
+                let spill = ["--spill".as_ref(), folder.as_os_str()];
+                Children::start(*count, if self.spill.is_none() { &spill } else { &[] })?
+            }
             (Workers::Here(_), Some(index)) => (Children::join(index)?, Children::default()),
             (Workers::Listed(file), index) => {
                 let hosts = Hosts::read(file)?;
@@ -127,16 +155,23 @@ impl Large {
                 (hosts.join(index, &mut waiting())?, Children::default())
             }
         };
-        let result = work(&mut team)?;
-        team.finish();
-        children.wait();
-        Ok(result)
+        let result = work(&mut team);
+        match &result {
+            Ok(_) => team.finish(),
+            Err(error)
+                if matches!(error.downcast_ref(), Some(CheckError::Spill(SpillError::Lost))) => {}
+            Err(_) => return result,
+        }
+        let has_failed = children.wait().contains(&BAD_USAGE.into());
+        anyhow::ensure!(!has_failed, "a worker has failed, and has said why");
+        result
     }
 
     #[cfg(not(feature = "workers"))]
     fn in_team<T>(
         &self,
         _: &Workers,
+        _: &Path,
         _: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         anyhow::bail!(

@@ -10,9 +10,9 @@
 //! number. So every byte is authenticated, and each direction of each channel has a key of its own. Only [`Kind::Data`] has
 //! content: the other kinds may repeat key and nonce, because they then repeat the whole datagram.
 
+use super::aead::Aead;
 use super::secrets::Secret;
 use crate::wire::codec::{MAX_DATAGRAM_BYTES, Refused};
-use aes_gcm::{AeadInOut as _, Aes256Gcm, KeyInit as _};
 
 const MAGIC: [u8; 3] = *b"dys";
 const HEAD_BYTES: usize = 48;
@@ -91,30 +91,28 @@ impl Envelope<'_> {
 /// Seals or opens the datagrams of one kind and name.
 pub(super) struct Cipher {
     head: Vec<u8>,
-    aead: Box<Aes256Gcm>,
+    aead: Box<Aead>,
 }
 
 impl Cipher {
     pub(super) fn new(secret: &Secret, kind: Kind, name: Name) -> Cipher {
         let head = name.head(kind);
         let key: [u8; 32] = blake3::keyed_hash(&secret.bytes, &head).into();
-        Cipher { head, aead: Box::new(Aes256Gcm::new(&key.into())) }
+        Cipher { head, aead: Box::new(Aead::new(key)) }
     }
 
     /// Never seal two contents under one number: both could be read, and further ones forged.
     pub(super) fn seal(&self, number: u64, content: &[u8]) -> Vec<u8> {
         let mut sealed = [&self.head[..], &number.to_le_bytes(), content, &[0; TAG_BYTES]].concat();
         let (content, place) = sealed[HEAD_BYTES..].split_at_mut(content.len());
-        let tag = self.aead.encrypt_inout_detached(&nonce(number).into(), &[], content.into());
-        place.copy_from_slice(&tag.expect("the cipher takes gigabytes"));
+        place.copy_from_slice(&self.aead.seal(nonce(number), content));
         sealed
     }
 
     pub(super) fn open(&self, envelope: &Envelope<'_>) -> Result<Vec<u8>, Refused> {
-        let (mut content, nonce) = (envelope.content.to_vec(), nonce(envelope.number).into());
-        let (buffer, tag) = (content.as_mut_slice().into(), envelope.tag.into());
-        self.aead.decrypt_inout_detached(&nonce, &[], buffer, &tag).map_err(|_| Refused::Forged)?;
-        Ok(content)
+        let mut content = envelope.content.to_vec();
+        let is_true = self.aead.opens(nonce(envelope.number), &mut content, envelope.tag);
+        is_true.then_some(content).ok_or(Refused::Forged)
     }
 }
 

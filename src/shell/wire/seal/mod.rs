@@ -11,6 +11,7 @@
 //! A datagram that waits in vain for its channel is lost, as any may be. There is no forward secrecy: a secret opens all
 //! that was ever sealed with it.
 
+mod aead;
 mod envelope;
 mod secrets;
 #[cfg(test)]
