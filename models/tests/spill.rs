@@ -97,8 +97,8 @@ impl Space for Graph {
 
     fn violated(&self, state: &usize) -> Violated {
         let mut violated = Violated::default();
-        violated.judge(Property::NoLostWrite, self.0[*state].1 % 23 > 0);
-        violated.judge(Property::Regular, self.0[*state].1 % 29 > 0);
+        violated.judge(Property::NoLostWrite, !self.0[*state].1.is_multiple_of(23));
+        violated.judge(Property::Regular, !self.0[*state].1.is_multiple_of(29));
         violated
     }
 

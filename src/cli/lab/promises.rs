@@ -42,8 +42,7 @@ Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 ba
 Examples:
   dynamo promises --n 3 --r 2 --w 2
   dynamo promises --n 3 --r 2 --w 2 --show regular
-  dynamo promises --like cassandra-quorum
-  dynamo promises --n 5 --quorum strict --every r,w")]
+  dynamo promises --like cassandra-quorum")]
 pub(crate) struct PromisesArgs {
     /// Take the settings from a node's configuration file; flags change them
     #[arg(long, value_name = "FILE")]

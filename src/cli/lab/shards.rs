@@ -22,9 +22,8 @@ or inconclusive, 64 bad usage or input.
 
 Examples:
   for i in 0 1; do dynamo simulate --runs 20 --shard $i/2 --json > shard-$i.json; done
-  dynamo merge shard-0.json shard-1.json
-  for i in 0 1; do dynamo check --shard $i/2 --json > check-$i.json; done
-  dynamo merge check-0.json check-1.json")]
+  for i in 0 1; do dynamo check --shard $i/2 --json > shard-$i.json; done
+  dynamo merge shard-0.json shard-1.json")]
 pub(crate) struct MergeArgs {
     /// Files with the output of `dynamo simulate`, `check` or `promises`, with --shard and --json
     #[arg(value_name = "FILE", required = true)]
