@@ -67,6 +67,18 @@ fn shards_are_merged_to_the_whole_sweep() {
     assert!(none.contains("s.toml is no output of `dynamo simulate --json`"), "{none}");
 }
 
+#[test]
+fn a_shard_can_come_from_a_pipe() {
+    let mut shell = Command::new("sh");
+    shell.args([
+        "-c",
+        r#""$0" simulate --json | "$0" merge /dev/stdin"#,
+        env!("CARGO_BIN_EXE_dynamo"),
+    ]);
+    let output = shell.output().expect("a shell");
+    assert!(output.status.success() && output.stdout.starts_with(b"five nodes"), "{output:?}");
+}
+
 /// The suggested command repeats the failure, and so does the smaller file that it writes.
 #[test]
 fn the_suggested_commands_repeat_and_shrink_a_failure() {

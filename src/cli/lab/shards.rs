@@ -79,7 +79,7 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
     let texts = texts.collect::<anyhow::Result<Vec<String>>>()?;
     let is_answer = |line: &str| line.contains("\"scenario\":") || line.contains("\"promises\":[");
     if !texts.iter().flat_map(|text| text.lines().next()).any(is_answer) {
-        return simulate::merge(&args.files, args.json);
+        return simulate::merge(&args.files, &texts, args.json);
     }
     let (mut answers, mut whole) = (BTreeMap::<u64, (Outcome, Value)>::new(), None::<Part>);
     for (file, text) in args.files.iter().map(|file| file.display()).zip(&texts) {

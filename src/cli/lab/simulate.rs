@@ -80,16 +80,15 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     Ok(code(&sum, sum.is_complete))
 }
 
-/// Runs `dynamo merge` on the shards of a simulation.
+/// Runs `dynamo merge` on the shards of a simulation. `texts` are the contents of the files: a pipe can be read only once.
 ///
 /// # Errors
-/// A file that cannot be read or does not fit the others, in one sentence.
-pub(super) fn merge(files: &[PathBuf], json: bool) -> anyhow::Result<ExitCode> {
+/// A file that does not fit the others, in one sentence.
+pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::Result<ExitCode> {
     let mut whole: Option<Sum> = None;
-    for file in files {
+    for (file, text) in files.iter().zip(texts) {
         let name = || file.display().to_string();
-        let text = crate::cli::read(file)?;
-        let sum: Sum = serde_json::from_str(&text)
+        let sum: Sum = serde_json::from_str(text)
             .with_context(|| format!("{} is no output of `dynamo simulate --json`", name()))?;
         sum.check().with_context(name)?;
         match &mut whole {
