@@ -180,6 +180,7 @@ impl Answer {
             "sentence": self.sentence(),
             "broken-by": self.broken_by.as_deref().map(faults),
             "others-may-break-it": self.is_example,
+            "condition": Some(self.condition.trim()).filter(|it| verdict == "holds" && !it.is_empty()),
             "states": self.states,
             "by-rule": self.source == Source::Rule,
             "show": (verdict == "refuted").then_some(show),

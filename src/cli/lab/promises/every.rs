@@ -50,12 +50,16 @@ pub(in crate::cli::lab) fn table(answers: &[Value]) -> String {
         _ => promise.property().heading().replace(' ', "\n"),
     });
     let headings: Vec<String> = ["configuration".into()].into_iter().chain(headings).collect();
+    let mut conditions = Vec::new();
     let row = |answer: &Value| {
         let word = |key: &str| answer["cluster"][key].to_string().replace('"', "");
         let [n, r, w, quorum, repair] = ["n", "r", "w", "quorum", "read-repair"].map(word);
         let promises = answer["promises"].as_array().map_or(&[][..], Vec::as_slice);
         let cells = Promise::ALL.iter().map(|promise| {
-            promises.iter().find(|it| it["name"] == promise.name()).map_or("-".into(), cell)
+            promises
+                .iter()
+                .find(|it| it["name"] == promise.name())
+                .map_or("-".into(), |it| cell(it, &mut conditions))
         });
         [format!("{n}{r}{w}-{quorum}-{repair}")].into_iter().chain(cells).collect()
     };
@@ -63,10 +67,13 @@ pub(in crate::cli::lab) fn table(answers: &[Value]) -> String {
     let table = columns::print(presets::NOTHING, &headings, 0..0, answers.iter().map(row));
     let text = |key: &str| answers.first().and_then(|it| it[key].as_str()).unwrap_or_default();
     let bounds = format!("{} Not covered: {}.", text("bounds"), text("not-covered"));
-    format!("{table}\n\n{}\n\n{}\n", paragraph("", LEGEND), paragraph("", &bounds))
+    let note = |(number, text): (u32, &String)| paragraph(&format!("({number}) "), text) + "\n";
+    let notes: String = (1..).zip(&conditions).map(note).collect();
+    format!("{table}\n{notes}\n{}\n\n{}\n", paragraph("", LEGEND), paragraph("", &bounds))
 }
 
-fn cell(promise: &Value) -> String {
+/// A "Yes" that has a condition gets its number in `conditions`.
+fn cell(promise: &Value, conditions: &mut Vec<String>) -> String {
     let letters = |way: &Value| -> String {
         let times = |name: &str| way[name].as_u64().unwrap_or(0).min(9) as usize;
         let faults = dynamo_models::scenario::Fault::ALL.iter();
@@ -82,5 +89,11 @@ fn cell(promise: &Value) -> String {
         Some(ways) => ways.join(" "),
     };
     let mark = |key: &str, mark| if promise[key] == true { mark } else { "" };
-    text + mark("others-may-break-it", " …") + mark("by-rule", "*")
+    let text = text + mark("others-may-break-it", " …") + mark("by-rule", "*");
+    let Some(condition) = promise["condition"].as_str() else { return text };
+    let place = conditions.iter().position(|known| known == condition).unwrap_or_else(|| {
+        conditions.push(condition.into());
+        conditions.len() - 1
+    });
+    format!("{text} ({})", place + 1)
 }
