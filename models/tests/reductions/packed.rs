@@ -2,7 +2,8 @@
 //! same state with the same verdicts. Small scenarios are compared at every state, large ones along seeded runs.
 
 use crate::{is_whole, suite_up_to};
-use dynamo_models::explore::{Marks, Space};
+use dynamo_models::explore::{Limits, Marks, Space};
+use dynamo_models::scenario::{Museum, Property};
 use dynamo_models::world::{ClusterModel, Packed, PackedState, State};
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -59,4 +60,18 @@ fn the_packed_model_takes_the_steps_of_the_cluster_model() {
         };
     }
     assert!(compared > 80_000, "only {compared} states were compared");
+}
+
+/// No scenario of the suite refutes `unique-dots`, and the packed model has a filter of its own for it. In exhibit A2 a node
+/// without its disk gives a dot twice.
+#[test]
+fn the_packed_model_finds_a_dot_that_names_two_puts() {
+    let museum =
+        Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/models/museum")).expect("a museum");
+    let mut scenario = museum.worlds.into_iter().find(|it| it.bug == "A2").expect("A2").broken;
+    scenario.expect = vec![(Property::UniqueDots, None)];
+    let model = ClusterModel::new(&scenario).expect("a model");
+    walk("A2", &model, usize::MAX);
+    let found = model.search(&[Property::UniqueDots], Limits::default(), &mut |_| true);
+    assert!(found.trace(Property::UniqueDots).is_some());
 }

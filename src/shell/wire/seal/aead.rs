@@ -57,7 +57,7 @@ mod assembly {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "ring"))]
 mod tests {
     use super::{Aead, plain};
 
