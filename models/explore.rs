@@ -92,7 +92,7 @@ pub struct Progress {
     pub known: u64,
     /// The bits of a state's fingerprint beyond 64.
     pub extra_bits: u8,
-    /// What the workers of a search on disk have sent to each other.
+    /// The bytes that the workers of a search on disk have sent to each other.
     pub exchanged_bytes: u64,
 }
 

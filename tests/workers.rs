@@ -13,7 +13,7 @@ use std::{fs, thread};
 /// With a counterexample of each kind, a history, and searches that end early.
 const SAMPLE: &str = "hint-handoff-off lecture-311-sequential available-322-two-down lecture-331-concurrent converges-drop";
 
-/// It has no end that a test would wait for.
+/// A scenario whose search takes an hour.
 const ENDLESS: &str = "models/large/crash-and-partition.toml";
 
 fn start(arguments: &str) -> Child {

@@ -120,7 +120,7 @@ pub fn explore_in_team<S: Space>(
     known.keep_to(limits, began);
     let mut explorer = forward::Explorer::new(space, known);
     let (earlier, mut kept) = (ledger.elapsed, began);
-    // What a level that is not finished has found is true, but not part of the checkpoint.
+    // The findings of an unfinished level are true, but not part of the checkpoint.
     let mut findings = ledger.findings.clone();
     let stopped = loop {
         worker.progress = ledger.progress(space.bytes());
@@ -180,7 +180,7 @@ struct Worker<'a> {
     began: Instant,
     report: &'a mut dyn FnMut(&Progress) -> bool,
     progress: Progress,
-    /// To other workers, since the last checkpoint.
+    /// The bytes sent to other workers since the last checkpoint.
     sent_bytes: u64,
 }
 

@@ -16,7 +16,7 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::{Barrier, Mutex};
 
-/// All of a result that depends on no engine.
+/// The parts of a result that depend on no engine.
 fn result<A: Debug>(found: &Exploration<A>) -> String {
     let Exploration { progress: p, stopped, refuted, marks, coverage, .. } = found;
     let counts = [p.unique, p.generated, p.depth.into(), p.agreed, p.agreed_on_something];

@@ -334,6 +334,11 @@ impl ClusterModel {
     }
 }
 
+/// Whether a property is judged by a search from each state.
+pub(super) fn looks_ahead(property: &Property) -> bool {
+    matches!(property, Property::AvailableWrites | Property::AvailableReads)
+}
+
 fn is_good(answer: &Answer) -> bool {
     matches!(answer, Answer::Stored { .. } | Answer::Found { .. } | Answer::NotFound { .. })
 }

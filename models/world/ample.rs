@@ -28,12 +28,11 @@
 
 use super::ClusterModel;
 use super::action::Action;
+use super::ahead::looks_ahead;
 use super::disk::Disk;
 use super::memo::{Event, Handled};
 use super::state::{Envelope, Host, State};
-use crate::scenario::{
-    Durability, Expectation, Fault, FaultCounts, Op, Property, Step, Versioning,
-};
+use crate::scenario::{Durability, Fault, FaultCounts, Op, Step, Versioning};
 use crate::seal::Sealed;
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -60,9 +59,6 @@ impl ClusterModel {
     fn can_be_reduced(&self) -> bool {
         let scenario = self.scenario();
         let cluster = &scenario.cluster;
-        let looks_ahead = |(property, _): &(Property, Option<Expectation>)| {
-            matches!(property, Property::AvailableWrites | Property::AvailableReads)
-        };
         let is_simple = |step: &Step| match step.op {
             Op::Get => true,
             Op::Put | Op::PutBlind => step.contact.is_some(),
@@ -80,7 +76,7 @@ impl ClusterModel {
             && scenario.faults[Fault::RepeatedPut] == 0
             && !cluster.anti_entropy
             && !cluster.reap
-            && !scenario.expect.iter().any(looks_ahead)
+            && !scenario.expect.iter().any(|(property, _)| looks_ahead(property))
     }
 
     /// A step that can be taken alone at a state, if there is one. The other steps are still possible after

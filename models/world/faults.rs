@@ -175,10 +175,8 @@ impl ClusterModel {
     /// Whether a neighbour has still to hear that the last backup of this node is old. A backup that is younger than a
     /// message under way would not be noticed, so the node does not crash then.
     fn tells_mark(&self, state: &State, node: NodeId) -> bool {
-        let is_mark = |e: &Sealed<Envelope>| {
-            e.from == node && matches!(e.message, Message::AnyLayout(AnyLayout::Marked { .. }))
-        };
-        self.faults().unnoticed && state.network.iter().any(is_mark)
+        let tells = |e: &Sealed<Envelope>| e.from == node && is_marked(&e.message);
+        self.faults().unnoticed && state.network.iter().any(tells)
     }
 
     /// How a node that is down starts again. It begins a new life if its disk is empty or was restored.
@@ -210,6 +208,10 @@ impl ClusterModel {
         state.nodes[node.0 as usize] = handled.host.clone();
         Some(handled)
     }
+}
+
+pub(super) fn is_marked(message: &Message) -> bool {
+    matches!(message, Message::AnyLayout(AnyLayout::Marked { .. }))
 }
 
 pub(super) fn is_mark(message: &Message) -> bool {

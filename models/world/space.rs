@@ -3,6 +3,7 @@
 
 use super::ClusterModel;
 use super::action::Action;
+use super::ahead::looks_ahead;
 use super::kind::Kind;
 use super::state::{State, Violated};
 use crate::explore::{Agreement, Known, Marks, Space};
@@ -46,7 +47,7 @@ impl Space for ClusterModel {
 
     fn violated_ahead(&self, state: &State, open: &[Property], known: &mut Known) -> Violated {
         let mut violated = Violated::default();
-        if !ClusterModel::looks_ahead(open) {
+        if !open.iter().any(looks_ahead) {
             return violated;
         }
         for unanswered in self.unanswered(state, open, known) {
@@ -86,10 +87,6 @@ impl Space for ClusterModel {
 }
 
 impl ClusterModel {
-    pub(super) fn looks_ahead(open: &[Property]) -> bool {
-        open.iter().any(|it| matches!(it, Property::AvailableWrites | Property::AvailableReads))
-    }
-
     /// [`ClusterModel::act`], which also adds the mechanisms that it reaches to `marks`.
     pub(super) fn act_and_mark(
         &self,

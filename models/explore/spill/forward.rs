@@ -20,7 +20,7 @@ pub(super) struct Explorer<'a, S> {
 /// The steps that are collected before [`Recent`] looks at them.
 const STEPS_AT_A_TIME: usize = 256;
 
-/// What a worker has found in a chunk.
+/// The findings and counts of one chunk.
 #[derive(Default, Serialize, Deserialize)]
 struct News {
     steps: Coverage,

@@ -1,4 +1,4 @@
-//! What a worker knows between two levels: all that a checkpoint needs. The ledgers of a team differ in their shelves.
+//! A worker's progress between two levels: everything that a checkpoint needs. The ledgers of a team differ in their shelves.
 
 use super::backward::Sweep;
 use super::owner::BUCKET_BITS;

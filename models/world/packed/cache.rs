@@ -5,7 +5,6 @@ use super::steps::Change;
 use super::{PackedAction, PackedState};
 use crate::world::Violated;
 use std::cell::Cell;
-use std::ops::Range;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 /// A question as 128 bits: up to four numbers of parts, or a sum of their hashes.
@@ -98,7 +97,7 @@ impl<A: Copy> Default for Cache<A> {
 }
 
 /// The place of a list in [`Lists`].
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(super) struct List(u32, u32);
 
 /// Many short lists in one vector.
@@ -118,7 +117,7 @@ impl<T: Copy> Lists<T> {
     }
 
     pub(super) fn get(&self, List(start, end): List) -> &[T] {
-        &self.0[Range { start: start as usize, end: end as usize }]
+        &self.0[start as usize..end as usize]
     }
 }
 

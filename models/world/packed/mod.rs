@@ -16,6 +16,7 @@ mod parts;
 mod reads;
 mod steps;
 
+use super::ahead::looks_ahead;
 use super::{Action, ClusterModel, Kind, Violated};
 use crate::explore::{
     Agreement, Exploration, Known, Limits, Marks, Progress, Space, explore, explore_depth_first,
@@ -175,7 +176,7 @@ impl Space for Packed {
         open: &[Property],
         known: &mut Known,
     ) -> Violated {
-        match ClusterModel::looks_ahead(open) {
+        match open.iter().any(looks_ahead) {
             true => self.model.violated_ahead(&self.unpack(state), open, known),
             false => Violated::default(),
         }
@@ -202,6 +203,7 @@ impl Space for Packed {
     }
 
     fn agreement(&self, state: &PackedState) -> Agreement {
+        // Replicas never agree while a message is in flight, and most states have one. They need not be unpacked.
         match state.network.is_empty() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,

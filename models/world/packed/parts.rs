@@ -70,7 +70,7 @@ impl Letter {
     }
 }
 
-/// All of a state that is neither a host nor a message.
+/// The parts of a state that are neither hosts nor messages.
 pub(super) struct Scene {
     pub(super) hash: u128,
     /// The hash of `spent` and `far_side`.

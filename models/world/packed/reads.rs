@@ -1,16 +1,16 @@
-//! What the rules of the model read of a host, a message or an action. Their answers are cached under exactly this, so
+//! Lists the parts of a host, a message or an action that the rules of the model read. Their answers are cached under exactly this, so
 //! whatever is missing here makes the packed model wrong. What is here without need only makes it slower.
 
 use crate::scenario::MAX_NODES;
-use crate::world::faults::is_mark;
+use crate::world::faults::{is_mark, is_marked};
 use crate::world::network::{compares_trees, is_exchange, is_gossip};
 use crate::world::{Action, ClusterModel, Envelope, Host};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::message::{Message, SameLayout};
 use std::hash::Hash;
 
-/// What `client_actions` and `actions_of` read of a host, but for `has_work`.
+/// The outline of a host: the parts that `client_actions` and `actions_of` read, except through `has_work`.
 pub(super) fn outline(host: &Host) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
@@ -42,11 +42,10 @@ fn exchange(one: NodeId, other: NodeId) -> Topic {
 
 pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
     let Envelope { from, to, ref message, .. } = *envelope;
-    let is_marked = matches!(message, Message::AnyLayout(AnyLayout::Marked { .. }));
     let mut topics: Vec<Topic> = message.request().map(Topic::Request).into_iter().collect();
     topics.extend([from, to].into_iter().filter(|_| is_gossip(message)).map(Topic::Gossip));
     topics.extend([from, to].into_iter().filter(|_| is_mark(message)).map(Topic::Mark));
-    topics.extend(is_marked.then_some(Topic::MarkedBy(from)));
+    topics.extend(is_marked(message).then_some(Topic::MarkedBy(from)));
     topics.extend(is_exchange(message).then(|| exchange(from, to)));
     let reapers = (0..u8::BITS.into()).map(NodeId).filter(|reaper| envelope.dies_for(*reaper));
     topics.extend(reapers.map(Topic::DiesFor));
@@ -94,7 +93,7 @@ impl Watch {
     }
 }
 
-/// What `bury_the_dead` reads to decide about a message: nothing, one outline, or the hosts of sender and receiver.
+/// The parts that `bury_the_dead` reads to decide about a message: none, one outline, or the hosts of sender and receiver.
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
     let has_view =

@@ -10,15 +10,15 @@ use crate::world::{Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 
-/// What an action does, apart from the messages that are already in flight.
+/// The effect of an action on a state, except on the messages that are already in flight.
 #[derive(Clone, Copy)]
 pub(super) struct Change {
-    /// What is added to the numbers of the action's host and of the scene.
+    /// The differences in the numbers of the action's host and of the scene.
     host: u32,
     scene: u32,
-    /// What these two add to the sum of hashes.
+    /// The difference that host and scene make in the sum of hashes.
     sum: [u64; 2],
-    /// What has changed of all that messages can watch.
+    /// The outlines and hosts that have changed. A message that watches one of them may die.
     stirs: Watch,
     has_new_disk: bool,
     sent: List,
@@ -148,7 +148,7 @@ impl Packed {
         state.sum = state.sum.wrapping_add(self.parts.envelopes[letter.number].hash);
     }
 
-    /// For a message that watches something. The lowest bit of its [`Watch`] is a node only if that is an outline.
+    /// Whether a message can have no effect any more. It must watch something. The lowest bit of its [`Watch`] is a node only if that is an outline.
     #[inline(always)]
     fn is_dead(&self, cache: &mut Cache<bool>, state: &PackedState, letter: Letter) -> bool {
         let read = match state.hosts.get(letter.watches.0.trailing_zeros() as usize) {

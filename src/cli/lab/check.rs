@@ -176,7 +176,7 @@ type Tell<'a> = dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send + 'a;
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let how = format!("{:?} {:?}", args.engine, args.how().reductions);
     let name = |named: &Named| format!("{} {} {how}", named.name, named.scenario.content_hash());
-    let share = shards::share(args.scenarios()?, args.shard.unwrap_or(Shard::WHOLE), name);
+    let share = shards::share(args.scenarios()?, args.shard, name);
     let (parts, scenarios): (Vec<_>, Vec<_>) = share.into_iter().unzip();
     if scenarios.is_empty() {
         if !args.json {
@@ -196,8 +196,8 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
             line["smaller"] = shrink::answerable(args, named, report)?.json();
         }
         let place = scenarios.iter().position(|other| std::ptr::eq(other, named));
-        if let Some(place) = place.filter(|_| args.shard.is_some()) {
-            parts[place].mark(&mut line, report.outcome());
+        if let Some(part) = place.and_then(|place| parts[place].as_ref()) {
+            part.mark(&mut line, report.outcome());
         }
         say(format_args!("{line}\n"))
     };

@@ -125,12 +125,12 @@ pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
         return args.tell_run(&clusters[0], promise);
     }
     let name = |it: &Cluster| format!("{} {} {}", flags(it), args.faults, args.search);
-    let mine = shards::share(clusters, args.shard.unwrap_or(Shard::WHOLE), name);
+    let mine = shards::share(clusters, args.shard, name);
     let (mut rows, mut is_whole) = (Vec::new(), true);
     for (part, cluster) in &mine {
         let (mut row, is_answered) = args.ask(cluster)?;
         is_whole &= is_answered;
-        if args.shard.is_some() {
+        if let Some(part) = part {
             part.mark(
                 &mut row,
                 if is_answered { Outcome::AsExpected } else { Outcome::Inconclusive },

@@ -43,13 +43,19 @@ pub(super) struct Part {
     shards: u64,
 }
 
-/// The questions of a shard: every n-th one. `name` gives everything that an answer depends on.
-pub(super) fn share<T>(all: Vec<T>, shard: Shard, name: impl Fn(&T) -> String) -> Vec<(Part, T)> {
+/// The questions of a shard: every n-th one. Without a shard, all questions, and no parts. `name` gives everything that an
+/// answer depends on.
+pub(super) fn share<T>(
+    all: Vec<T>,
+    shard: Option<Shard>,
+    name: impl Fn(&T) -> String,
+) -> Vec<(Option<Part>, T)> {
+    let Some(shard) = shard else { return all.into_iter().map(|it| (None, it)).collect() };
     let names: Vec<String> = all.iter().map(name).collect();
     let of = blake3::hash(format!("{} {names:?}", dynamo_models::SOURCES).as_bytes()).to_hex();
     let (count, shards) = (all.len() as u64, shard.of);
     let mine = (0..).zip(all).filter(|(place, _)| place % shards == shard.index);
-    mine.map(|(place, it)| (Part { of: of[..16].into(), place, count, shards }, it)).collect()
+    mine.map(|(place, it)| (Some(Part { of: of[..16].into(), place, count, shards }), it)).collect()
 }
 
 const OUTCOMES: [(Outcome, &str); 3] = [

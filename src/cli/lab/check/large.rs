@@ -97,15 +97,15 @@ impl Large {
         args: &CheckArgs,
         tell: &mut Tell,
     ) -> anyhow::Result<Vec<Checked<'a>>> {
-        let temporary = self
-            .spill
-            .is_none()
-            .then(|| tempfile::TempDir::with_prefix("dynamo-states-"))
-            .transpose();
-        let temporary =
-            temporary.context("cannot make a temporary folder: name one with --spill")?;
-        let folder = self.spill.as_deref().or(temporary.as_ref().map(|it| it.path()));
-        let folder = folder.unwrap_or(Path::new("."));
+        let temporary;
+        let folder = match &self.spill {
+            Some(folder) => folder,
+            None => {
+                temporary = tempfile::TempDir::with_prefix("dynamo-states-")
+                    .context("cannot make a temporary folder: name one with --spill")?;
+                temporary.path()
+            }
+        };
         let mut check = |mut team: Option<&mut dyn Team>| {
             let meters =
                 if self.is_silent() { Meters::none() } else { Meters::new(scenarios.len()) };
