@@ -11,7 +11,9 @@ use std::{env, fs, io};
 fn main() -> io::Result<()> {
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
     let mut files = Vec::new();
-    let others = [root.join("../src/protocol"), root.join("../src/judge")];
+    let top = root.ancestors().find(|folder| folder.join("Cargo.lock").exists());
+    let top = top.ok_or(io::ErrorKind::NotFound)?;
+    let others = [top.join("src/protocol"), top.join("src/judge")];
     // In a package of its own the version stands for them.
     let others = others.into_iter().filter(|folder| folder.exists());
     for folder in [root.clone()].into_iter().chain(others) {
@@ -22,8 +24,7 @@ fn main() -> io::Result<()> {
     for file in files {
         hasher.update(&fs::read(file)?);
     }
-    let locks = [root.join("../Cargo.lock"), root.join("Cargo.lock")];
-    let lock = locks.iter().find(|lock| lock.exists()).ok_or(io::ErrorKind::NotFound)?;
+    let lock = top.join("Cargo.lock");
     println!("cargo::rerun-if-changed={}", lock.display());
     hasher.update(&fs::read(lock)?);
     let compiler = env::var_os("RUSTC").expect("cargo sets it");

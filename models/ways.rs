@@ -1,7 +1,7 @@
 //! What breaks a promise: the minimal sets of faults, each with a short run. One search serves `dynamo promises`
 //! and `dynamo theorems`: they differ only in the worlds that they ask about.
 
-use crate::explore::{Limits, Progress, explore_frontier};
+use crate::explore::{Limits, Progress};
 use crate::scenario::{FaultCounts, Property, Scenario, Switch};
 use crate::trace::{Found, Trace, model_for};
 use crate::world::{Action, ClusterModel, ModelError, State};
@@ -102,10 +102,7 @@ impl Search {
             let model = if reductions.is_on() { model.reduced() } else { model };
             let done = match aim {
                 Aim::Example => model.search(&open, limits, report),
-                Aim::Every => {
-                    let packed = model.packed();
-                    packed.unpacked(explore_frontier(&packed, &open, limits, report))
-                }
+                Aim::Every => model.search_frontier(&open, limits, report),
             };
             model.forget_steps();
             search.unique += done.progress.unique;

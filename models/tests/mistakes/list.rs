@@ -37,7 +37,7 @@ pub(crate) const CORE: &str = "src/protocol";
 /// The folder of the rest of a node.
 pub(crate) const SHELL: &str = "src/shell";
 /// The folder in which the model leaves out states.
-pub(crate) const REDUCTIONS: &str = "models/world";
+pub(crate) const REDUCTIONS: &str = "models/checker/world";
 
 /// The check that is expected to notice a mistake first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

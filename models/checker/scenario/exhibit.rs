@@ -38,7 +38,7 @@ pub struct Enumerated {
     pub bug: String,
     pub title: String,
     pub source: String,
-    /// The name of the enumeration, as in [`crate::museum::ENUMERATIONS`].
+    /// The name of the enumeration, as in `museum::ENUMERATIONS`.
     pub enumeration: String,
 }
 

@@ -20,6 +20,7 @@ use super::ahead::looks_ahead;
 use super::{Action, ClusterModel, Kind, Violated};
 use crate::explore::{
     Agreement, Exploration, Known, Limits, Marks, Progress, Space, explore, explore_depth_first,
+    explore_frontier,
 };
 use crate::scenario::{FaultCounts, MAX_NODES, Property};
 use cache::{Shards, spread};
@@ -81,6 +82,17 @@ impl ClusterModel {
     ) -> Exploration<Action> {
         let packed = self.packed();
         packed.unpacked(explore(&packed, asked, limits, report))
+    }
+
+    /// The same as [`explore_frontier`] on this model, in a fraction of the time.
+    pub fn search_frontier(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<Action> {
+        let packed = self.packed();
+        packed.unpacked(explore_frontier(&packed, asked, limits, report))
     }
 
     /// The same as [`explore_depth_first`] on this model, in a fraction of the time.
