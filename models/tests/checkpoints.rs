@@ -12,6 +12,7 @@ use dynamo_models::world::{Action, ClusterModel, Violated};
 use std::fmt::Debug;
 use std::fs;
 use std::num::NonZero;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -238,9 +239,8 @@ fn it_is_kept_on_the_way() {
 /// A state space that is a tree of numbers. Numbers above 20,000 are states of agreement. [`LOST`] and
 /// [`WRONG`] violate a property, and [`LONG`] has a long search ahead.
 struct Tree {
-    /// Number of configurations that a search ahead visits, unless its answer is known.
-    each: usize,
-    /// The same for [`LONG`].
+    /// The numbers whose searches ahead visit `long` configurations, unless their answers are known. The others visit ten.
+    slow: RangeInclusive<u32>,
     long: usize,
 }
 
@@ -280,10 +280,11 @@ impl Space for Tree {
     }
 
     fn violated_ahead(&self, state: &u32, open: &[Property], known: &mut Known) -> Violated {
-        if *state == LONG && self.long > self.each {
+        let is_slow = self.slow.contains(state);
+        if *state == LONG && is_slow {
             STOP.store(true, Ordering::Relaxed);
         }
-        let configurations = if *state == LONG { self.long } else { self.each };
+        let configurations = if is_slow { self.long } else { 10 };
         let number = u64::from(*state);
         let is_done = known.has(number) || (1..=configurations).all(|it| known.may_go_on(it));
         if is_done {
@@ -306,7 +307,7 @@ impl Space for Tree {
 fn what_a_limit_cuts_short_is_done_again() {
     let asked = [Property::Converges, Property::AvailableWrites, Property::NoLostWrite];
     let none = Limits::default();
-    let tree = Tree { each: 10, long: 10_000_000 };
+    let tree = Tree { slow: LONG..=LONG, long: 10_000_000 };
     let whole = explore(&tree, &asked, none, &mut |_| true);
     assert_eq!((whole.stopped, whole.progress.unique, whole.refuted.len()), (None, 40_000, 3));
     for (limits, stopped) in [
@@ -337,7 +338,7 @@ fn what_a_limit_cuts_short_is_done_again() {
 #[test]
 fn who_has_little_time_gets_on() {
     let asked = [Property::Converges, Property::AvailableWrites];
-    let tree = Tree { each: 300, long: 300 };
+    let tree = Tree { slow: WRONG - 2_000..=WRONG + 2_000, long: 300 };
     let folder = TempDir::new().expect("a folder");
     let checkpoint = Checkpoint::new(folder.path(), "it");
     let limits = Limits { time: Some(Duration::from_millis(4)), ..Limits::default() };

@@ -81,7 +81,7 @@ fn asked(model: &ClusterModel) -> Vec<Property> {
 fn three_explorers_count_the_same_states() {
     for (name, model) in models() {
         let exact = explore_exactly(&model);
-        let ours = explore(&model, &[], Limits::default(), &mut |_| true);
+        let ours = model.search(&[], Limits::default(), &mut |_| true);
         assert_eq!(ours.stopped, None, "{name}");
         assert_eq!(ours.progress.unique, exact.states.len() as u64, "{name}: the engine");
         assert_eq!(ours.progress.depth as usize, exact.depth, "{name}: depth");
@@ -105,7 +105,7 @@ fn traces_are_the_shortest() {
         let exact = explore_exactly(&model);
         // `tests/continuations.rs` tests the others.
         for property in asked(&model).into_iter().filter(|p| !p.is_about_continuations()) {
-            let ours = explore(&model, &[property], Limits::default(), &mut |_| true);
+            let ours = model.search(&[property], Limits::default(), &mut |_| true);
             let trace = ours.trace(property);
             let shortest = exact.first_violation.get(&property);
             assert_eq!(trace.map(<[_]>::len), shortest.copied(), "{name}: {property}");
@@ -137,7 +137,7 @@ fn the_number_of_threads_changes_nothing() {
             // Forget what the previous exploration has learned.
             model.forget_steps();
             let limits = Limits { threads: NonZero::new(threads), ..Limits::default() };
-            let found = explore(&model, &asked, limits, &mut |_| true);
+            let found = model.search(&asked, limits, &mut |_| true);
             let progress = Progress { memory_bytes: 0, ..found.progress };
             (progress, found.stopped, found.refuted, found.marks)
         };

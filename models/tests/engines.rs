@@ -108,7 +108,7 @@ fn depth_first_finds_what_breadth_first_finds() {
         }
         let can_judge = |&property: &Property| can_judge_depth_first(property);
         let asked: Vec<Property> = model.asked().filter(can_judge).collect();
-        let ours = explore(&model, &asked, Limits::default(), &mut |_| true);
+        let ours = model.search(&asked, Limits::default(), &mut |_| true);
         let theirs = explore_depth_first(&model, &asked, Limits::default(), &mut |_| true);
         model.forget_steps();
         for &property in &asked {

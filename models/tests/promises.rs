@@ -1,7 +1,7 @@
 //! Compares the answers of `dynamo promises` with the table of theorems, with explorations, and with freer worlds.
 
 use crate::{is_whole, sampled};
-use dynamo_models::explore::{Limits, explore};
+use dynamo_models::explore::Limits;
 use dynamo_models::promises::{
     Promise, by_rule, counterexample, explored, known, may_be_down, may_be_down_by_rule, remedies,
     smallest, table,
@@ -136,7 +136,7 @@ fn other_versions_keep_their_promises_to_one_writer_at_a_time() {
                 Scenario::of("One writer".into(), cluster, clients.clone(), Faults::default());
             world.schedule = Schedule::Sequential;
             let model = model_for(&world, Some(property)).expect("a cluster");
-            let found = explore(&model, &[property], Limits::default(), &mut |_| true);
+            let found = model.search(&[property], Limits::default(), &mut |_| true);
             assert!(found.refuted.is_empty() && !found.hit_limit(), "{versioning:?}, {promise}");
         }
     }
@@ -170,7 +170,7 @@ fn freer_worlds_break_no_more() {
                 let world = Scenario::of("Freer".into(), cluster, clients.clone(), faults);
                 let model = model_for(&world, Some(property)).expect("a cluster").reduced();
                 let limits = Limits { states: Some(30_000), ..Limits::default() };
-                let found = explore(&model, &[property], limits, &mut |_| true);
+                let found = model.search(&[property], limits, &mut |_| true);
                 assert!(found.refuted.is_empty(), "{configuration}, {promise}, {clients:?}");
                 (held, whole) = (held + 1, whole + u32::from(!found.hit_limit()));
             }
