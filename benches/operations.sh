@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
 # Measures a sealed cluster at work, for reports/operations.md. Needs jq and GNU time.
 #
-#   benches/operations.sh [move] [disks] [replace] [dead] [soak]
+#   benches/operations.sh [move] [disks] [replace] [turns] [dead] [soak]
 #
 # KEYS: keys that are moved. TURN: seconds of one measurement. TURNS: those of the soak. LOAD: percent of the highest rate.
+# FLAGS: more of them for `dynamo bench`. CPU: each node gets so many percent of one processor and no more, like a slow machine of its own. Needs root.
 set -euo pipefail
 dynamo=$(realpath "${DYNAMO:-target/release/dynamo}")
 : "${KEYS:=1000000}" "${TURN:=20}" "${TURNS:=90}" "${LOAD:=70}" "${PORT:=14100}"
 folder=$(mktemp -d)
-trap '{ kill -9 $(jobs -p) || true; wait; } 2>/dev/null; rm -rf "$folder"' EXIT
+groups=/sys/fs/cgroup/$([ ! -d /sys/fs/cgroup/cpu ] || echo cpu/)dynamo-$$
+trap '{ kill -9 $(jobs -p) || true; wait; rmdir "$groups"-* || true; } 2>/dev/null; rm -rf "$folder"' EXIT
 cd "$folder"
 "$dynamo" secrets . >/dev/null
 export DYNAMO_SECRETS=member.secrets
@@ -25,6 +27,19 @@ start() {
   } >"n$1.toml"
   "$dynamo" node --config "n$1.toml" "${@:4}" 2>"n$1.log" &
   process[$1]=$!
+  [ -z "${CPU:-}" ] || confine "$groups-$1" $!
+}
+
+# confine GROUP PROCESS, for every 5 ms.
+confine() {
+  mkdir -p "$1"
+  if [ -e "$1/cpu.max" ]; then
+    echo "$((CPU * 50)) 5000" >"$1/cpu.max"
+  else
+    echo 5000 >"$1/cpu.cfs_period_us"
+    echo $((CPU * 50)) >"$1/cpu.cfs_quota_us"
+  fi
+  echo "$2" >"$1/cgroup.procs"
 }
 
 await() {
@@ -50,7 +65,7 @@ fill() {
 }
 
 # YCSB A. Failed operations are a result, and no error. An open loop needs spare clients: when all wait, it falls behind.
-bench=("$dynamo" bench --json --keys $((KEYS / 100)) --clients 128)
+bench=("$dynamo" bench --json --keys $((KEYS / 100)) --clients 128 ${FLAGS:-})
 row() {
   jq -er --arg name "$1" '"\($name): \(.rate) a second for \(.seconds | round) s, \([.operations[].failed] + [.unsent] | add) failed, " +
     ([.operations | to_entries[] | "\(.key) p50 \(.value["p50-ms"]) p99 \(.value["p99-ms"]) ms"] | join(", "))' load.json
@@ -107,6 +122,25 @@ replace() {
   end 3
 }
 
+# The same in turns of a fifth of TURN, each with new clients. One stall of the machine spoils the p99 of a long turn, but only one of these.
+turns() {
+  fill
+  start 3 0 "joiner = { name = 'n3', address = '$(address 3)' }" --bootstrap
+  await 3
+  for _ in {1..10}; do short; done | summary "before"
+  "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null
+  "$dynamo" admin commit --wait >/dev/null 2>&1 &
+  local commit=$!
+  while kill -0 "$commit" 2>/dev/null; do short; done | summary "replacement"
+  for _ in {1..10}; do short; done | summary "after"
+  end 3
+}
+short() { "${bench[@]}" --no-fill --rate "$rate" --seconds "$(jq -n "$TURN / 5")" || true; }
+summary() {
+  jq -ers --arg name "$1" 'def p99($of): map(.operations[$of]["p99-ms"]) | sort | "\($of) p99 median \(.[length / 2 | floor]) worst \(.[-1]) ms";
+    "\($name): \(length) turns, \(map(.operations[].failed, .unsent) | add) failed, \(p99("read")), \(p99("update"))"'
+}
+
 # The node that is replaced is gone for good, so three processes share the machine all the time.
 dead() {
   fill
@@ -129,7 +163,7 @@ replace_the_dead() {
 
 soak() { for number in $(seq "$TURNS"); do turn "turn $number, $(memory)"; done; }
 
-[ $# -gt 0 ] || set -- move disks replace dead soak
+[ $# -gt 0 ] || set -- move disks replace turns dead soak
 for part; do
   echo "== $part"
   export DYNAMO_NODES="$(address 0),$(address 1)"

@@ -22,7 +22,7 @@ fn each_workload_has_its_operations() {
     for (flags, expected) in [
         ("a --plot plot.svg", "read update"),
         ("b --distribution hotspot", "read update"),
-        ("c", "read"),
+        ("c --partition-aware", "read"),
         ("d", "insert read"),
         ("e", "insert scan"),
         ("f", "read read-modify-write"),

@@ -92,3 +92,13 @@ fn settings_that_the_table_does_not_have_are_explored() {
     let wrong = promises("--n 3 --r 4");
     assert_eq!(wrong.status.code(), Some(64), "{wrong:?}");
 }
+
+#[test]
+fn searched_answers_are_not_said_to_follow_from_rules() {
+    let bounds = |flag: &str| {
+        let text = said(&format!("--n 1 --r 1 --w 1 --quorum strict --json {flag}"));
+        serde_json::from_str::<Value>(&text).expect("JSON")["bounds"].to_string()
+    };
+    assert!(bounds("").contains("follow from rules"));
+    assert!(!bounds("--search").contains("follow from rules"));
+}

@@ -2,10 +2,13 @@
 
 use crate::support::{Cluster, wait_until};
 use dynamo_node::client::{Client, POLL_EVERY, Read};
+use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
+use dynamo_node::wire::codec::Frame;
+use dynamo_node::wire::status::Digests;
 use dynamo_protocol::ids::{Key, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Number of puts that these nodes received from nodes that do not own the key.
 fn forwarded(cluster: &Cluster, nodes: &[usize]) -> u64 {
@@ -38,6 +41,27 @@ impl Work {
             let read = client.get(key);
             let Ok(Read::Found { siblings, .. }) = &read else { panic!("{key}: {read:?}") };
             assert!(siblings.iter().any(|written| written.value.as_ref() == Some(value)), "{key}");
+        }
+    }
+}
+
+/// After a change they all ask at once, and one that gets no answer waits for half a second.
+#[test]
+fn many_requests_for_the_layout_are_answered_in_one_turn() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    let node = cluster.address(0);
+    let mut caller = Caller::towards(node).unwrap();
+    // The answer says that the node reads shared datagrams, so the requests arrive together.
+    wait_until("an answer", || caller.ping(node, PING_TIMEOUT).unwrap().is_some());
+    let mut open: BTreeSet<u64> = (0..50).collect();
+    for &nonce in &open {
+        caller.queue(node, &Frame::Examine { nonce, digests: Digests::Layout }).unwrap();
+    }
+    while !open.is_empty() {
+        match caller.receive(Instant::now() + Duration::from_secs(20)).unwrap() {
+            Some((_, Frame::Examined { nonce, .. })) => _ = open.remove(&nonce),
+            Some(_) => {}
+            None => panic!("no answer to {open:?}"),
         }
     }
 }

@@ -36,6 +36,28 @@ pub struct Answer {
 
 /// The bounds within which the answers hold, if `most` faults may happen.
 pub fn bounds(most: u8) -> String {
+    format!(
+        "{} Answers for N above {LARGEST_SEARCHED} follow from rules, and so do those about two writes at the same time, \
+         about anti-entropy, and about a single copy with last-writer-wins. The rules were compared with searches up \
+         to N = {LARGEST_SEARCHED}. {WITH_ANTI_ENTROPY}",
+        explored_within(most)
+    )
+}
+
+/// The same for answers of [`Answer::searched`].
+pub fn bounds_of_searches(most: u8) -> String {
+    format!(
+        "{} Of more than {} nodes, a rule says how many may be down. Anti-entropy is off, except in the question \
+         whether replicas become equal again. {WITH_ANTI_ENTROPY}",
+        explored_within(most),
+        LARGEST_SEARCHED + 1
+    )
+}
+
+const WITH_ANTI_ENTROPY: &str = "Where anti-entropy is on, lost disks and repeated messages were left out of the \
+    question whether replicas become equal again.";
+
+fn explored_within(most: u8) -> String {
     let faults = match most {
         0 => "without any fault",
         1 => "with at most one fault",
@@ -43,11 +65,7 @@ pub fn bounds(most: u8) -> String {
     };
     format!(
         "\"Yes\" means: it held in every run of a small cluster, in every order of messages, {faults}. The \
-         cluster has one key, at most two writes, and two reads at any nodes. This is no proof for larger ones. \
-         Answers for N above {LARGEST_SEARCHED} follow from rules, and so do those about two writes at the same time, \
-         about anti-entropy, and about a single copy with last-writer-wins. The rules were compared with searches up \
-         to N = {LARGEST_SEARCHED}. Where anti-entropy is on, lost disks and repeated messages were left out of the \
-         question whether replicas become equal again."
+         cluster has one key, at most two writes, and two reads at any nodes. This is no proof for larger ones."
     )
 }
 

@@ -47,6 +47,7 @@ impl ClusterModel {
     #[must_use]
     pub fn reduced(mut self) -> ClusterModel {
         self.reduced = self.can_be_reduced();
+        self.owners = self.config.ring().preference_list(&self.plan().keys()[0]).primaries().into();
         self
     }
 
@@ -140,9 +141,7 @@ impl ClusterModel {
 
     fn has_it(&self, host: &Host) -> bool {
         let key = &self.plan().keys()[0];
-        let owns = host
-            .up()
-            .is_some_and(|node| node.ring().preference_list(key).contains_primary(node.id()));
+        let owns = host.up().is_some_and(|node| self.owners.contains(&node.id()));
         owns && host.disk().get(&RecordKey::Object(key.clone())).is_some()
     }
 
@@ -202,9 +201,7 @@ impl ClusterModel {
             is_sure(state, envelope) && message.key() == Some(key) && message.objects().count() > 0
         };
         let served = |owner: NodeId| state.network.iter().filter(brings).any(|it| it.to == owner);
-        let Some(any) = state.nodes.iter().find_map(|host| host.up()) else { return false };
-        let owners = any.ring().preference_list(key).primaries();
-        owners.iter().all(|&owner| self.has_it(state.host(owner)) || served(owner))
+        self.owners.iter().all(|&owner| self.has_it(state.host(owner)) || served(owner))
     }
 
     /// Whether a put that is not called yet will reach all owners: all nodes are up and connected, and its

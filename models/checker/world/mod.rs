@@ -78,6 +78,8 @@ pub struct ClusterModel {
     with_history: bool,
     /// Whether partial-order reduction is on (`ample.rs`).
     reduced: bool,
+    /// The owners of the only key, for that reduction. The layout does not change under it.
+    owners: Vec<NodeId>,
     /// For each client, the one that must start first (symmetry reduction).
     begins_after: Vec<Option<usize>>,
     /// Whether messages that can have no effect any more stay in the network.
@@ -117,6 +119,7 @@ impl ClusterModel {
             plan: Arc::new(plan),
             with_history: false,
             reduced: false,
+            owners: Vec::new(),
             begins_after: Vec::new(),
             keeps_the_dead: false,
             setup: Arc::default(),

@@ -15,7 +15,7 @@ use clap::{Args, ValueEnum, value_parser};
 use dynamo_models::check::Outcome;
 use dynamo_models::explore::{Limits, Progress};
 use dynamo_models::promises::words::{
-    Answer, MOST_FAULTS, bounds, down, flags, not_covered, notes, title,
+    Answer, MOST_FAULTS, bounds, bounds_of_searches, down, flags, not_covered, notes, title,
 };
 use dynamo_models::promises::{Promise, counterexample, enough_nodes, is_settled, smallest};
 use dynamo_models::scenario::{Cluster, MAX_NODES};
@@ -198,7 +198,7 @@ impl PromisesArgs {
         drop(meters);
         answers.sort_by_key(|answer| answer.promise);
         if has_sentences {
-            say(end(cluster, self.faults, &down))?;
+            say(end(cluster, self.faults, &self.bounds(), &down))?;
         }
         Ok((self.json(cluster, &answers, &down), answers.iter().all(|it| it.broken_by.is_some())))
     }
@@ -285,12 +285,11 @@ impl PromisesArgs {
     }
 }
 
-/// The bounds of the answers, and what lies outside.
-fn bounded(most: u8) -> String {
-    format!("{} Not covered: {}.", bounds(most), not_covered(most))
-}
-
 impl PromisesArgs {
+    fn bounds(&self) -> String {
+        if self.search { bounds_of_searches(self.faults) } else { bounds(self.faults) }
+    }
+
     /// The command that shows a run.
     fn show(&self, cluster: &Cluster, promise: Promise) -> String {
         let is_changed =
@@ -353,17 +352,18 @@ impl PromisesArgs {
             "promises": promises.collect::<Vec<_>>(),
             "nodes-down": down,
             "notes": notes(cluster),
-            "bounds": bounds(self.faults),
+            "bounds": self.bounds(),
             "not-covered": not_covered(self.faults),
         })
     }
 }
 
 /// The notes below the answers: nodes that may be down, and the bounds.
-fn end(cluster: &Cluster, most: u8, down: &str) -> String {
+fn end(cluster: &Cluster, most: u8, bounds: &str, down: &str) -> String {
     let mut text = format!("\n{}\n", paragraph("", down));
     for note in notes(cluster) {
         text += &format!("\n{}\n", paragraph("", &note));
     }
-    text + &format!("\n{}\n", paragraph("", &bounded(most)))
+    let bounded = format!("{bounds} Not covered: {}.", not_covered(most));
+    text + &format!("\n{}\n", paragraph("", &bounded))
 }

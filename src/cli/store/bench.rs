@@ -35,6 +35,9 @@ pub(crate) struct BenchArgs {
     /// The keys are there from an earlier run: do not write them first. A read that finds nothing counts as succeeded
     #[arg(long)]
     no_fill: bool,
+    /// Send each request to an owner of its key, and follow changes of the layout. Otherwise each client keeps to one node
+    #[arg(long, conflicts_with_all = ["redis", "etcd"])]
+    partition_aware: bool,
     /// Measure the Redis, or the `dynamo resp`, at this address
     #[arg(long, value_name = "ADDR", value_parser = resolve, conflicts_with = "etcd")]
     redis: Option<SocketAddr>,
@@ -112,6 +115,7 @@ fn client(args: &BenchArgs, number: usize) -> Result<Box<dyn Store>> {
     }
     let mut client = contact.client()?;
     (0..number % contact.nodes.len()).for_each(|_| client.next_node());
+    let client = if args.partition_aware { client.partition_aware() } else { client };
     let bulk = (args.load.workload == Workload::E).then(|| contact.bulk()).transpose()?;
     Ok(Box::new(Dynamo { client, bulk }))
 }

@@ -265,6 +265,10 @@ impl Node {
             }
             SameLayout::Read { id, key, home } => replica::read(base, from, id, &key, home),
             SameLayout::Handoff { key, object } => hints::take(base, from, key, &object),
+            // The pages bring all that a comparison would find, at a fraction of the cost.
+            SameLayout::Roots { .. } if refiller.is_amid_pages_of(base, from) => {
+                base.ignore(Ignored::Stale);
+            }
             SameLayout::Roots { from: first, to, roots } => {
                 exchange::compare_roots(base, from, first..=to, &roots);
             }

@@ -65,6 +65,11 @@ impl Refiller {
         self.merged_up_to.clear();
     }
 
+    /// Whether some pages of `peer` are merged, and more are to come.
+    pub(super) fn is_amid_pages_of(&self, base: &Base, peer: NodeId) -> bool {
+        self.merged_up_to.contains_key(&peer) && base.must_fetch_from(peer)
+    }
+
     pub(super) fn ask(&self, base: &mut Base, peer: NodeId) {
         if let Some(refill) = id(base) {
             let after = self.merged_up_to.get(&peer).cloned();

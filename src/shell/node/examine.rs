@@ -18,6 +18,17 @@ const HINTS_A_TURN: usize = 4096;
 
 const OBJECTS_A_TURN: usize = 256;
 
+/// Requests for the layout alone that a turn answers. They read no records, and after a change all partition-aware clients
+/// ask at once. One whose request is dropped waits half a second.
+const LAYOUTS_A_TURN: usize = 256;
+
+/// The status requests that a turn has begun to answer.
+#[derive(Debug, Default)]
+pub(super) struct Examined {
+    layouts: usize,
+    others: usize,
+}
+
 #[derive(Debug)]
 pub(super) struct Examination {
     address: SocketAddr,
@@ -68,10 +79,14 @@ impl Shell {
     }
 
     /// Begins to answer a status request. Drops it if another one is in progress, or if this turn has begun
-    /// one already: the client asks again.
+    /// too many: the client asks again.
     pub(super) fn examine(&mut self, address: SocketAddr, nonce: u64, digests: Digests) {
-        let is_busy = digests != Digests::Layout && self.examination.is_some();
-        if is_busy || self.examined.replace(self.now.at) == Some(self.now.at) {
+        let (begun, most) = match digests {
+            Digests::Layout => (&mut self.examined.layouts, LAYOUTS_A_TURN),
+            _ => (&mut self.examined.others, usize::from(self.examination.is_none())),
+        };
+        *begun += 1;
+        if *begun > most {
             return self.endpoint.counters.count("refused-examination");
         }
         let first = RecordKey::Hint { home: NodeId(0), key: Key::default() };

@@ -43,7 +43,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
-use examine::Examination;
+use examine::{Examination, Examined};
 use marks::Marks;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -114,9 +114,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     pub ambient: Option<Ambient>,
     /// Whether the driver makes faults on purpose, for status requests.
     pub is_faulty: bool,
-    /// The turn in which this node last began to answer a status request. It begins one a turn at most,
-    /// because that can mean reading many records.
-    examined: Option<Duration>,
+    examined: Examined,
     examination: Option<Examination>,
     /// Hints offered to their homes and not yet released.
     offers: Offers,
@@ -167,7 +165,7 @@ impl<S: Store> Shell<S> {
             random,
             ambient: None,
             is_faulty: false,
-            examined: None,
+            examined: Examined::default(),
             examination: None,
             offers: Offers::default(),
             retries: BTreeMap::new(),
@@ -252,6 +250,7 @@ impl Shell {
     /// Begins a turn.
     pub fn begin(&mut self, now: Now) {
         (self.now, self.began) = (now, now.at);
+        self.examined = Examined::default();
         self.correct_forgotten_sessions();
     }
 

@@ -4,7 +4,9 @@ use crate::common::*;
 use dynamo_protocol::door::{Delay, Ignored, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::limits::{MAX_KEY_BYTES, MAX_PAGE_BYTES, MAX_PAGE_OBJECTS, MAX_PAGE_RECORDS};
+use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, RefillId, SameLayout};
+use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::settings::{DurabilityMode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Incarnation, Object};
@@ -447,6 +449,21 @@ fn a_new_life_never_gives_an_old_dot() {
     n0.ask(put(2, "b"));
     let all = before.copy().unwrap().merge(&n0.copy().unwrap());
     assert_eq!(values_of(&all), ["a", "b"]);
+}
+
+#[test]
+fn no_trees_are_compared_with_a_node_whose_pages_are_coming() {
+    let settings = Settings { anti_entropy: true, ..USUAL.settings };
+    let mut n0 = Setup { nodes: 3, settings, ..USUAL }.amnesiac(0, LIFE).0;
+    let roots = || {
+        let roots = vec![(RangeId(0), Hash([1; 16]))];
+        Message::SameLayout(SameLayout::Roots { from: RangeId(0), to: RangeId(0), roots })
+    };
+    n0.hear(1, page_from(None, Some("b")));
+    assert_eq!(n0.hear(1, roots()), ignored(Ignored::Stale));
+    assert_eq!(sent(&n0.hear(2, roots())).len(), 1, "another node");
+    n0.hear(1, page_from(Some("b"), None));
+    assert_eq!(sent(&n0.hear(1, roots())).len(), 1, "after the last page");
 }
 
 #[test]
