@@ -4,7 +4,7 @@
 #   benches/operations.sh [move] [disks] [replace] [turns] [dead] [soak]
 #
 # KEYS: keys that are moved. TURN: seconds of one measurement. TURNS: those of the soak. LOAD: percent of the highest rate.
-# FLAGS: more of them for `dynamo bench`. CPU: each node gets so many percent of one processor and no more, like a slow machine of its own. Needs root.
+# FLAGS: more of them for `dynamo bench`. CPU: each node gets so many percent (20 or more) of one processor and no more, like a slow machine of its own. Needs root.
 set -euo pipefail
 dynamo=$(realpath "${DYNAMO:-target/release/dynamo}")
 : "${KEYS:=1000000}" "${TURN:=20}" "${TURNS:=90}" "${LOAD:=70}" "${PORT:=14100}"
@@ -132,6 +132,7 @@ turns() {
   "$dynamo" admin commit --wait >/dev/null 2>&1 &
   local commit=$!
   while kill -0 "$commit" 2>/dev/null; do short; done | summary "replacement"
+  wait "$commit"
   for _ in {1..10}; do short; done | summary "after"
   end 3
 }

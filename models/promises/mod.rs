@@ -9,6 +9,7 @@
 //! The standard worlds also give the runs that show how a promise breaks.
 
 mod advice;
+mod bounds;
 mod rules;
 pub mod table;
 pub mod words;

@@ -1,6 +1,8 @@
 //! Words the answers about a cluster: which properties it guarantees, in plain sentences. `dynamo promises`
 //! and the page of `dynamo web` show them.
 
+pub use super::bounds::{bounds, bounds_of_searches, not_covered};
+
 use super::rules::is_single_copy;
 use super::{
     Explored, LARGEST_SEARCHED, Promise, Remedy, Source, changes, enough_nodes, explored,
@@ -32,50 +34,6 @@ pub struct Answer {
     pub remedies: Vec<Remedy>,
     /// The end of the sentence if the promise is given to some clients only.
     condition: &'static str,
-}
-
-/// The bounds within which the answers hold, if `most` faults may happen.
-pub fn bounds(most: u8) -> String {
-    format!(
-        "{} Answers for N above {LARGEST_SEARCHED} follow from rules, and so do those about two writes at the same time, \
-         about anti-entropy, and about a single copy with last-writer-wins. The rules were compared with searches up \
-         to N = {LARGEST_SEARCHED}. {WITH_ANTI_ENTROPY}",
-        explored_within(most)
-    )
-}
-
-/// The same for answers of [`Answer::searched`].
-pub fn bounds_of_searches(most: u8) -> String {
-    format!(
-        "{} Of more than {} nodes, a rule says how many may be down. Anti-entropy is off, except in the question \
-         whether replicas become equal again. {WITH_ANTI_ENTROPY}",
-        explored_within(most),
-        LARGEST_SEARCHED + 1
-    )
-}
-
-const WITH_ANTI_ENTROPY: &str = "Where anti-entropy is on, lost disks and repeated messages were left out of the \
-    question whether replicas become equal again.";
-
-fn explored_within(most: u8) -> String {
-    let faults = match most {
-        0 => "without any fault",
-        1 => "with at most one fault",
-        _ => "with at most two faults",
-    };
-    format!(
-        "\"Yes\" means: it held in every run of a small cluster, in every order of messages, {faults}. The \
-         cluster has one key, at most two writes, and two reads at any nodes. This is no proof for larger ones."
-    )
-}
-
-/// What the answers do not cover, if `most` faults may happen.
-pub fn not_covered(most: u8) -> String {
-    let more = ["faults", "two faults at once", "three faults at once"][usize::from(most.min(2))];
-    let more = format!("{more}, except lost disks that an answer names");
-    format!(
-        "deletes, several keys, nodes that join or leave, clocks that disagree, full disks, repeated puts, and {more}"
-    )
 }
 
 /// The largest number of faults in one run for which answers are searched.

@@ -9,7 +9,7 @@
 //! - **Two writers tell the replicas from a single copy.** A read returns the later put without the earlier one; or two
 //!   reads, each at the coordinator of a put, see the puts in different orders.
 //!
-//! `tests/promises.rs` compares the answers with freer worlds, `tests/oracle.rs` with a search of its own.
+//! `tests/promises.rs` compares the answers with freer worlds, `models/checker/tests/oracle.rs` with a search of its own.
 
 use super::Promise;
 use crate::scenario::{

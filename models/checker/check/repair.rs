@@ -5,7 +5,7 @@
 //! a merge of such objects. So whatever a repair brings to an owner, the owner has it already, or the puts' own messages
 //! are on their way with it. A run with repairs therefore has a twin without: those messages arrive in place of each
 //! repair, and their acknowledgements wait. Copies and answers to clients are the same, so a property of them that
-//! holds in the smaller world holds in the whole one. `tests/reductions/repair.rs` compares the two.
+//! holds in the smaller world holds in the whole one. `models/tests/reductions/repair.rs` compares the two.
 //!
 //! The reverse is not claimed: every counterexample comes from the whole world, and is a shortest one there.
 //!

@@ -13,8 +13,8 @@
 //! - It holds messages to crashed actors until they are back.
 //! - It limits only how many actors are down at the same time, not the number of crashes.
 //!
-//! `tests/stateright_defects.rs` and `tests/stateright_actor_defects.rs` show each of them.
-//! `tests/encodings.rs` shows that both encodings reach the same node states and answers if no timer is set.
+//! `models/tests/stateright_defects.rs` and `models/tests/stateright_actor_defects.rs` show each of them.
+//! `models/tests/encodings.rs` shows that both encodings reach the same node states and answers if no timer is set.
 
 mod actors;
 mod checker;

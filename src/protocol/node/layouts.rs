@@ -135,6 +135,12 @@ impl Node {
         }
         // A node may have been declared down: what is done may be enough.
         refill::review(base);
+        // The timer for a node has ended while it was declared down.
+        for &peer in &before.down {
+            if base.must_fetch_from(peer) && base.rings.neighbours.contains(&peer) {
+                base.set(Timer::Exchange(peer), Delay::Exchange);
+            }
+        }
         if base.is_leaving() {
             change.begin_to_settle(base);
         }

@@ -265,7 +265,7 @@ impl Node {
             }
             SameLayout::Read { id, key, home } => replica::read(base, from, id, &key, home),
             SameLayout::Handoff { key, object } => hints::take(base, from, key, &object),
-            // The pages bring all that a comparison would find, at a fraction of the cost.
+            // A comparison would mostly find what the pages bring anyway. The rest waits until the last one.
             SameLayout::Roots { .. } if refiller.is_amid_pages_of(base, from) => {
                 base.ignore(Ignored::Stale);
             }

@@ -7,7 +7,7 @@
 //! caching).
 //!
 //! The rules stay in the model. This folder only knows *what each rule reads* (`reads.rs`). If a rule begins to read
-//! more, a cached answer is wrong: `tests/reductions/packed.rs` compares both models state by state.
+//! more, a cached answer is wrong: `models/tests/reductions/packed.rs` compares both models state by state.
 
 mod actions;
 mod cache;

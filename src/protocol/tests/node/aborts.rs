@@ -3,7 +3,7 @@
 use super::town::*;
 use crate::common::*;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start};
+use dynamo_protocol::door::{Delay, Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, CommandError, Membership, Phase, Stage, Step};
 use dynamo_protocol::node::Node;
@@ -198,4 +198,19 @@ fn a_withdrawal_that_is_read_from_does_not_fit() {
     assert_eq!(reading.change().map(|change| change.stage), Some(Stage::Reading));
     assert!(proposed.fits(&town.config) && moving.fits(&town.config));
     assert!(!reading.fits(&town.config));
+}
+
+/// Otherwise the change would wait for ever for copies that nobody asks for.
+#[test]
+fn a_joiner_fetches_again_from_a_member_that_is_declared_up() {
+    let mut town = Town::new((3, 2, 2), 3, 4);
+    let next = Step::Join(member(3)).apply(town.founding().current()).unwrap();
+    let moving = town.founding().propose(next).advance();
+    let (without, timer) = (moving.declare_down(NodeId(1)), Timer::Exchange(NodeId(1)));
+    town.tell(3, 0, &moving);
+    town.tell(3, 0, &without);
+    assert_eq!(town.fire(3, timer), ignored(Ignored::Stale));
+    let effects = town.tell(3, 0, &without.declare_up(NodeId(1)));
+    assert!(timers(&effects).contains(&(timer, Delay::Exchange)), "{effects:?}");
+    assert_eq!(sent(&town.fire(3, timer)).len(), 1);
 }
