@@ -135,11 +135,9 @@ impl Node {
         }
         // A node may have been declared down: what is done may be enough.
         refill::review(base);
-        // The timer for a node has ended while it was declared down.
-        for &peer in &before.down {
-            if base.must_fetch_from(peer) && base.rings.neighbours.contains(&peer) {
-                base.set(Timer::Exchange(peer), Delay::Exchange);
-            }
+        // A node is up again. Its timer may have ended while it was declared down.
+        if !before.down.is_subset(&base.rings.down) {
+            base.set_exchange_timers();
         }
         if base.is_leaving() {
             change.begin_to_settle(base);
