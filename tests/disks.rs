@@ -11,7 +11,7 @@ use dynamo_protocol::message::Refusal;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// Uses a disk in memory if possible, which is hundreds of times as fast.
@@ -275,6 +275,7 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
         cluster.write_config(&NodeConfig { faults, ..cluster.configs[node].clone() });
     };
     let (stop, addresses) = (AtomicBool::new(false), cluster.addresses());
+    let writes = AtomicUsize::new(0);
     let acknowledged = std::thread::scope(|scope| {
         let load = scope.spawn(|| {
             let mut client = Client::connect(&addresses).unwrap();
@@ -286,6 +287,7 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
                 let key = Key::from(format!("key {number}").as_str());
                 if client.put(&key, Value::from("v"), None).is_ok() {
                     acknowledged.push(key);
+                    writes.fetch_add(1, Ordering::SeqCst);
                 }
             }
             acknowledged
@@ -303,6 +305,7 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
             wait_until("a write after the backup", || {
                 cluster.client(node).put(&Key::from("x"), Value::from("x"), None).is_ok()
             });
+            wait_until("the load of this turn", || writes.load(Ordering::SeqCst) > 10 * (turn + 1));
             set_clock(&mut cluster, node, HOUR_MS - ahead);
             cluster.stop(node);
             fate.befall(&mut cluster, node, &backup);
