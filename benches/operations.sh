@@ -111,10 +111,14 @@ disks() {
   turn "full disk"
 }
 
-replace() {
+fill_and_start_a_spare() {
   fill
   start 3 0 "joiner = { name = 'n3', address = '$(address 3)' }" --bootstrap
   await 3
+}
+
+replace() {
+  fill_and_start_a_spare
   turn "usual"
   "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null
   during "replacement" "$dynamo" admin commit --wait 2>/dev/null
@@ -124,9 +128,7 @@ replace() {
 
 # The same in turns of a fifth of TURN, each with new clients. One stall of the machine spoils the p99 of a long turn, but only one of these.
 turns() {
-  fill
-  start 3 0 "joiner = { name = 'n3', address = '$(address 3)' }" --bootstrap
-  await 3
+  fill_and_start_a_spare
   for _ in {1..10}; do short; done | summary "before"
   "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null
   "$dynamo" admin commit --wait >/dev/null 2>&1 &
@@ -144,9 +146,7 @@ summary() {
 
 # The node that is replaced is gone for good, so three processes share the machine all the time.
 dead() {
-  fill
-  start 3 0 "joiner = { name = 'n3', address = '$(address 3)' }" --bootstrap
-  await 3
+  fill_and_start_a_spare
   turn "usual"
   end 2
   "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null

@@ -37,7 +37,7 @@ fn explored_within(most: u8) -> String {
     )
 }
 
-/// What the answers do not cover, if `most` faults may happen.
+/// The cases that the answers do not cover, if `most` faults may happen.
 pub fn not_covered(most: u8) -> String {
     let more = ["faults", "two faults at once", "three faults at once"][usize::from(most.min(2))];
     let more = format!("{more}, except lost disks that an answer names");
