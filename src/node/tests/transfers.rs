@@ -180,6 +180,33 @@ fn a_small_frame_does_not_wait_for_a_large_one_before_it() {
     assert!(of(1) > 3);
 }
 
+/// A hot key with siblings makes many short transfers, and each has an acknowledgement of its own.
+#[test]
+fn the_window_doubles_in_a_round_trip_with_one_long_transfer_or_many_short_ones() {
+    for sizes in [&[200_000][..], &[1_500; 100]] {
+        let (mut transfers, now) = (Transfers::new(ROOM), Instant::now());
+        let mut fragments = Fragments::new(Limits { max_frames_of_one: 100, ..LIMITS });
+        for (&bytes, message) in sizes.iter().zip(0..) {
+            assert!(queue(&mut transfers, message, bytes, now));
+        }
+        transfers.release(now);
+        let rounds = [(); 3].map(|()| {
+            let pieces = leaving(&mut transfers, now);
+            for (header, piece) in pieces.iter().map(|it| Header::parse(it).unwrap()) {
+                fragments.accept(address(5), header, piece, now).unwrap();
+            }
+            for (_, datagram) in fragments.acknowledge() {
+                let (Header { message, index: before, .. }, ahead) =
+                    Header::parse(&datagram).unwrap();
+                let told = Acknowledgement { message, before, ahead };
+                transfers.acknowledged(receiver(), &told, now).unwrap();
+            }
+            pieces.len()
+        });
+        assert_eq!(rounds, [16, 32, 64], "{} transfers", sizes.len());
+    }
+}
+
 #[test]
 fn the_queue_is_limited_in_bytes() {
     let (mut transfers, now) = (Transfers::new(ROOM), Instant::now());

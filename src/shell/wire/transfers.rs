@@ -61,6 +61,8 @@ struct Receiver<T> {
     /// The last transmission that was acknowledged.
     last_arrived: u64,
     window: Window,
+    /// The transmissions before this number were in flight while the window was full.
+    filled: u64,
     /// The transfer that sent the last piece.
     served: u64,
     /// When a piece was last sent to this receiver or acknowledged by it.
@@ -223,6 +225,7 @@ impl<T: Moment> Receiver<T> {
             next_flight: 0,
             last_arrived: 0,
             window: Window::new(),
+            filled: 0,
             served: 0,
             active: now,
             turn: None,
@@ -265,6 +268,9 @@ impl<T: Moment> Receiver<T> {
         let flight = Flight { message, index, sent: now, is_first: lost.is_none() };
         self.flights.insert(self.next_flight, flight);
         self.next_flight += 1;
+        if self.flights.len() >= self.window.pieces() {
+            self.filled = self.next_flight;
+        }
         (self.served, self.active) = (message, now);
         Some((transfer.frame.leg(), transfer.frame.datagram(message, index)))
     }
@@ -299,7 +305,6 @@ impl<T: Moment> Receiver<T> {
     /// Removes the acknowledged pieces from `flights`, and those that are lost because later ones have
     /// arrived.
     fn land(&mut self, acknowledgement: &Acknowledgement, now: T) {
-        let was_full = self.flights.len() + 1 >= self.window.pieces();
         let has_come = |flight: &Flight<T>| {
             flight.message == acknowledgement.message && acknowledgement.names(flight.index)
         };
@@ -313,7 +318,7 @@ impl<T: Moment> Receiver<T> {
         for (number, _) in &landed {
             self.flights.remove(number);
         }
-        self.window.arrived(landed.len(), was_full);
+        self.window.arrived(landed.partition_point(|(number, _)| *number < self.filled));
         self.last_arrived = self.last_arrived.max(*last);
         self.active = now;
         while let Some((&number, flight)) = self.flights.first_key_value()

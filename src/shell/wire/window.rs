@@ -60,13 +60,10 @@ impl Window {
         self.timeouts = 0;
     }
 
-    /// Grows the window after `pieces` were acknowledged, but only if it was full: otherwise it did not limit
-    /// anything.
-    pub(super) fn arrived(&mut self, pieces: usize, was_full: bool) {
-        if was_full {
-            let slowly = if self.pieces < self.threshold { 1.0 } else { self.pieces };
-            self.pieces = (self.pieces + pieces as f64 / slowly).min(MOST);
-        }
+    /// Grows the window after `pieces` of a full one were acknowledged. One that is not full limits nothing.
+    pub(super) fn arrived(&mut self, pieces: usize) {
+        let slowly = if self.pieces < self.threshold { 1.0 } else { self.pieces };
+        self.pieces = (self.pieces + pieces as f64 / slowly).min(MOST);
     }
 
     /// Takes the round-trip time of a piece that was sent only once. A repeated piece would be ambiguous.
