@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Measures a sealed cluster at work, for reports/operations.md. Needs jq and GNU time.
 #
-#   benches/operations.sh [move] [disks] [replace] [turns] [dead] [soak]
+#   benches/operations.sh [move] [disks] [replace] [twin] [dead] [soak]
 #
 # KEYS: keys that are moved. TURN: seconds of one measurement. TURNS: those of the soak. LOAD: percent of the highest rate.
-# FLAGS: more of them for `dynamo bench`. CPU: each node gets so many percent (20 or more) of one processor and no more, like a slow machine of its own. Needs root.
+# FLAGS: more of them for `dynamo bench`. CPU: each node gets so many percent (10 or more) of one processor and no more, like a slow machine of its own. Needs root.
 set -euo pipefail
 dynamo=$(realpath "${DYNAMO:-target/release/dynamo}")
 : "${KEYS:=1000000}" "${TURN:=20}" "${TURNS:=90}" "${LOAD:=70}" "${PORT:=14100}"
@@ -30,14 +30,14 @@ start() {
   [ -z "${CPU:-}" ] || confine "$groups-$1" $!
 }
 
-# confine GROUP PROCESS, for every 5 ms.
+# confine GROUP PROCESS, for every 10 ms.
 confine() {
   mkdir -p "$1"
   if [ -e "$1/cpu.max" ]; then
-    echo "$((CPU * 50)) 5000" >"$1/cpu.max"
+    echo "$((CPU * 100)) 10000" >"$1/cpu.max"
   else
-    echo 5000 >"$1/cpu.cfs_period_us"
-    echo $((CPU * 50)) >"$1/cpu.cfs_quota_us"
+    echo 10000 >"$1/cpu.cfs_period_us"
+    echo $((CPU * 100)) >"$1/cpu.cfs_quota_us"
   fi
   echo "$2" >"$1/cgroup.procs"
 }
@@ -65,20 +65,28 @@ fill() {
 }
 
 # YCSB A. Failed operations are a result, and no error. An open loop needs spare clients: when all wait, it falls behind.
-bench=("$dynamo" bench --json --keys $((KEYS / 100)) --clients 128 ${FLAGS:-})
+# With huge pages its threads take 200 MiB more, and a virtual machine can stall for a second while it finds them.
+bench=(env MIMALLOC_ALLOW_THP=0 "$dynamo" bench --json --keys $((KEYS / 100)) --clients 128 ${FLAGS:-})
 row() {
   jq -er --arg name "$1" '"\($name): \(.rate) a second for \(.seconds | round) s, \([.operations[].failed] + [.unsent] | add) failed, " +
-    ([.operations | to_entries[] | "\(.key) p50 \(.value["p50-ms"]) p99 \(.value["p99-ms"]) ms"] | join(", "))' load.json
+    ([.operations | to_entries[] | "\(.key) p50 \(.value["p50-ms"]) p99 \(.value["p99-ms"]) ms"] | join(", "))' "${2:-load.json}"
+}
+find_the_rate() {
+  "${bench[@]}" --seconds "$TURN" >load.json || true
+  row "highest rate"
+  rate=$(jq ".rate * $LOAD / 100 | ceil" load.json)
 }
 turn() { "${bench[@]}" --no-fill --rate "$rate" --seconds "$TURN" >load.json || true; row "$1"; }
 during() {
   "${bench[@]}" --no-fill --rate "$rate" --seconds 3600 >load.json &
   local load=$!
-  sleep 1
+  # The clients connect.
+  sleep 2
   "${@:2}"
   kill "$load"; wait "$load" || true
   row "$1"
 }
+commit() { "$dynamo" admin commit --wait 2>commit.log || { cat commit.log >&2; false; }; }
 timed() { command time -f "$1: %e s, %M KiB" "$dynamo" "$@"; }
 memory() { for node in 0 1 2; do awk '/VmRSS/ { printf "%d ", $2 / 1024 }' "/proc/${process[node]}/status"; done; echo MiB; }
 
@@ -121,27 +129,33 @@ replace() {
   fill_and_start_a_spare
   turn "usual"
   "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null
-  during "replacement" "$dynamo" admin commit --wait 2>/dev/null
+  during "replacement" commit
   turn "usual"
   end 3
 }
 
-# The same in turns of a fifth of TURN, each with new clients. One stall of the machine spoils the p99 of a long turn, but only one of these.
-turns() {
+# The same beside a twin: a second cluster with equal data and load, in which nothing changes. A stall of the machine hits both.
+twin() {
+  local twin="$(address 4),$(address 5),$(address 6)"
   fill_and_start_a_spare
-  for _ in {1..10}; do short; done | summary "before"
+  found 4 5 6
+  DYNAMO_NODES=$twin fill
+  # Two clusters share caches and the disk, so each is slower than one alone.
+  DYNAMO_NODES=$twin "${bench[@]}" --seconds "$TURN" >twin.json &
+  find_the_rate
+  wait $! || true
+  row "its twin" twin.json
+  both "usual" sleep "$TURN"
   "$dynamo" admin replace n2 n3 "$(address 3)" >/dev/null
-  "$dynamo" admin commit --wait >/dev/null 2>&1 &
-  local commit=$!
-  while kill -0 "$commit" 2>/dev/null; do short; done | summary "replacement"
-  wait "$commit"
-  for _ in {1..10}; do short; done | summary "after"
-  end 3
+  both "replacement" commit
+  end 3 4 5 6
 }
-short() { "${bench[@]}" --no-fill --rate "$rate" --seconds "$(jq -n "$TURN / 5")" || true; }
-summary() {
-  jq -ers --arg name "$1" 'def p99($of): map(.operations[$of]["p99-ms"]) | sort | "\($of) p99 median \(.[length / 2 | floor]) worst \(.[-1]) ms";
-    "\($name): \(length) turns, \(map(.operations[].failed, .unsent) | add) failed, \(p99("read")), \(p99("update"))"'
+both() {
+  DYNAMO_NODES=$twin "${bench[@]}" --no-fill --rate "$rate" --seconds 3600 >twin.json &
+  local load=$!
+  during "$@"
+  kill "$load"; wait "$load" || true
+  row "its twin" twin.json
 }
 
 # The node that is replaced is gone for good, so three processes share the machine all the time.
@@ -164,16 +178,14 @@ replace_the_dead() {
 
 soak() { for number in $(seq "$TURNS"); do turn "turn $number, $(memory)"; done; }
 
-[ $# -gt 0 ] || set -- move disks replace turns dead soak
+[ $# -gt 0 ] || set -- move disks replace twin dead soak
 for part; do
   echo "== $part"
   export DYNAMO_NODES="$(address 0),$(address 1)"
   # No client asks the node whose disk fails.
   [ "$part" = disks ] || [ "$part" = dead ] || DYNAMO_NODES+=",$(address 2)"
   found 0 1 2
-  "${bench[@]}" --seconds "$TURN" >load.json || true
-  row "highest rate"
-  rate=$(jq ".rate * $LOAD / 100 | ceil" load.json)
+  find_the_rate
   "$part"
   end 0 1 2
   rm -r n?

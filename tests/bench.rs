@@ -71,7 +71,8 @@ fn installed_tools_run_the_script_of_the_report() {
     let short =
         [("DYNAMO", DYNAMO), ("KEYS", "500"), ("TURN", "0.1"), ("TURNS", "1"), ("LOAD", "5")];
     let output = Command::new("benches/operations.sh").envs(short).output().unwrap();
-    let is_equal =
-        String::from_utf8_lossy(&output.stdout).contains("equal, 500 of 500 keys, 50 with");
+    let said = String::from_utf8_lossy(&output.stdout);
+    let is_equal = said.contains("equal, 500 of 500 keys, 50 with");
     assert!(output.status.success() && is_equal, "{output:?}");
+    assert_eq!(said.lines().filter(|line| line.starts_with("its twin")).count(), 3, "{said}");
 }

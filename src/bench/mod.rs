@@ -27,6 +27,8 @@ pub const PREFIX: &str = "dynamo-bench:";
 
 const MAX_SCAN: usize = 100;
 
+const WARM_UP_READS: usize = 16;
+
 /// The least time that an open loop gets for operations that are behind at its end.
 const MIN_GRACE: Duration = Duration::from_secs(5);
 
@@ -92,10 +94,13 @@ pub struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    /// Lets each client connect.
+    /// Lets each client connect. One that knows the layout picks a node by the key, so it reads several.
     pub fn warm_up(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
-        let read =
-            |store: &mut dyn Store| store.perform(Operation::Read, &key(rand::random()), &[], 0);
+        let read = |store: &mut dyn Store| {
+            (0..WARM_UP_READS)
+                .take_while(|_| !self.stop.load(Relaxed))
+                .try_for_each(|_| store.perform(Operation::Read, &key(rand::random()), &[], 0))
+        };
         in_parallel(clients, &read).into_iter().collect()
     }
 
