@@ -10,6 +10,7 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::node::Now;
 use dynamo_shell::wire::codec::{self, Frame, HEADER_BYTES};
+use dynamo_shell::wire::status::Digests;
 use rand_xoshiro::rand_core::SeedableRng;
 use std::path::Path;
 use std::sync::Arc;
@@ -99,4 +100,17 @@ fn a_slow_commit_lets_no_timer_fire_before_the_socket_is_read_again() {
     shell.begin(Now { at: later, clock_us: 0 });
     shell.tick(true);
     assert!(!shell.node().is_pending(id(1)));
+}
+
+#[test]
+fn a_turn_answers_256_requests_for_the_layout() {
+    let folder = tempfile::tempdir().unwrap();
+    let shell = &mut started(folder.path());
+    for (asked, refused) in [(256, 0), (257, 1), (256, 1)] {
+        shell.begin(Now::default());
+        (0..asked)
+            .for_each(|nonce| receive(shell, &Frame::Examine { nonce, digests: Digests::Layout }));
+        shell.tick(true);
+        assert_eq!(shell.counters().get("refused-examination"), refused, "so far, after {asked}");
+    }
 }
