@@ -169,11 +169,11 @@ dead() {
   process[2]=${process[3]}
 }
 replace_the_dead() {
-  "$dynamo" admin commit --wait >/dev/null 2>&1 &
-  local commit=$!
+  commit >/dev/null &
+  local change=$!
   sleep 1
   "$dynamo" admin down n2 >/dev/null
-  wait "$commit"
+  wait "$change"
 }
 
 soak() { for number in $(seq "$TURNS"); do turn "turn $number, $(memory)"; done; }
