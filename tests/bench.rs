@@ -74,5 +74,6 @@ fn installed_tools_run_the_script_of_the_report() {
     let said = String::from_utf8_lossy(&output.stdout);
     let is_equal = said.contains("equal, 500 of 500 keys, 50 with");
     assert!(output.status.success() && is_equal, "{output:?}");
-    assert_eq!(said.lines().filter(|line| line.starts_with("its twin")).count(), 3, "{said}");
+    let is_twin = |line: &&str| line.starts_with("its twin") && line.contains("read p50");
+    assert_eq!(said.lines().filter(is_twin).count(), 3, "{said}");
 }

@@ -13,7 +13,7 @@ use crate::format::{
 use crate::known::{Known, Quick, weight};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::merkle::Hash;
+use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::message::{Operation, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::RangeId;
@@ -246,6 +246,11 @@ impl<S: Store> Store for Recorder<S> {
             encode(&(range, key, hash, durability), &mut tape.outcome);
         }
         self.store.index(range, key, hash, durability);
+    }
+
+    fn root(&self, range: RangeId) -> Hash {
+        // A replay has only the records that were read.
+        if self.tape.is_some() { merkle::root(self, range) } else { self.store.root(range) }
     }
 
     fn begins(&mut self, input: &Input) {

@@ -191,6 +191,11 @@ impl Disk {
         self.log.waiting_bytes()
     }
 
+    /// Whether the next commit waits for the disk.
+    pub(super) fn will_sync(&self) -> bool {
+        self.is_durable
+    }
+
     /// Whether a crash of the machine could still undo a commit.
     pub(super) fn is_buffered(&self) -> bool {
         self.log.is_buffered()

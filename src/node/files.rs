@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 /// Zeros that are written at once at the end of a file. A commit that writes over them changes no metadata, so its sync
 /// takes a third of the time. `fallocate` is not enough: the file system journals the first write to each of its blocks.
 const STEP_BYTES: u64 = 256 << 10;
+static ZEROS: [u8; STEP_BYTES as usize] = [0; _];
 
 #[derive(Debug)]
 pub(super) struct LogFiles {
@@ -96,7 +97,7 @@ impl Files for LogFiles {
             let length = file.metadata()?.len().max(end);
             let reserved = length.next_multiple_of(STEP_BYTES);
             // Without room for them, the file grows with each write.
-            let _ = file.write_all_at(&vec![0; (reserved - length) as usize], length);
+            let _ = file.write_all_at(&ZEROS[..(reserved - length) as usize], length);
             self.reserved = reserved;
         }
         Ok(())

@@ -5,7 +5,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `server`, `stop`, `probe` | the event loop, how it ends, and how it is asked for metrics |
+//! | `server`, `gather`, `stop`, `probe` | the event loop, its group commit, how it ends, and how it is asked for metrics |
 //! | [`stepped`] | a node that takes one step at a time, for replays |
 //! | `start`, `founding` | checks that the disk belongs to this node and this cluster |
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
@@ -25,6 +25,7 @@ pub mod faults;
 mod files;
 mod format;
 mod founding;
+mod gather;
 pub mod local;
 mod lock;
 mod migrate;

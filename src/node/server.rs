@@ -5,6 +5,7 @@
 
 use super::NodeError;
 use super::config::NodeConfig;
+use super::gather::Gather;
 use super::probe::Probe;
 use super::recording::{self, RecordedDisk};
 use super::socket::{Received, Socket};
@@ -25,8 +26,8 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The most datagrams that share one commit. More would delay the first answer of the turn; fewer would sync
-/// the disk more often.
+/// The most datagrams that are read at once; a turn reads at most twice. More would delay the first answer of the turn;
+/// fewer would sync the disk more often.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
 /// The bytes with which a commit begins although more frames wait.
@@ -43,6 +44,7 @@ pub struct Server {
     clock: Clock,
     stopper: Stopper,
     probe: Probe,
+    gather: Gather,
     /// Whether the socket may hold datagrams that were not read yet.
     readable: bool,
     /// Whether tombstones are removed. Then a node does not run on an old disk.
@@ -120,6 +122,7 @@ impl Server {
             poll,
             clock,
             probe: Probe::new(waker.clone()),
+            gather: Gather::new(),
             stopper: Stopper { stopped: Arc::default(), waker },
             readable: true,
             reaps,
@@ -150,6 +153,7 @@ impl Server {
             }
             self.receive()?;
             self.handle_frames()?;
+            self.gather()?;
             self.shell.tick(!self.readable);
             self.end_turn()?;
             self.flush_when_due()?;
@@ -215,6 +219,17 @@ impl Server {
             }
         }
         Ok(())
+    }
+
+    /// Before a sync, takes the datagrams that have arrived during this turn. Otherwise they wait for two syncs.
+    fn gather(&mut self) -> Result<(), NodeError> {
+        if self.readable || !self.shell.node().store().will_sync() {
+            return Ok(());
+        }
+        self.gather.give_way();
+        self.readable = true;
+        self.receive()?;
+        self.handle_frames()
     }
 
     /// Commits what the turn has written, then sends what rests on it.

@@ -165,6 +165,11 @@ pub trait Store: 'static {
         merkle::update(self, range, key, hash, durability);
     }
 
+    /// The hash of the Merkle tree of `range`. An exchange asks for all ranges at once, so a store may keep them.
+    fn root(&self, range: RangeId) -> Hash {
+        merkle::root(self, range)
+    }
+
     /// The node begins to handle this input. A journal writes it down.
     fn begins(&mut self, _input: &Input) {}
 

@@ -15,6 +15,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::ring::Layout;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
@@ -62,13 +63,15 @@ impl AddressBook {
     }
 
     /// All addresses at which `node` may be reached.
-    pub(crate) fn of(&self, node: NodeId) -> BTreeSet<SocketAddr> {
-        let mut all = self.members.get(&node).cloned().unwrap_or_default();
+    pub(crate) fn of(&self, node: NodeId) -> Cow<'_, BTreeSet<SocketAddr>> {
+        let mut all = self.members.get(&node).map(Cow::Borrowed).unwrap_or_default();
         if all.is_empty() {
             // A node that has left the cluster, or this node has not heard of any layout yet.
-            all.extend(self.seeds.get(&node));
+            all.to_mut().extend(self.seeds.get(&node));
         }
-        all.extend(self.strangers.iter().filter(|(who, _)| *who == node).map(|(_, at)| *at));
+        for (_, address) in self.strangers.iter().filter(|(who, _)| *who == node) {
+            all.to_mut().insert(*address);
+        }
         all
     }
 
@@ -167,7 +170,7 @@ mod tests {
     }
 
     fn all_of(book: &AddressBook, node: u64) -> Vec<SocketAddr> {
-        book.of(NodeId(node)).into_iter().collect()
+        book.of(NodeId(node)).iter().copied().collect()
     }
 
     #[test]

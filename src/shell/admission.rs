@@ -6,7 +6,7 @@
 //!   target latency. So a greedy client or a hot key hears `Busy` at once, and others are served.
 //! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import, batches of hints or of what a change
 //!   leaves behind, comparisons of Merkle trees. It doubles while requests are slower than without such work. It has a bound, so
-//!   that the work ends under any load.
+//!   that the work ends under any load. The bound is higher for a change of the layout, because no copy is missing then.
 //!
 //! Both only refuse, delay and drop, which the model allows at any time.
 
@@ -25,6 +25,12 @@ pub const MAX_ALLOWANCE: usize = 1024;
 
 pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(1);
 pub const MAX_PAUSE: Duration = Duration::from_millis(16);
+
+/// During a change the pause may also be so many mean latencies long: on a slow machine a page takes longer, too.
+const LATENCIES_A_PAUSE: u32 = 4;
+
+/// Eight requests for a page may wait, and an export gives up after 3 s by default.
+const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
 /// Keys are counted in so many groups, by their hashes. One key in 1,024 shares the fate of a hot one.
 const KEY_GROUPS: u32 = 1024;
@@ -59,6 +65,9 @@ pub(crate) struct Admission {
     usual: Option<Duration>,
     /// Whether the node was not idle in the last window.
     pub(crate) has_clients: bool,
+    /// Whether a change of the layout goes on, with all old owners up. Each put costs more then, so that latency must not
+    /// become the usual one.
+    pub(crate) is_changing: bool,
     pub(crate) allowance: usize,
     pub(crate) pause: Duration,
     /// When the next piece of bulk work may begin.
@@ -76,6 +85,7 @@ impl Admission {
             window: Window::default(),
             usual: None,
             has_clients: false,
+            is_changing: false,
             allowance: MAX_ALLOWANCE,
             pause: Duration::ZERO,
             next_bulk: Duration::ZERO,
@@ -144,12 +154,15 @@ impl Admission {
             false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
         };
         // If the bulk work began before the clients did, nothing is known, and the clients go first.
-        let is_disturbed = window.has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
-        self.pause = match is_congested || is_disturbed {
-            true => (self.pause * 2).clamp(MIN_PAUSE, MAX_PAUSE),
-            false => self.pause.saturating_sub(MIN_PAUSE),
+        let has_bulk = window.has_bulk || self.is_changing;
+        let is_disturbed = has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
+        let pause = match is_congested || is_disturbed {
+            true => MIN_PAUSE.max(self.pause * 2),
+            false => self.pause.saturating_sub(MIN_PAUSE.max(self.pause / 16)),
         };
-        if let Some(mean) = mean.filter(|_| !window.has_bulk) {
+        let bound = mean.filter(|_| self.is_changing).unwrap_or_default() * LATENCIES_A_PAUSE;
+        self.pause = pause.min(bound.clamp(MAX_PAUSE, MAX_PAUSE_IN_CHANGE));
+        if let Some(mean) = mean.filter(|_| !has_bulk) {
             self.usual = Some((self.usual.unwrap_or(mean) * 7 + mean) / 8);
         }
     }
@@ -184,6 +197,19 @@ mod tests {
         assert_eq!(serve(node, 100, 6, true), (MAX_ALLOWANCE, MAX_PAUSE));
         assert_eq!(serve(node, 100, 51, false), (MIN_ALLOWANCE, MAX_PAUSE));
         assert_eq!(serve(node, 0, 0, true), free);
+    }
+
+    #[test]
+    fn a_change_yields_for_four_latencies_and_does_not_become_usual() {
+        let node = &mut Admission::new(Duration::from_secs(2));
+        serve(node, 100, 20, false);
+        node.is_changing = true;
+        for (latency_ms, pause_ms) in [(40, 160), (30, 120), (50, 200), (51, 200), (3, 0)] {
+            let pause = serve(node, 100, latency_ms, false).1;
+            assert_eq!(pause, Duration::from_millis(pause_ms), "at {latency_ms} ms");
+        }
+        node.is_changing = false;
+        assert_eq!(serve(node, 100, 40, true).1, MAX_PAUSE);
     }
 
     #[test]

@@ -8,12 +8,16 @@ use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::{Hash, Path, TreeNode, Trees};
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Durability, Indexes, Record, RecordKey, Store};
+use std::cell::OnceCell;
 use std::ops::{Deref, DerefMut};
 
 #[derive(Clone, Debug, Default)]
 pub struct WithTrees<S> {
     store: S,
     trees: Trees,
+    /// The first node of all trees, until it changes. Each search for hints that finds none ends there, and a leaving node
+    /// searches after each input.
+    first: OnceCell<Option<(RangeId, Path, TreeNode)>>,
     /// Whether the core has built trees, or knows that there are none.
     is_told: bool,
 }
@@ -23,7 +27,19 @@ const FIRST: RecordKey = RecordKey::Tree { range: RangeId(0), path: Path::ROOT }
 impl<S> WithTrees<S> {
     /// The trees over a store that has none.
     pub fn new(store: S) -> WithTrees<S> {
-        WithTrees { store, trees: Trees::default(), is_told: false }
+        WithTrees { store, trees: Trees::default(), first: OnceCell::new(), is_told: false }
+    }
+
+    fn first(&self) -> Option<(RecordKey, Record)> {
+        self.first.get_or_init(|| self.trees.first()).clone().map(record)
+    }
+
+    /// The trees, to change that of `range`.
+    fn change(&mut self, range: RangeId) -> &mut Trees {
+        if !matches!(self.first.get(), Some(Some((first, ..))) if *first < range) {
+            self.first.take();
+        }
+        &mut self.trees
     }
 }
 
@@ -49,9 +65,9 @@ impl<S: Store> Store for WithTrees<S> {
         let is_before = after.is_none_or(|name| *name < FIRST);
         match found {
             Some((name, _)) if is_before && name >= FIRST => {
-                self.trees.first().map(record).or_else(|| self.store.next(after))
+                self.first().or_else(|| self.store.next(after))
             }
-            None if is_before => self.trees.first().map(record),
+            None if is_before => self.first(),
             found => found,
         }
     }
@@ -63,14 +79,18 @@ impl<S: Store> Store for WithTrees<S> {
 
     fn remove(&mut self, name: &RecordKey, durability: Durability) {
         match name {
-            RecordKey::Tree { range, .. } => self.trees.remove(*range),
+            RecordKey::Tree { range, .. } => self.change(*range).remove(*range),
             _ => self.store.remove(name, durability),
         }
     }
 
     fn index(&mut self, range: RangeId, key: &Key, hash: Option<Hash>, _: Durability) {
         self.is_told = true;
-        self.trees.set(range, key, hash);
+        self.change(range).set(range, key, hash);
+    }
+
+    fn root(&self, range: RangeId) -> Hash {
+        self.trees.root(range)
     }
 
     fn is_full(&self) -> bool {

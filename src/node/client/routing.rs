@@ -107,13 +107,16 @@ impl Routing {
     }
 
     /// Compares the view named in an answer with this client's. If it is newer, the client asks that very
-    /// node for the layout at once, since others may not know it yet.
+    /// node for the layout at once, since others may not know it yet. The next stage of a known change needs no question.
     pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
         let Some(known) = &self.known else { return };
         // A different view that is not older is newer, or belongs to another cluster.
         if view != known.view && !view.is_before(&known.view) && self.ahead.is_none() {
             tracing::debug!("{node} acts on {view}, this client on {}", known.view);
-            (self.ahead, self.due) = (Some(node), now);
+            match known.membership.advance() {
+                next if next.view() == view => self.known = Some(Known::new(Arc::new(next))),
+                _ => (self.ahead, self.due) = (Some(node), now),
+            }
         }
     }
 
@@ -251,7 +254,10 @@ mod tests {
             routing.compare(at(1), view, now);
             assert_eq!(routing.next_poll(&[], now, |_| 0), None);
         }
-        let newer = new.advance();
+        routing.compare(at(1), new.advance().view(), now);
+        assert_eq!(routing.view(), Some(new.advance().view()), "the next stage is worked out");
+        assert_eq!(routing.next_poll(&[], now, |_| 0), None);
+        let newer = new.advance().advance().propose(layout(&[0, 1, 2])).advance();
         routing.compare(at(1), newer.view(), now);
         routing.compare(at(2), newer.view(), now);
         assert_eq!(routing.next_poll(&[], now, |_| 0), Some(at(1)));

@@ -4,11 +4,19 @@ use dynamo_node::disk::Disk;
 use dynamo_node::local::Plan;
 use dynamo_protocol::door::{Input, Start};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
-use dynamo_protocol::message::{Answer, AnyLayout, Operation, Request};
+use dynamo_protocol::membership::{LayoutHash, View};
+use dynamo_protocol::merkle::{self, Hash};
+use dynamo_protocol::message::{
+    Answer, AnyLayout, Message, Operation, RefillId, Request, SameLayout,
+};
 use dynamo_protocol::node::Node;
+use dynamo_protocol::ring::{RangeId, Strategy};
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::store::{Durability, RecordKey, Store};
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::node::Now;
+use dynamo_shell::trees::WithTrees;
 use dynamo_shell::wire::codec::{self, Frame, HEADER_BYTES};
 use dynamo_shell::wire::status::Digests;
 use rand_xoshiro::rand_core::SeedableRng;
@@ -26,7 +34,12 @@ fn end_turn(shell: &mut Shell<Disk>) -> (usize, Vec<Frame>) {
 
 /// n0 of three nodes.
 fn started(folder: &Path) -> Shell<Disk> {
-    let config = Plan { nodes: 3, ..Plan::default() }.configs(folder).unwrap().remove(0);
+    // With few partitions the membership fits one datagram.
+    let cluster = Settings {
+        strategy: Strategy::EqualPartitions { partitions: 8 },
+        ..Plan::default().cluster
+    };
+    let config = Plan { nodes: 3, cluster, ..Plan::default() }.configs(folder).unwrap().remove(0);
     let protocol = Arc::new(config.protocol().unwrap());
     let mut node = Node::new(protocol.clone(), NodeId(0), Disk::open(&config.data).unwrap());
     let effects = node.handle(Input::Start(Start::Bootstrap { incarnation: Incarnation(1) }));
@@ -113,4 +126,85 @@ fn a_turn_answers_256_requests_for_the_layout() {
         shell.tick(true);
         assert_eq!(shell.counters().get("refused-examination"), refused, "so far, after {asked}");
     }
+}
+
+/// A message of n1 arrives.
+fn hear(shell: &mut Shell<Disk>, view: View, message: impl Into<Message>) {
+    receive(shell, &Frame::Peer { from: NodeId(1), view, message: message.into() });
+}
+
+/// The messages that a turn sends to other nodes.
+fn messages(shell: &mut Shell<Disk>) -> Vec<Message> {
+    let message = |frame| match frame {
+        Frame::Peer { message, .. } => Some(message),
+        _ => None,
+    };
+    end_turn(shell).1.into_iter().filter_map(message).collect()
+}
+
+#[test]
+fn a_turn_sends_a_node_the_membership_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let shell = &mut started(folder.path());
+    let view = shell.node().view();
+    for _ in 0..2 {
+        for _ in 0..5 {
+            hear(
+                shell,
+                view,
+                AnyLayout::Gossip { digest: LayoutHash([7; 16]), done: true, asks: true },
+            );
+        }
+        while shell.handle_next() {}
+        let sent = messages(shell);
+        assert!(matches!(sent[..], [Message::AnyLayout(AnyLayout::News(_))]), "{sent:?}");
+    }
+}
+
+#[test]
+fn a_repeated_question_for_a_page_waits_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let shell = &mut started(folder.path());
+    let (view, at) = (shell.node().view(), |ms| Now { at: Duration::from_millis(ms), clock_us: 0 });
+    // Slow puts make the node pause between pages.
+    for client in 0..20 {
+        put(shell, client);
+        shell.handle_next();
+    }
+    end_turn(shell);
+    (0..20).for_each(|client| hear(shell, view, AnyLayout::Replicated { id: id(client) }));
+    shell.release(at(100).at);
+    let mut pages = 0;
+    for ms in 100..120 {
+        shell.begin(at(ms));
+        for _ in 0..if ms == 101 { 5 } else { 0 } {
+            let refill = RefillId { life: Incarnation(2), losses: 0 };
+            hear(shell, view, SameLayout::RefillAsk { refill, after: Some("z".into()) });
+        }
+        shell.tick(true);
+        let is_page =
+            |it: &Message| matches!(it, Message::SameLayout(SameLayout::RefillPage { .. }));
+        pages += messages(shell).into_iter().filter(is_page).count();
+    }
+    assert_eq!(pages, 2, "one at once, and one for the four that had to wait");
+}
+
+#[test]
+fn a_search_for_hints_ends_at_the_present_first_tree() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut store = WithTrees::new(Disk::open(folder.path()).unwrap());
+    let changes =
+        [(5, Some(1), 5), (7, Some(2), 5), (5, Some(3), 5), (2, Some(4), 2), (2, None, 5)];
+    for (range, hash, first) in changes {
+        let hash = hash.map(|byte| Hash([byte; 16]));
+        store.index(RangeId(range), &"k".into(), hash, Durability::Durable);
+        let name = RecordKey::Tree { range: RangeId(first), path: merkle::Path::ROOT };
+        let root = store.get(&name).unwrap();
+        assert_eq!(store.next(Some(&RecordKey::Refill)), Some((name, root)));
+    }
+    store.remove(
+        &RecordKey::Tree { range: RangeId(5), path: merkle::Path::ROOT },
+        Durability::Durable,
+    );
+    assert!(matches!(store.next(None), Some((RecordKey::Tree { range: RangeId(7), .. }, _))));
 }

@@ -275,7 +275,7 @@ impl Membership {
     pub fn advance_without(&self, down: &BTreeSet<NodeId>) -> Membership {
         let Some(change) = &self.known.change else { return self.clone() };
         let ended = |current: Layout, absent: BTreeSet<NodeId>| {
-            let (cluster, version) = (self.known.cluster, self.known.version + 1);
+            let (cluster, version) = (self.known.cluster, self.known.version.saturating_add(1));
             Membership::from(Known { cluster, version, current, absent, change: None })
         };
         let stage = match change.stage {

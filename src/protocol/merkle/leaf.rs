@@ -6,15 +6,29 @@ use crate::encoding;
 use crate::ids::Key;
 use alloc::vec::Vec;
 use core::ops::Range;
+use serde::Serialize;
 
-/// The encodings of the keys with their hashes, in the order of the keys.
+/// The encoding of a [`Subject::Node`] that is a leaf: two tags, the number of entries, and the keys with their hashes
+/// in the order of the keys. A leaf without entries may have no bytes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaf(Vec<u8>);
 
+/// Where the number of entries begins.
+const COUNT_AT: usize = 2;
+
+/// The capacity with which a leaf begins, so that it seldom moves.
+const FIRST_BYTES: usize = 128;
+
 impl Leaf {
+    /// The number of entries, and where the first begins.
+    fn head(&self) -> (u64, usize) {
+        let head = self.0.get(COUNT_AT..).and_then(|it| postcard::take_from_bytes(it).ok());
+        head.map_or((0, 0), |(count, rest)| (count, self.0.len() - rest.len()))
+    }
+
     /// Each key with its hash, and where the two lie.
     fn entries(&self) -> impl Iterator<Item = (&[u8], Hash, Range<usize>)> {
-        let mut end = 0;
+        let mut end = self.head().1;
         core::iter::from_fn(move || {
             let (key, rest) = postcard::take_from_bytes::<&[u8]>(&self.0[end..]).ok()?;
             let (hash, rest) = rest.split_first_chunk()?;
@@ -28,30 +42,40 @@ impl Leaf {
     }
 
     pub(super) fn count(&self) -> u64 {
-        self.entries().count() as u64
+        self.head().0
     }
 
     /// Sets the entry of `key` to `hash`, or removes it.
     pub(super) fn set(&mut self, key: &Key, hash: Option<Hash>) {
+        if self.0.is_empty() {
+            self.0.reserve(FIRST_BYTES);
+            encoding::append(&Subject::Node(&TreeNode::EMPTY), &mut self.0);
+        }
+        let (count, first) = self.head();
         let old = match self.entries().find(|(other, ..)| **other >= *key.0) {
             Some((other, _, place)) if other == key.0 => place,
             Some((_, _, place)) => place.start..place.start,
             None => self.0.len()..self.0.len(),
         };
-        self.0.drain(old.clone());
+        let count = count + u64::from(hash.is_some()) - u64::from(!old.is_empty());
+        self.replace(old, hash.map(|hash| (key, hash)));
+        self.replace(COUNT_AT..first, Some(count));
+    }
+
+    /// Replaces the bytes at `old` by the encoding of `new`, or by nothing.
+    fn replace(&mut self, old: Range<usize>, new: Option<impl Serialize>) {
         let end = self.0.len();
-        hash.into_iter().for_each(|hash| encoding::append(&(key, hash), &mut self.0));
-        self.0[old.start..].rotate_left(end - old.start);
+        new.into_iter().for_each(|new| encoding::append(&new, &mut self.0));
+        if self.0.len() - end == old.len() {
+            self.0.copy_within(end.., old.start);
+            return self.0.truncate(end);
+        }
+        self.0[old.end..].rotate_left(end - old.end);
+        self.0.drain(old);
     }
 
     /// The hash of the [`TreeNode::Leaf`] with these entries, if there are any.
     pub(super) fn hash(&self) -> Hash {
-        let mut bytes = Vec::with_capacity(self.0.len() + size_of::<Hash>());
-        encoding::append(&Subject::Node(&TreeNode::EMPTY), &mut bytes);
-        // The last byte is the number of entries.
-        bytes.pop();
-        encoding::append(&self.count(), &mut bytes);
-        bytes.extend_from_slice(&self.0);
-        Hash::of_encoding(&bytes)
+        Hash::of_encoding(&self.0)
     }
 }

@@ -53,6 +53,11 @@ impl Trees {
         (tree.count > 0).then(|| tree.node())
     }
 
+    /// The hash of the whole tree.
+    pub fn root(&self, range: RangeId) -> Hash {
+        self.0.get(&range).map_or(Hash::EMPTY, |tree| tree.summary().hash)
+    }
+
     /// The first node after this one, in the order of ranges and paths.
     pub fn next(&self, range: RangeId, path: &Path) -> Option<(RangeId, Path, TreeNode)> {
         let here = self.0.get(&range).and_then(|tree| tree.next(Path::ROOT, path));

@@ -40,7 +40,7 @@ fn shared_roots(
     let exists = |range: &RangeId| base.rings.current.preference_list_of(*range).is_some();
     let asked = (ranges.start().0..=ranges.end().0).map(RangeId).take_while(exists);
     let shared = asked.filter(move |&range| share(base, range, peer));
-    let roots = shared.map(|range| (range, merkle::root(&base.store, range)));
+    let roots = shared.map(|range| (range, base.store.root(range)));
     roots.filter(|(_, root)| *root != Hash::EMPTY)
 }
 

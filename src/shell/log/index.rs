@@ -1,8 +1,9 @@
 //! Where each record of a log lies, in the order of the records' names.
 
 use super::Place;
-use super::records::{append_key, decode_key};
+use super::records::{decode_key, spell};
 use dynamo_protocol::store::RecordKey;
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 
@@ -36,8 +37,8 @@ impl Name {
     }
 
     pub(super) fn of(key: &RecordKey) -> Name {
-        let mut bytes = Vec::with_capacity(2 * HEAD_BYTES);
-        append_key(key, &mut bytes);
+        let mut bytes = SmallVec::<[u8; 64]>::new();
+        spell(key, |part| bytes.extend_from_slice(part));
         Name::new(&bytes)
     }
 

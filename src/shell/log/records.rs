@@ -31,9 +31,14 @@ const CHECKSUM_BYTES: usize = 4;
 
 /// Appends a record's name. The order of the bytes is the order of [`RecordKey`].
 pub fn append_key(key: &RecordKey, to: &mut Vec<u8>) {
+    spell(key, |part| to.extend_from_slice(part));
+}
+
+/// Passes the bytes of a record's name to `write`, part by part.
+pub(super) fn spell(key: &RecordKey, mut write: impl FnMut(&[u8])) {
     let mut named = |tag: u8, parts: &[&[u8]]| {
-        to.push(tag);
-        parts.iter().for_each(|part| to.extend_from_slice(part));
+        write(&[tag]);
+        parts.iter().for_each(|part| write(part));
     };
     match key {
         RecordKey::Identity => named(0, &[]),

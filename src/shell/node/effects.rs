@@ -6,12 +6,16 @@ use crate::names::debugged;
 use crate::wire::codec::Frame;
 use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 
 impl Shell {
     pub(super) fn perform(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
+                // The core answers each message of an earlier stage with the whole membership, some kilobytes. One a turn is enough.
+                Effect::Send { to, message: Message::AnyLayout(AnyLayout::News(news)), .. }
+                    if !self.told.insert((to, news.digest())) => {}
                 Effect::Send { to, view, message } => {
                     let frame = Frame::Peer { from: self.node.id(), view, message };
                     self.send(to, &frame);
@@ -42,8 +46,8 @@ impl Shell {
         if addresses.is_empty() {
             self.endpoint.counters.count("unsendable");
         }
-        for address in addresses {
-            self.send_to(address, frame);
+        for address in addresses.iter() {
+            self.endpoint.queue(*address, frame, self.now.at);
         }
     }
 

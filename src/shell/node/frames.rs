@@ -34,6 +34,10 @@ impl Shell {
         if !is_bulk(&frame) {
             return self.frame(from, frame);
         }
+        // A node repeats a question that waits long. Each copy would take the turn of a page.
+        if self.deferred.iter().any(|(at, waiting)| (at, waiting) == (&from, &frame)) {
+            return;
+        }
         self.deferred.push_back((from, frame));
         self.serve_deferred();
         if !self.deferred.is_empty() {

@@ -6,7 +6,8 @@
 //!
 //! 1. [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has arrived. Only answers to puts are
 //!    handled at once. They write nothing, so the driver may do step 3 now, and their clients need not wait for the disk;
-//! 2. [`Shell::handle_next`] for the other frames, then [`Shell::tick`] does what is due;
+//! 2. [`Shell::handle_next`] for the other frames, and for any that the driver receives meanwhile. Then
+//!    [`Shell::tick`] does what is due;
 //! 3. the driver sends each of [`Shell::next_datagram`], commits the store as one batch, calls [`Shell::release`], and
 //!    sends again.
 //!
@@ -39,6 +40,7 @@ use comparisons::Comparisons;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{LayoutHash, Phase};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
@@ -48,7 +50,7 @@ use marks::Marks;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -118,6 +120,8 @@ pub struct Shell<S: ?Sized = dyn Store> {
     examination: Option<Examination>,
     /// Hints offered to their homes and not yet released.
     offers: Offers,
+    /// The memberships that this turn sends, and to which nodes.
+    told: BTreeSet<(NodeId, LayoutHash)>,
     /// Suspects that were pinged, with the nonce of the ping.
     retries: BTreeMap<NodeId, u64>,
     answers: Answers,
@@ -168,6 +172,7 @@ impl<S: Store> Shell<S> {
             examined: Examined::default(),
             examination: None,
             offers: Offers::default(),
+            told: BTreeSet::new(),
             retries: BTreeMap::new(),
             answers: Answers::default(),
             marks: Marks::new(now.at, 0),
@@ -273,6 +278,9 @@ impl Shell {
     /// timeout has passed. `is_drained` says that no datagram is left to be received.
     pub fn tick(&mut self, is_drained: bool) {
         while self.handle_next() {}
+        let is_changing = self.node.view().phase != Phase::Settled || self.node.is_settling();
+        let are_all_up = || self.node.membership().is_none_or(|known| known.down().is_empty());
+        self.admission.is_changing = is_changing && are_all_up();
         self.admission.adjust(self.now.at);
         self.serve_deferred();
         self.compare_on();
@@ -285,6 +293,7 @@ impl Shell {
     /// The turn is committed: lets its frames leave. `at` is the time after the commit.
     pub fn release(&mut self, at: Duration) {
         self.now.at = at;
+        self.told.clear();
         self.measure_answers();
         self.endpoint.release(at);
     }

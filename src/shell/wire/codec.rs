@@ -287,6 +287,7 @@ impl Packed {
         let fits =
             self.frames < MAX_SHARED && self.bytes.len() + other.bytes() <= MAX_DATAGRAM_BYTES;
         if fits {
+            self.bytes.reserve_exact(MAX_DATAGRAM_BYTES - self.bytes.len());
             self.bytes.extend_from_slice(&other.bytes[HEADER_BYTES..]);
             self.frames += 1;
         }
@@ -372,9 +373,13 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, Refused> {
 
 /// The frames of a datagram that holds whole ones.
 pub fn decode_all(mut piece: &[u8]) -> Result<Vec<Frame>, Refused> {
-    let mut frames = Vec::with_capacity(1);
+    let mut frames = Vec::new();
     loop {
         let (frame, rest) = postcard::take_from_bytes(piece).map_err(|_| Refused::Malformed)?;
+        // The frames of a datagram mostly have one length.
+        if frames.is_empty() {
+            frames.reserve_exact(MAX_SHARED.min(piece.len() / (piece.len() - rest.len())));
+        }
         frames.push(frame);
         match rest {
             [] => return Ok(frames),

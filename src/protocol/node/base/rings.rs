@@ -88,7 +88,9 @@ impl Rings {
 
     /// Whether `node` is among the key's top N of a live layout.
     pub(crate) fn owns(&self, node: NodeId, key: &Key) -> bool {
-        self.owns_at(node, Position::of(&key.0))
+        // Each request asks this several times. In a cluster of N nodes the answer needs no hash of the key.
+        let owns_all = |ring: &Ring| ring.members() == usize::from(ring.n()) && ring.contains(node);
+        self.live().any(owns_all) || self.owns_at(node, Position::of(&key.0))
     }
 
     pub(crate) fn owns_at(&self, node: NodeId, position: Position) -> bool {

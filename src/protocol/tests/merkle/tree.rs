@@ -102,6 +102,7 @@ proptest! {
             let (key, content) = (&KEYS[key], content.map(hash));
             update(&mut disk, RANGE, key, content);
             trees.set(RANGE, key, content);
+            prop_assert_eq!(trees.root(RANGE), root(&disk, RANGE));
             match content {
                 Some(hash) => entries.insert(key.clone(), hash),
                 None => entries.remove(key),
