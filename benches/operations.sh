@@ -152,11 +152,14 @@ twin() {
 }
 both() {
   DYNAMO_NODES=$twin "${bench[@]}" --no-fill --rate "$rate" --seconds 3600 >twin.json &
-  local load=$!
+  local load=$! before=$(ticks)
   during "$@"
   kill "$load"; wait "$load" || true
   row "its twin" twin.json
+  # The highest rate falls by about as much, so the load is higher than it says.
+  echo "$before $(ticks)" | awk '{ printf "other machines took %d %% of the processors\n", 100 * ($3 - $1) / ($4 - $2) }'
 }
+ticks() { awk '$1 == "cpu" { print $9, $2 + $3 + $4 + $5 + $6 + $7 + $8 + $9 }' /proc/stat; }
 
 # The node that is replaced is gone for good, so three processes share the machine all the time.
 dead() {
