@@ -71,7 +71,7 @@ growth() {
   echo "|---|---:|---:|---:|---:|---:|---:|---:|"
   local question=${QUESTION:-models/large/partition.toml}
   for flags in "--threads "{1,2} "--engine dynamo-dfs" "--spill FOLDER --threads "{1,2} "--workers "{1,2,3,4,8,16}; do
-    measure "$flags" "$question"
+    measure "$flags" "$question" --reductions off
   done
   # So few states that only the exchanges count.
   for workers in 2 4 8 16; do

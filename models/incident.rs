@@ -6,8 +6,7 @@
 
 use crate::explore::{Limits, Progress};
 use crate::scenario::{Cluster, FaultCounts, Faults, Op, Property, Scenario, Step, Subject};
-use crate::trace::{Found, Trace};
-use crate::ways::shortest_run;
+use crate::trace::{Found, Trace, counterexample};
 use crate::world::ModelError;
 
 /// The most operations and faults together in a world that is explored.
@@ -49,7 +48,7 @@ pub fn minimise(
                 is_stopped = !report(progress);
                 !is_stopped
             };
-            match shortest_run(&world, incident.property, limits, &mut look)? {
+            match counterexample(&world, Some(incident.property), limits, &mut look)? {
                 Found::Trace(trace) => {
                     if best.as_ref().is_none_or(|best| trace.steps.len() < best.steps.len()) {
                         best = Some(trace);

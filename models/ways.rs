@@ -1,17 +1,17 @@
 //! What breaks a promise: the minimal sets of faults, each with a short run. One search serves `dynamo promises`
 //! and `dynamo theorems`: they differ only in the worlds that they ask about.
 
+use crate::check::{Strategy, decide};
 use crate::explore::{Limits, Progress};
-use crate::scenario::{FaultCounts, Property, Scenario, Switch};
-use crate::trace::{Found, Trace, model_for};
-use crate::world::{Action, ClusterModel, ModelError, State};
+use crate::scenario::{Fault, FaultCounts, Property, Scenario, Switch};
+use crate::world::{Action, ClusterModel, ModelError};
 use std::time::Duration;
 
 /// A set of faults that breaks a property, with a run that has exactly these faults.
 #[derive(Clone, Debug)]
 pub struct Way {
     pub spent: FaultCounts,
-    /// A shortest run, unless reductions left out some orders of steps; then no single action of it can be removed.
+    /// A shortest run, unless the world is large; then no single action of it can be removed.
     pub trace: Vec<Action>,
     pub world: Scenario,
 }
@@ -89,7 +89,12 @@ impl Search {
     ) -> Search {
         let How { aim, reductions, limits } = how;
         let mut search = Search::default();
-        for whole in worlds {
+        let smaller =
+            |whole| only_timeouts(whole).filter(|_| aim == Aim::Example && reductions.is_on());
+        for (whole, part) in worlds
+            .iter()
+            .flat_map(|it| smaller(it).into_iter().chain([it.clone()]).map(move |part| (it, part)))
+        {
             let is_enough = |way: &Way| aim == Aim::Example || way.spent.is_none();
             let is_open = |property: &Property| {
                 !search.ways.iter().any(|(broken, way)| broken == property && is_enough(way))
@@ -98,18 +103,25 @@ impl Search {
             if open.is_empty() {
                 break;
             }
-            let model = whole.clone();
-            let model = if reductions.is_on() { model.reduced() } else { model };
-            let done = match aim {
-                Aim::Example => model.search(&open, limits, report),
-                Aim::Every => model.search_frontier(&open, limits, report),
+            let done = match (reductions, aim) {
+                (Switch::On, _) => {
+                    decide(
+                        &part,
+                        &open,
+                        Strategy { every_way: aim == Aim::Every, ..limits.into() },
+                        report,
+                    )
+                    .exploration
+                }
+                (Switch::Off, Aim::Example) => part.search(&open, limits, report),
+                (Switch::Off, Aim::Every) => part.search_frontier(&open, limits, report),
             };
-            model.forget_steps();
+            part.forget_steps();
             search.unique += done.progress.unique;
             search.elapsed += done.elapsed;
             search.odds += done.omission_odds();
             search.hit_limit = done.hit_limit();
-            let way = |(property, trace)| (property, Way::of(whole, property, trace));
+            let way = |(property, trace)| (property, Way::of(whole, trace));
             search.ways.extend(done.refuted.into_iter().map(way));
             if search.hit_limit {
                 break;
@@ -135,65 +147,23 @@ impl Search {
 }
 
 impl Way {
-    /// Shortens a counterexample and counts the faults that it spends.
-    pub(crate) fn of(whole: &ClusterModel, property: Property, trace: Vec<Action>) -> Way {
-        let trace = shortened(whole, property, trace);
+    /// Counts the faults that a counterexample spends.
+    pub(crate) fn of(whole: &ClusterModel, trace: Vec<Action>) -> Way {
         let step = |state, action: &Action| whole.step(&state, action);
         let spent = trace.iter().fold(whole.initial(), step).spent;
         Way { spent, trace, world: whole.scenario().clone() }
     }
 }
 
-/// Searches the shortest run of a world that breaks a property, without the actions that it does not need.
-///
-/// # Errors
-/// There is no such cluster.
-pub(crate) fn shortest_run(
-    world: &Scenario,
-    property: Property,
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Found, ModelError> {
-    let whole = model_for(world, Some(property))?;
-    let reduced = whole.clone().reduced();
-    let done = reduced.search(&[property], limits, report);
-    reduced.forget_steps();
-    Ok(match done.trace(property) {
-        Some(actions) => {
-            let needed = shortened(&whole, property, actions.to_vec());
-            Found::Trace(Box::new(Trace::new(&whole, Some(property), &needed)))
-        }
-        None if done.hit_limit() => Found::Inconclusive,
-        None => Found::Holds,
-    })
-}
-
-/// Removes the actions that a counterexample does not need, one at a time. Faults stay.
-fn shortened(model: &ClusterModel, property: Property, mut trace: Vec<Action>) -> Vec<Action> {
-    // For a property of the continuations, each attempt would need a search of its own.
-    if property.is_about_continuations() {
-        return trace;
+/// The same world with premature timeouts as its only faults; `None` if it has none, or no others. They break most of what a
+/// sloppy quorum does not promise, and in a much smaller space.
+fn only_timeouts(world: &ClusterModel) -> Option<ClusterModel> {
+    let mut scenario = world.scenario().clone();
+    let timeouts = FaultCounts::from_iter([(Fault::Timeout, scenario.faults[Fault::Timeout])]);
+    if timeouts.is_none() || timeouts == scenario.faults.budgets {
+        return None;
     }
-    let mut place = 0;
-    while place < trace.len() {
-        let mut shorter = trace.clone();
-        let is_fault = shorter.remove(place).is_fault();
-        match !is_fault && refutes(model, property, &shorter) {
-            // Start again: an earlier action may have been needed only by the removed one.
-            true => (trace, place) = (shorter, 0),
-            false => place += 1,
-        }
-    }
-    trace
-}
-
-/// Whether these actions are possible in this order, and the last one leads into a state that violates the
-/// property.
-fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bool {
-    let step = |state: State, action: &Action| {
-        let possible = model.actions(&state).contains(action);
-        possible.then(|| model.step(&state, action))
-    };
-    let last = trace.iter().try_fold(model.initial(), step);
-    last.is_some_and(|state| state.violated.has(property))
+    scenario.faults.budgets = timeouts;
+    let model = ClusterModel::new(&scenario).ok()?;
+    Some(if world.has_history() { model.with_history() } else { model })
 }

@@ -1,19 +1,32 @@
 //! Checks a scenario: runs the explorations that it needs, and turns them into verdicts and a report.
 //!
-//! There are up to two explorations (*passes*). `linearizable` needs the order of all operations in the
-//! state, so it has its own; the first pass judges all other properties.
+//! There are up to two models (*passes*). `linearizable` needs the order of all operations in the state, so it
+//! has its own; the first pass judges all other properties. `decide.rs` chooses the searches of a pass.
 
+mod decide;
+mod engine;
 mod header;
+mod pass;
 pub mod repair;
+mod shorten;
+
+pub use decide::Method;
+#[doc(hidden)]
+pub use decide::{Decision, Strategy, decide};
+#[doc(hidden)]
+pub use shorten::refutes;
 
 use crate::SOURCES;
 use crate::clock::Instant;
 use crate::explore::{
-    Checkpoint, CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Spill, SpillError,
-    Stopped, Team, explore_in_team, explore_kept, explore_spilled,
+    CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Spill, SpillError, Stopped,
+    Team, explore_in_team,
 };
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
+use crate::trace::model_for;
 use crate::world::{Action, ClusterModel, Kind, ModelError};
+use engine::Engine;
+use pass::{Pass, STAGES, Stage};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -22,7 +35,7 @@ use std::time::Duration;
 pub enum Verdict {
     /// True at every state within the bounds.
     Holds,
-    /// False after these actions. The breadth-first engine finds a shortest sequence.
+    /// False after these actions. [`Report::method`] tells whether a shorter sequence may exist.
     Refuted(Vec<Action>),
     /// The exploration met a limit before it could decide.
     Inconclusive,
@@ -44,15 +57,19 @@ pub struct Report {
     pub history: Option<Exploration<Action>>,
     /// The verdicts on the properties that the engine can judge, in the order of the scenario.
     pub judgements: Vec<Judgement>,
-    /// Whether a `holds` was found without repair in the background ([`repair`]).
+    /// Whether a `holds` comes from the abstraction, in which merges stand for repair in the background.
     pub omits_repair: bool,
+    /// The search that decided each property.
+    pub methods: Vec<(Property, Method)>,
+    /// Why the abstraction could not decide a scenario that was large enough to need it.
+    pub no_abstraction: Option<String>,
 }
 
 #[derive(Clone, Debug)]
 pub struct How {
     /// Whether to use the reductions that are sound for the scenario: symmetry of clients
     /// ([`ClusterModel::up_to_symmetry`]), and the removal of messages that can have no effect any more (see
-    /// [`ClusterModel::with_the_dead`]). Large questions without faults also leave out [`repair`].
+    /// [`ClusterModel::with_the_dead`]). Large scenarios are also searched in an abstraction.
     pub reductions: Switch,
     /// Limits of each pass; that of time holds for all passes together.
     pub limits: Limits,
@@ -97,49 +114,96 @@ pub enum Outcome {
     Different,
 }
 
-/// Checks a scenario. Explores its whole state space, unless a limit is met or every property asked is
-/// refuted earlier.
+/// Checks a scenario in memory, by the cheapest searches that decide its properties.
 pub fn check(
     scenario: &Scenario,
     how: &How,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    let mut omits_repair = false;
-    let pass = |model: &ClusterModel, asked: &[Property], limits| match &how.checkpoints {
-        None if how.reductions.is_on() => {
-            let (found, is_smaller) = repair::explore_either(model, asked, limits, report);
-            omits_repair |= is_smaller;
-            Ok(found)
-        }
-        None => Ok(model.search(asked, limits, report)),
-        Some(folder) => {
-            let checkpoint = Checkpoint::new(folder, &key(model, asked));
-            let packed = model.packed();
-            Ok(packed.unpacked(explore_kept(&packed, asked, limits, &checkpoint, report)?))
-        }
-    };
-    let checked = check_by(scenario, how, |_| true, pass)?;
-    Ok(Report { omits_repair, ..checked })
+    check_watched(scenario, how, None, report, &mut |_, _| ())
+}
+
+/// Like [`check`]. A search that runs out of memory goes on in a new folder within `overflow`. In a large scenario,
+/// `found` gets each verdict that is known before the end.
+pub fn check_watched(
+    scenario: &Scenario,
+    how: &How,
+    overflow: Option<&Path>,
+    report: &mut dyn FnMut(&Progress) -> bool,
+    found: &mut dyn FnMut(&Judgement, Method),
+) -> Result<Report, CheckError> {
+    let engine = how.checkpoints.as_deref().map_or(Engine::Memory(overflow), Engine::Kept);
+    check_in_stages(scenario, how, engine, report, found)
 }
 
 /// Checks a scenario with the visited states in `folder`, and continues what it finds there. With a `team`, this is one of
-/// its workers; without, each thread is one. The result is that of [`check`] without [`repair`].
+/// its workers, and only the whole model is searched. Without, each thread is one.
 pub fn check_spilled(
     scenario: &Scenario,
     how: &How,
     folder: &Path,
-    mut team: Option<&mut dyn Team>,
+    team: Option<&mut dyn Team>,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
+    let Some(team) = team else {
+        return check_in_stages(scenario, how, Engine::Spilled(folder), report, &mut |_, _| ());
+    };
     let pass = |model: &ClusterModel, asked: &[Property], limits| {
         let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
-        let found = match &mut team {
-            Some(team) => explore_in_team(&packed, asked, limits, &spill, *team, report),
-            None => explore_spilled(&packed, asked, limits, &spill, report),
-        };
-        Ok(packed.unpacked(found?))
+        Ok(packed.unpacked(explore_in_team(&packed, asked, limits, &spill, team, report)?))
     };
     check_by(scenario, how, |_| true, pass)
+}
+
+/// Runs each stage for both passes before the next stage, so that a long search does not use up the time of a short one.
+fn check_in_stages(
+    scenario: &Scenario,
+    how: &How,
+    engine: Engine<'_>,
+    report: &mut dyn FnMut(&Progress) -> bool,
+    found: &mut dyn FnMut(&Judgement, Method),
+) -> Result<Report, CheckError> {
+    let (began, models) = (Instant::now(), models(scenario, how)?);
+    let asked = models.each_ref().map(|model| Vec::from_iter(model.asked()));
+    let mut passes = [0, 1].map(|pass| {
+        let (model, asked) = (&models[pass], &asked[pass]);
+        (!asked.is_empty()).then(|| Pass::new(model, asked, how.limits.into(), engine, began))
+    });
+    let stages = if how.reductions.is_on() { STAGES } else { &[Stage::Last] };
+    let report_of = |passes: &[Option<Pass<'_>>; 2]| {
+        Report::of(&models[0], passes.each_ref().map(|it| it.as_ref().map(Pass::decision)), |_| {
+            true
+        })
+    };
+    let is_open = |pass: &Option<Pass<'_>>| pass.as_ref().is_some_and(|pass| !pass.is_done());
+    let mut told = Vec::new();
+    for (&stage, pass) in stages.iter().flat_map(|stage| [(stage, 0), (stage, 1)]) {
+        if stage != stages[0] && is_open(&passes[pass]) {
+            let so_far = report_of(&passes);
+            for &(property, method) in so_far.methods.iter().filter(|it| !told.contains(*it)) {
+                so_far
+                    .judgements
+                    .iter()
+                    .filter(|it| it.property == property)
+                    .for_each(|it| found(it, method));
+            }
+            told = so_far.methods;
+        }
+        // The pass with history mostly ends early, and must not wait for the whole time of the main pass.
+        if (stage, pass) == (Stage::Last, 0) && is_open(&passes[0]) {
+            passes[1].iter_mut().try_for_each(|history| history.run(Stage::Half, report))?;
+        }
+        passes[pass].iter_mut().try_for_each(|pass| pass.run(stage, report))?;
+    }
+    models[0].forget_steps();
+    Ok(report_of(&passes))
+}
+
+/// The models of the two passes.
+fn models(scenario: &Scenario, how: &How) -> Result<[ClusterModel; 2], ModelError> {
+    let model = ClusterModel::new(scenario)?;
+    let model = if how.reductions.is_on() { model.up_to_symmetry() } else { model.with_the_dead() };
+    Ok([model.clone(), model.with_history()])
 }
 
 /// Checks a scenario depth-first, which takes less memory. Counterexamples are not the shortest, `converges`
@@ -176,44 +240,19 @@ pub(crate) fn check_by(
     can_judge: impl Fn(Property) -> bool,
     mut pass: impl FnMut(&ClusterModel, &[Property], Limits) -> Result<Exploration<Action>, CheckError>,
 ) -> Result<Report, CheckError> {
-    let began = Instant::now();
-    let model = ClusterModel::new(scenario)?;
-    let model = if how.reductions.is_on() { model.up_to_symmetry() } else { model.with_the_dead() };
-    let mut pass = |model: &ClusterModel| {
-        let asked: Vec<Property> = model.asked().filter(|&asked| can_judge(asked)).collect();
-        let limits = limits_of_pass(how.limits, model, began);
-        (!asked.is_empty()).then(|| pass(model, &asked, limits)).transpose()
-    };
-    let main = pass(&model)?;
-    let history = pass(&model.clone().with_history())?;
-    let judge = |&(property, expected): &(Property, Option<Expectation>)| {
-        let linearizable = property == Property::Linearizable;
-        let exploration = if linearizable { &history } else { &main };
-        Judgement { property, verdict: verdict(exploration.as_ref(), property), expected }
-    };
-    let judged = scenario.expect.iter().filter(|(property, _)| can_judge(*property));
-    let judgements = judged.map(judge).collect();
-    model.forget_steps();
-    Ok(Report { model, main, history, judgements, omits_repair: false })
-}
-
-/// The limits of the next pass. All passes together take no longer than the limit of time: the first gets half
-/// of it if there is a second one.
-fn limits_of_pass(limits: Limits, model: &ClusterModel, began: Instant) -> Limits {
-    let is_last = model.has_history() || model.clone().with_history().asked().next().is_none();
-    let left = |time: Duration| time.saturating_sub(began.elapsed()) / if is_last { 1 } else { 2 };
-    Limits { time: limits.time.map(left), ..limits }
-}
-
-fn verdict(exploration: Option<&Exploration<Action>>, property: Property) -> Verdict {
-    match exploration {
-        Some(done) => match done.trace(property) {
-            Some(trace) => Verdict::Refuted(trace.to_vec()),
-            None if done.hit_limit() => Verdict::Inconclusive,
-            None => Verdict::Holds,
-        },
-        None => Verdict::Inconclusive,
+    let (began, models) = (Instant::now(), models(scenario, how)?);
+    let asked =
+        models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
+    let mut decisions = [None, None];
+    // The pass with history goes first, with half of the time: it mostly ends early, and leaves the rest.
+    for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
+        let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
+        let time = how.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);
+        let found = pass(&models[place], &asked[place], Limits { time, ..how.limits })?;
+        decisions[place] = Some(Decision::of(found, &asked[place]));
     }
+    models[0].forget_steps();
+    Ok(Report::of(&models[0], decisions, can_judge))
 }
 
 impl Verdict {
@@ -239,6 +278,58 @@ impl Judgement {
 }
 
 impl Report {
+    /// The report on the decisions of the main pass, and of that with history.
+    fn of(
+        model: &ClusterModel,
+        passes: [Option<Decision>; 2],
+        can_judge: impl Fn(Property) -> bool,
+    ) -> Report {
+        let judge = |&(property, expected): &(Property, Option<Expectation>)| {
+            let pass = passes[usize::from(property == Property::Linearizable)].as_ref();
+            let verdict = pass.map_or(Verdict::Inconclusive, |pass| pass.verdict(property));
+            Judgement { property, verdict, expected }
+        };
+        let judged = model.scenario().expect.iter().filter(|(property, _)| can_judge(*property));
+        let judgements = judged.map(judge).collect();
+        let methods: Vec<_> =
+            passes.iter().flatten().flat_map(|pass| pass.methods.clone()).collect();
+        let omits_repair = methods.iter().any(|(_, method)| *method == Method::Abstraction);
+        let no_abstraction = passes.iter().flatten().find_map(|pass| pass.no_abstraction.clone());
+        let [main, history] = passes.map(|pass| pass.map(|pass| pass.exploration));
+        Report {
+            model: model.clone(),
+            main,
+            history,
+            judgements,
+            omits_repair,
+            methods,
+            no_abstraction,
+        }
+    }
+
+    /// The search that decided a property; `None` if it is inconclusive.
+    pub fn method(&self, property: Property) -> Option<Method> {
+        self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)
+    }
+
+    /// Takes over the counterexamples of a smaller scenario for the properties that are inconclusive, as far as they are
+    /// runs of this scenario, too.
+    #[doc(hidden)]
+    pub fn adopt(&mut self, smaller: &Report) {
+        for place in 0..self.judgements.len() {
+            let Judgement { property, verdict, .. } = self.judgements[place].clone();
+            let theirs = smaller.judgements.iter().find(|other| other.property == property);
+            if let (Verdict::Inconclusive, Some(Verdict::Refuted(trace))) =
+                (verdict, theirs.map(|it| &it.verdict))
+                && model_for(self.model.scenario(), Some(property))
+                    .is_ok_and(|model| refutes(&model, property, trace))
+            {
+                self.judgements[place].verdict = Verdict::Refuted(trace.clone());
+                self.methods.push((property, Method::Narrowed));
+            }
+        }
+    }
+
     pub fn outcome(&self) -> Outcome {
         let reached = match self.unreached().next() {
             None => Outcome::AsExpected,

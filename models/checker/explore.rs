@@ -26,9 +26,11 @@ mod search;
 mod space;
 mod spill;
 mod visited;
+mod walks;
 
 pub use checkpoint::{Checkpoint, CheckpointError};
 pub use continuations::cut_off;
+pub(crate) use continuations::cut_off_within;
 pub use coverage::{Coverage, KINDS, Taken};
 pub use crew::Crew;
 pub use depth::explore_depth_first;
@@ -36,6 +38,7 @@ pub use known::Known;
 pub use limits::{Limits, ProcessMemory};
 pub use space::{Agreement, Marks, Space};
 pub use spill::{MOST_WORKERS, Spill, SpillError, Team, explore_in_team, explore_spilled};
+pub(crate) use walks::explore_walks;
 
 use crate::scenario::Property;
 use search::Search;
@@ -111,7 +114,34 @@ pub struct Exploration<A> {
     pub unkept: Option<String>,
 }
 
+impl Progress {
+    /// The progress of an earlier search and a later one together.
+    #[must_use]
+    pub(crate) fn and(&self, later: &Progress) -> Progress {
+        Progress {
+            unique: self.unique + later.unique,
+            generated: self.generated + later.generated,
+            depth: self.depth.max(later.depth),
+            known: self.known + later.known,
+            ..*later
+        }
+    }
+}
+
 impl<A> Exploration<A> {
+    /// An exploration that has not begun.
+    pub(crate) fn empty() -> Exploration<A> {
+        Exploration {
+            progress: Progress::default(),
+            stopped: Some(Stopped::States),
+            elapsed: Duration::ZERO,
+            refuted: Vec::new(),
+            marks: Marks::default(),
+            coverage: Coverage::default(),
+            unkept: None,
+        }
+    }
+
     /// An upper bound on the probability that two different states had the same fingerprint, so that one was
     /// never expanded, or two configurations, so that one was never searched. The bound for each is n²/2⁶⁵
     /// for fingerprints of 64 bits.

@@ -6,7 +6,7 @@
 //! | [`scenario`] | the question, read from a TOML file: cluster, clients, faults, properties |
 //! | [`world`] | the cluster model: the protocol's own nodes, network, clients, faults, judged properties |
 //! | [`explore`] | the exploration engine: breadth-first, shortest counterexamples |
-//! | [`check`] | explores a scenario and reports a verdict for each property |
+//! | [`check`] | decides each property of a scenario by the cheapest search that can |
 //! | [`seal`] | values that cache their hash |
 //! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
 //! | [`situation`] | what a node was given and did, to compare real runs with a state space |

@@ -25,8 +25,8 @@ use crate::scenario::{
     Cluster, Durability, FaultCounts, Faults, Property, Quorum, ReadRepair, Settings, Subject,
     Switch, Versioning,
 };
-use crate::trace::{Found, model_for};
-use crate::ways::{Aim, How, Search, shortest_run};
+use crate::trace::{self, Found, model_for};
+use crate::ways::{Aim, How, Search};
 use crate::world::{ClusterModel, ModelError};
 use dynamo_protocol::named;
 
@@ -203,7 +203,7 @@ pub fn counterexample(
 ) -> Result<Found, ModelError> {
     let mut without = Found::Holds;
     for world in promise.scenarios(cluster, Faults::at_most(faults)) {
-        match shortest_run(&world, promise.property(), limits, report)? {
+        match trace::counterexample(&world, Some(promise.property()), limits, report)? {
             Found::Holds => {}
             Found::Inconclusive => without = Found::Inconclusive,
             found => return Ok(found),

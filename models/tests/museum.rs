@@ -17,7 +17,7 @@ fn museum() -> Museum {
 }
 
 /// The exhibits that are small enough for a test. Only `dynamo museum` runs the others.
-fn short() -> Vec<Exhibit> {
+pub(crate) fn short() -> Vec<Exhibit> {
     let is_short = |exhibit: &Exhibit| exhibit.safe.tier == Tier::Default;
     let short: Vec<Exhibit> = museum().worlds.into_iter().filter(is_short).collect();
     assert!(short.len() >= 50, "{} exhibits", short.len());

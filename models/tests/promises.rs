@@ -1,6 +1,7 @@
 //! Compares the answers of `dynamo promises` with the table of theorems, with explorations, and with freer worlds.
 
 use crate::{is_whole, sampled};
+use dynamo_models::check::{Strategy, decide};
 use dynamo_models::explore::Limits;
 use dynamo_models::promises::{
     Promise, by_rule, counterexample, explored, known, may_be_down, may_be_down_by_rule, remedies,
@@ -168,9 +169,10 @@ fn freer_worlds_break_no_more() {
             }
             for clients in &clients {
                 let world = Scenario::of("Freer".into(), cluster, clients.clone(), faults);
-                let model = model_for(&world, Some(property)).expect("a cluster").reduced();
+                let model = model_for(&world, Some(property)).expect("a cluster");
                 let limits = Limits { states: Some(30_000), ..Limits::default() };
-                let found = model.search(&[property], limits, &mut |_| true);
+                let strategy = Strategy { first_states: 5_000, ..limits.into() };
+                let found = decide(&model, &[property], strategy, &mut |_| true).exploration;
                 assert!(found.refuted.is_empty(), "{configuration}, {promise}, {clients:?}");
                 (held, whole) = (held + 1, whole + u32::from(!found.hit_limit()));
             }

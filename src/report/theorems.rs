@@ -30,7 +30,7 @@ pub fn legend(rows: &[Row], question: &Effort) -> String {
         Gets::Three => "three gets",
     };
     let how_long = match question.reductions {
-        Switch::On => "a counterexample of which no single step can be left out",
+        Switch::On => "a counterexample that is a shortest one, or has no step to spare",
         Switch::Off => "a shortest counterexample",
     };
     let names = PROPERTIES.map(Property::name).join(", ");

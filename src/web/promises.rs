@@ -161,7 +161,7 @@ pub(crate) fn item(cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Marku
         li class=(class) data-promise=(answer.promise) {
             p { b { (word) } " " (answer.sentence()) }
             p.next {
-                @if let Some(run) = run { a.go href={ "#" (run) } { "Watch the shortest run" } }
+                @if let Some(run) = run { a.go href={ "#" (run) } { "Watch the run" } }
                 @for part in more { (part) }
                 span.effort { (effort) }
             }

@@ -107,7 +107,7 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
             li class=(class) data-property=(property) data-verdict=(verdict.name()) {
                 p { b { (word) } " " (property.meaning()) }
                 @if let Verdict::Refuted(actions) = verdict {
-                    p.next { a.go href={ "#" (run) } { "Watch the shortest run" } span.effort { (actions.len()) " steps" } }
+                    p.next { a.go href={ "#" (run) } { "Watch the run" } span.effort { (actions.len()) " steps" } }
                 }
             }
         }

@@ -20,7 +20,7 @@ pub(crate) fn promises(page: &mut Page, address: &str) {
     page.wait("document.getElementById('r-problem').textContent.includes('set r to at most 3')");
     page.fill("r", "1");
     page.settle();
-    page.click("[data-promise=regular] a", "Watch the shortest run");
+    page.click("[data-promise=regular] a", "Watch the run");
     page.wait("document.querySelector('.player')");
     page.settle();
     run(page, address);

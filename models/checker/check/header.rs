@@ -24,14 +24,8 @@ impl Report {
             0 => String::new(),
             past => format!(", after {} of the past", counted(past, "write")),
         };
-        let repair = match self.omits_repair {
-            true => {
-                ", repair in the background only partly explored, because it adds nothing where no message is lost"
-            }
-            false => "",
-        };
         format!(
-            "{}, {}, {} with {}{final_read}, {}{}{}{repair}{setup}{past}",
+            "{}, {}, {} with {}{final_read}, {}{}{}{setup}{past}",
             counted(scenario.cluster.nodes.into(), "node"),
             counted(self.model.plan().keys().len(), "key"),
             counted(scenario.clients.len(), "client"),

@@ -112,10 +112,15 @@ impl Continuations {
 /// Searches for agreement from `state` without further faults. Returns `None` if it is reachable, and
 /// otherwise the number of states that the search visited, `state` included.
 pub fn cut_off<S: Space>(space: &S, state: &S::State) -> Option<usize> {
+    cut_off_within(space, state, usize::MAX)
+}
+
+/// Like [`cut_off`], but also `None` if the search would visit more than `most` states.
+pub(crate) fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     let mut seen = HashSet::from([fingerprint(state)]);
     let mut work = vec![state.clone()];
     while let Some(state) = work.pop() {
-        if space.agreement(&state) != Agreement::Apart {
+        if space.agreement(&state) != Agreement::Apart || seen.len() > most {
             return None;
         }
         let actions = space.actions(&state).into_iter().filter(|action| !space.is_fault(action));

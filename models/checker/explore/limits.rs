@@ -29,6 +29,12 @@ pub struct ProcessMemory {
 }
 
 impl Limits {
+    /// The same limits with half of the time.
+    #[must_use]
+    pub(crate) fn halved(self) -> Limits {
+        Limits { time: self.time.map(|time| time / 2), ..self }
+    }
+
     /// The limit that is met, if any. `growth_bytes` is memory that a hash table is about to take: it must
     /// fit, too.
     pub(crate) fn met(

@@ -5,7 +5,8 @@
 //! 2. Add an [`Action`](crate::world::Action), and its `Kind` with `Kind::fault`. Follow the compiler to what
 //!    the action does and says.
 //! 3. Offer the action while its budget lasts: in `node_actions` (`world/faults.rs`) or `network_actions`.
-//! 4. Write a scenario with it. The test `every_fault_is_an_action` names a fault that no action commits;
+//! 4. Offer it in `world/packed/abstraction/steps.rs` as well, or let `Abstraction::refusal` name it.
+//! 5. Write a scenario with it. The test `every_fault_is_an_action` names a fault that no action commits;
 //!    `coverage_adds_up_and_keeps_to_the_budgets` names an action that no scenario takes.
 
 use super::{Cluster, MAX_BUDGET, Problem};

@@ -1,6 +1,7 @@
-//! Finds a shortest counterexample of a property.
+//! Finds a counterexample of a property. It is a shortest one, unless [`Trace::may_be_longer`].
 
 use super::{Trace, model_for};
+use crate::check::{Method, decide};
 use crate::explore::{Exploration, Limits, Progress};
 use crate::scenario::{Expectation, Fault, Property, Scenario};
 use crate::world::{Action, ClusterModel, ModelError};
@@ -14,7 +15,7 @@ pub enum Found {
     Inconclusive,
 }
 
-/// Searches a shortest counterexample of `property`. If `property` is `None`, it takes the first property that
+/// Searches a counterexample of `property`. If `property` is `None`, it takes the first property that
 /// the scenario expects to be refuted; if there is none or it holds, it searches all properties of the
 /// scenario. A search for a single property ends at the first violation.
 pub fn counterexample(
@@ -81,7 +82,7 @@ pub fn continuation(
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }
 
-/// Runs one exploration that judges all of `properties`.
+/// Decides all of `properties`.
 fn look(
     scenario: &Scenario,
     properties: &[Property],
@@ -89,9 +90,14 @@ fn look(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
     let model = model_for(scenario, properties.first().copied())?;
-    let done = model.search(properties, limits, report);
+    let decision = decide(&model, properties, limits.into(), report);
+    let done = &decision.exploration;
     let first = properties.iter().find_map(|&property| Some((property, done.trace(property)?)));
-    Ok(found(&model, &[], first, &done))
+    let mut found = found(&model, &[], first, done);
+    if let (Found::Trace(trace), Some((property, _))) = (&mut found, first) {
+        trace.may_be_longer = decision.method(property) == Some(Method::Narrowed);
+    }
+    Ok(found)
 }
 
 /// The run that goes on from the actions `taken` on this `way`, if there is one.

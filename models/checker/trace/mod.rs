@@ -52,6 +52,8 @@ pub struct Trace {
     pub steps: Vec<Step>,
     /// All messages, in the order in which they were sent.
     pub flights: Vec<Flight>,
+    /// Whether a shorter counterexample may exist, because only a part of the model was searched.
+    pub may_be_longer: bool,
     /// The result of [`Trace::ahead`], computed once because it needs a search.
     ahead: OnceLock<Option<String>>,
 }
@@ -145,6 +147,7 @@ impl Trace {
             initial: model.founded(),
             steps: Vec::new(),
             flights: Vec::new(),
+            may_be_longer: false,
             ahead: OnceLock::new(),
         }
     }

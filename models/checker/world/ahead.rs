@@ -45,14 +45,14 @@ type Down = u32;
 
 /// The request of the fresh client: a put or a get of a key.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Question {
-    property: Property,
-    key: usize,
+pub(super) struct Question {
+    pub(super) property: Property,
+    pub(super) key: usize,
 }
 
 /// The first session of the fresh client. It must be later than all others, because nodes may refuse old
 /// sessions.
-const FRESH_SESSION: u8 = u8::MAX / 2;
+pub(super) const FRESH_SESSION: u8 = u8::MAX / 2;
 
 impl ClusterModel {
     /// For each `available-*` property in `open`, the first request that cannot be answered from `state`. If
@@ -89,7 +89,7 @@ impl ClusterModel {
     }
 
     /// The sets of nodes in at most f zones that contain all nodes that are down already, smallest first.
-    fn sets_down(&self, state: &State) -> Vec<Down> {
+    pub(super) fn sets_down(&self, state: &State) -> Vec<Down> {
         let already = down(state);
         let most = u32::from(self.scenario().f);
         let sets = (0..1 << state.nodes.len())
@@ -291,17 +291,20 @@ impl ClusterModel {
         // After an error it goes on in a new session.
         fresh.session = FRESH_SESSION + fresh.done;
         fresh.waiting = Some(Waiting { node, key, acknowledged });
+        let request = self.fresh_request(self.fresh_id(&after), question);
+        let event = Event::Request(request, self.ambient(&after, node));
+        // Its request is later than all other calls.
+        self.let_handle(after, node, event.later())
+    }
+
+    pub(super) fn fresh_request(&self, id: RequestId, question: Question) -> Request {
         let operation = match question.property {
             Property::AvailableWrites => {
                 Operation::Put { context: None, value: Some(Value::from("fresh")) }
             }
             _ => Operation::Get,
         };
-        let key = self.plan().keys()[question.key].clone();
-        let request = Request { id: self.fresh_id(&after), key, operation, quorum: None };
-        let event = Event::Request(request, self.ambient(&after, node));
-        // Its request is later than all other calls.
-        self.let_handle(after, node, event.later())
+        Request { id, key: self.plan().keys()[question.key].clone(), operation, quorum: None }
     }
 
     fn let_handle(&self, mut state: State, node: NodeId, event: Event) -> (State, Option<bool>) {
@@ -339,7 +342,7 @@ pub(super) fn looks_ahead(property: &Property) -> bool {
     matches!(property, Property::AvailableWrites | Property::AvailableReads)
 }
 
-fn is_good(answer: &Answer) -> bool {
+pub(super) fn is_good(answer: &Answer) -> bool {
     matches!(answer, Answer::Stored { .. } | Answer::Found { .. } | Answer::NotFound { .. })
 }
 

@@ -11,10 +11,10 @@ use super::table::{Table, shared};
 use crate::seal::{Sealed, fingerprint, mixed};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Start, Timer};
-use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::node::Node;
-use dynamo_protocol::versions::Incarnation;
+use dynamo_protocol::versions::{Incarnation, Object};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -27,6 +27,8 @@ pub(super) enum Event {
     Start(NodeId, Start),
     Verify(Incarnation, ClientId),
     Mark,
+    /// The node merges an object. Only the abstraction gives this event.
+    Import(Key, Object),
     /// The node crashes and keeps what is durable on its disk.
     Crash,
     LoseDisk,
@@ -101,7 +103,7 @@ impl Memo {
 
 impl Host {
     /// The host after an event, and the effects; `None` if the event is impossible.
-    fn after(&self, config: &Arc<Config>, event: &Event) -> Option<(Host, Effects)> {
+    pub(super) fn after(&self, config: &Arc<Config>, event: &Event) -> Option<(Host, Effects)> {
         let timers = self.timers.clone();
         let mut host = match (event, &self.process) {
             (Event::Crash, _) => {
@@ -159,6 +161,9 @@ impl Event {
             Event::Start(_, start) => Input::Start(*start),
             Event::Verify(life, latest) => Input::Verify { life: *life, latest: *latest },
             Event::Mark => Input::Mark,
+            Event::Import(key, object) => {
+                Input::Import { key: key.clone(), object: object.clone() }
+            }
             Event::Crash | Event::LoseDisk | Event::Flush | Event::Full(_) => return None,
         })
     }

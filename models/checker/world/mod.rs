@@ -18,7 +18,6 @@
 mod action;
 mod agree;
 mod ahead;
-mod ample;
 mod client;
 mod describe;
 mod disk;
@@ -48,6 +47,9 @@ pub use disk::Disk;
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
 pub use kind::Kind;
 pub use observe::Seen;
+#[doc(hidden)]
+pub use packed::{Abstraction, Doubt};
+pub(crate) use packed::{MOST_STATES_AHEAD, Narrowed, Orders};
 pub use packed::{Packed, PackedAction, PackedState};
 pub use plan::{Plan, client_of, request_id};
 pub(crate) use space::reached;
@@ -76,10 +78,6 @@ pub struct ClusterModel {
     config: Arc<Config>,
     plan: Arc<Plan>,
     with_history: bool,
-    /// Whether partial-order reduction is on (`ample.rs`).
-    reduced: bool,
-    /// The owners of the only key, for that reduction. The layout does not change under it.
-    owners: Vec<NodeId>,
     /// For each client, the one that must start first (symmetry reduction).
     begins_after: Vec<Option<usize>>,
     /// Whether messages that can have no effect any more stay in the network.
@@ -118,8 +116,6 @@ impl ClusterModel {
             config: Arc::new(config(scenario, &plan.keys()[0])?),
             plan: Arc::new(plan),
             with_history: false,
-            reduced: false,
-            owners: Vec::new(),
             begins_after: Vec::new(),
             keeps_the_dead: false,
             setup: Arc::default(),
@@ -174,10 +170,21 @@ impl ClusterModel {
         }
     }
 
-    /// Distinguishes the models of one scenario, for the key of a checkpoint: with history, with
-    /// partial-order reduction, with symmetry reduction, with messages that can have no effect any more.
-    pub(crate) fn variant(&self) -> [bool; 4] {
-        [self.has_history(), self.is_reduced(), self.is_symmetric(), self.keeps_the_dead]
+    /// Distinguishes the models of one scenario, for the key of a checkpoint: with history, with symmetry
+    /// reduction, with messages that can have no effect any more.
+    pub(crate) fn variant(&self) -> [bool; 3] {
+        [self.has_history(), self.is_symmetric(), self.keeps_the_dead]
+    }
+
+    #[deprecated(note = "has no effect: `check::decide` reduces by itself")]
+    #[must_use]
+    pub fn reduced(self) -> ClusterModel {
+        self
+    }
+
+    #[deprecated(note = "always false: `check::decide` reduces by itself")]
+    pub fn is_reduced(&self) -> bool {
+        false
     }
 
     pub fn asked(&self) -> impl Iterator<Item = Property> + '_ {
@@ -209,12 +216,8 @@ impl ClusterModel {
         &self.setup
     }
 
-    /// All actions that are possible at a state, in a fixed order. With partial-order reduction it may be a
-    /// single one: the others are still possible after it.
+    /// All actions that are possible at a state, in a fixed order.
     pub fn actions(&self, state: &State) -> Vec<Action> {
-        if let Some(action) = self.ample(state) {
-            return vec![action];
-        }
         let mut actions = Vec::with_capacity(16);
         self.client_actions(state, &mut actions);
         self.orders(state, &mut actions);

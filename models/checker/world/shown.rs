@@ -152,7 +152,10 @@ impl ClusterModel {
 
     /// The dots in objects, each with the put that it names. A dot's text does not contain the life of the
     /// disk. It need not: in the model a node never gets the same epoch twice, whichever life it is in.
-    fn dots<'a>(&self, objects: impl Iterator<Item = (&'a Key, &'a Object)>) -> Vec<(Dot, usize)> {
+    pub(super) fn dots<'a>(
+        &self,
+        objects: impl Iterator<Item = (&'a Key, &'a Object)>,
+    ) -> Vec<(Dot, usize)> {
         let mut dots = Vec::new();
         for (key, object) in objects {
             let key = self.plan().keys().iter().position(|k| k == key).unwrap_or(0);
@@ -179,7 +182,7 @@ pub(super) fn is_outside(host: &Host) -> bool {
     host.up().is_some_and(|node| !node.is_member())
 }
 
-fn objects(disk: &Disk) -> impl Iterator<Item = (&Key, &Object)> {
+pub(super) fn objects(disk: &Disk) -> impl Iterator<Item = (&Key, &Object)> {
     disk.records().filter_map(|(name, record)| match (name, record) {
         (RecordKey::Object(key) | RecordKey::Hint { key, .. }, Record::Object(object)) => {
             Some((key, object))

@@ -116,8 +116,16 @@ impl Copy {
     /// Compares the reduced spaces with the whole ones, with one mistake in a reduction. Returns the first failure, if
     /// any.
     pub(crate) fn reductions(&self, mistake: usize) -> Option<String> {
-        let mut cargo = self.cargo();
-        run(cargo.args(REDUCTION_TESTS).args(["--", "reductions"]), mistake)
+        // The quickest come first.
+        ["abstraction", "packed", "symmetry", "verdicts", "messages"].into_iter().find_map(
+            |tests| {
+                let mut cargo = self.cargo();
+                run(
+                    cargo.args(REDUCTION_TESTS).args(["--", &format!("reductions::{tests}")]),
+                    mistake,
+                )
+            },
+        )
     }
 
     fn cargo(&self) -> Command {

@@ -1,20 +1,19 @@
-//! Reductions do not change verdicts. There are four: no repair without faults, fewer orders of steps that commute, no messages that can
-//! never matter, and one order for clients that are alike. Each small world is explored with and without them.
-//! `packed` compares the model with its form for searches. Other tests show that a wrong reduction is noticed.
+//! Reductions do not change verdicts. There are three: the abstraction, no messages that can never matter, and one order for
+//! clients that are alike. Each small world is explored with and without them. `packed` compares the model with its form for
+//! searches. Other tests show that a wrong reduction is noticed.
 
+mod abstraction;
 mod messages;
-mod orders;
 mod packed;
-mod repair;
+mod random;
 mod symmetry;
+mod verdicts;
 
 use dynamo_models::explore::{
     Agreement, Exploration, Known, Limits, Marks, Space, explore_frontier,
 };
 use dynamo_models::scenario::{FaultCounts, Property, Scenario};
-use dynamo_models::seal::fingerprint;
 use dynamo_models::world::{Action, ClusterModel, State, Violated};
-use dynamo_protocol::store::RecordKey;
 use std::collections::BTreeMap;
 
 /// Worlds with more states are skipped.
@@ -169,13 +168,4 @@ fn world(cluster: &str, scripts: &str, more: &str) -> Scenario {
         (cluster.replace(' ', "\n"), String::from_iter(scripts.split('|').map(client)));
     let text = format!("format = 1\ntitle = 'A world'\n[cluster]\n{cluster}\n{clients}{more}");
     Scenario::parse(&text, "a world").unwrap_or_else(|error| panic!("{error}"))
-}
-
-/// Everything that properties are judged by: the copies of all nodes, the clients' history, and the faults spent.
-fn visible(state: &State) -> u64 {
-    let is_copy =
-        |(name, _): &(&RecordKey, _)| matches!(name, RecordKey::Object(_) | RecordKey::Hint { .. });
-    let copies =
-        state.nodes.iter().map(|host| Vec::from_iter(host.disk().records().filter(is_copy)));
-    fingerprint(&(Vec::from_iter(copies), &state.run, state.spent))
 }

@@ -53,10 +53,9 @@ fn the_packed_model_takes_the_steps_of_the_cluster_model() {
     for (place, (name, scenario)) in suite_up_to(u64::MAX).into_iter().enumerate() {
         let model = ClusterModel::new(&scenario).expect("a model");
         compared += walk(&name, &model.clone().up_to_symmetry(), most);
-        compared += match place % 3 {
+        compared += match place % 2 {
             0 => walk(&name, &model.with_history(), 100),
-            1 => walk(&name, &model.with_the_dead(), 100),
-            _ => walk(&name, &model.reduced(), 100),
+            _ => walk(&name, &model.with_the_dead(), 100),
         };
     }
     assert!(compared > 80_000, "only {compared} states were compared");

@@ -19,7 +19,10 @@ use crate::report::coverage;
 use crate::report::suite::{Checked, FOLDER, Named};
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
-use dynamo_models::check::{How, Outcome, Report, can_judge_depth_first, check, check_depth_first};
+use dynamo_models::check::{
+    How, Judgement, Method, Outcome, Report, can_judge_depth_first, check_depth_first,
+    check_watched,
+};
 use dynamo_models::explore::{Crew, Limits, ProcessMemory, Progress, Stopped};
 use dynamo_models::scenario::{Part, Property, Scenario, Switch, Tier};
 use dynamo_models::stateright::{self, Order};
@@ -66,8 +69,8 @@ pub(crate) struct CheckArgs {
     /// The search: dynamo and dynamo-dfs are ours, the others are Stateright's, over the same model
     #[arg(long, value_enum, default_value_t = Engine::Dynamo)]
     engine: Engine,
-    /// Merge states that differ only in which of several equal clients is which, or in messages that no
-    /// longer matter. `off` gives the same verdicts after more states [default: on]
+    /// Leave out what no verdict depends on, and search large scenarios in an abstraction. `off` explores
+    /// every run, and gives the same verdicts after many more states [default: on]
     #[arg(long, value_name = "on|off")]
     reductions: Option<Switch>,
     /// Also count the steps of each kind of action, and the new states that they found
@@ -85,12 +88,12 @@ pub(crate) struct CheckArgs {
     /// End the search of a scenario after about so many states
     #[arg(long, value_name = "N")]
     max_states: Option<u64>,
-    /// End large searches when the process takes this much memory, as in 512MiB or 4GiB [default: three
-    /// quarters of what is available]
+    /// When the process takes this much memory, as in 512MiB or 4GiB, go on in a folder of $TMPDIR; end if that
+    /// needs more, too [default: three quarters of what is available]
     #[arg(long, value_name = "SIZE", value_parser = question::bytes)]
     max_memory: Option<u64>,
-    /// End the search of a scenario after this time, as in 30s, 5m or 1h. The search for smaller questions that
-    /// may follow takes about as long, from 2s to 30s
+    /// End the check of a scenario after this time, as in 30s, 5m or 1h. If a single one is not decided, a part of
+    /// the time goes to smaller questions
     #[arg(long, value_name = "TIME", value_parser = question::duration)]
     timeout: Option<Duration>,
     /// Save a search in memory in this folder, once a minute and when it ends early. The same command continues it
@@ -111,7 +114,7 @@ pub(crate) struct CheckArgs {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(super) enum Engine {
-    /// Ours: breadth-first, shortest counterexamples
+    /// Ours: breadth-first, the cheapest search first
     #[default]
     Dynamo,
     /// Ours: depth-first, in a fraction of the memory, one thread per scenario
@@ -131,6 +134,11 @@ impl Engine {
         matches!(self, Engine::StaterightBfs | Engine::StaterightDfs)
     }
 
+    /// Whether the counterexample of a property is known to be a shortest one.
+    fn is_shortest(self, report: &Report, property: Property) -> bool {
+        self == Engine::Dynamo && report.method(property) == Some(Method::Exhaustive)
+    }
+
     fn can_judge(self, property: Property) -> bool {
         match self {
             Engine::Dynamo => true,
@@ -144,11 +152,14 @@ impl Engine {
         scenario: &Scenario,
         how: &How,
         report: &mut dyn FnMut(&Progress) -> bool,
+        found: &mut dyn FnMut(&Judgement, Method),
     ) -> anyhow::Result<Report> {
         let mut by =
             |order| stateright::check(scenario, how.reductions, order, how.limits, &mut *report);
         Ok(match self {
-            Engine::Dynamo => check(scenario, how, report),
+            Engine::Dynamo => {
+                check_watched(scenario, how, Some(&std::env::temp_dir()), report, found)
+            }
             Engine::DynamoDfs => check_depth_first(scenario, how, report),
             Engine::StaterightBfs => by(Order::BreadthFirst),
             Engine::StaterightDfs => by(Order::DepthFirst),
@@ -170,8 +181,8 @@ pub(crate) fn run(args: CheckArgs) -> anyhow::Result<ExitCode> {
     judge(&args)
 }
 
-/// Gets each report as soon as it is done.
-type Tell<'a> = dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send + 'a;
+/// Gets each report as soon as it is done, and may add to it.
+type Tell<'a> = dyn FnMut(&Named, &mut Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let how = format!("{:?} {:?}", args.engine, args.how().reductions);
@@ -184,16 +195,19 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
-    // The search for smaller questions would keep the other workers waiting.
-    let is_alone = scenarios.len() == 1 && args.shard.is_none() && !args.large.is_asked();
+    let is_alone = args.tries_smaller(scenarios.len());
     let (started, is_silent) = (Instant::now(), args.large.is_silent());
-    let mut tell = |named: &Named, report: &Report| {
+    let mut smaller = String::new();
+    let mut tell = |named: &Named, report: &mut Report| {
+        let answerable =
+            is_alone.then(|| shrink::answerable(args, named, report, started)).transpose()?;
+        smaller.extend(answerable.as_ref().map(shrink::Answerable::text));
         if !args.json || is_silent {
             return Ok(());
         }
         let mut line = json::of(&named.name, report, args.engine);
-        if is_alone {
-            line["smaller"] = shrink::answerable(args, named, report)?.json();
+        if let Some(answerable) = answerable {
+            line["smaller"] = answerable.json();
         }
         let place = scenarios.iter().position(|other| std::ptr::eq(other, named));
         if let Some(part) = place.and_then(|place| parts[place].as_ref()) {
@@ -211,11 +225,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     };
     if !args.json && !is_silent {
         say_findings(&args.text(&reports, scenarios.len(), started.elapsed()))?;
-        if let [(named, report)] = &reports[..]
-            && is_alone
-        {
-            say(shrink::answerable(args, named, report)?.text())?;
-        }
+        say(smaller)?;
     }
     args.tell_what_is_kept(&reports);
     if args.json && !is_silent && reports.len() < scenarios.len() {
@@ -238,10 +248,13 @@ pub(super) fn check_all<'a>(
     let threads = args.threads.unwrap_or_else(cores).get();
     let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
     let tell = Mutex::new(tell);
-    let how = |place: usize| How {
+    let how = |place: usize| {
         // The last scenarios get the threads of those that are done.
-        limits: args.limits(jobs, jobs.min(scenarios.len() - place)),
-        ..args.how()
+        let mut limits = args.limits(jobs, jobs.min(scenarios.len() - place));
+        if args.tries_smaller(scenarios.len()) && args.checkpoint.is_none() {
+            limits.time = limits.time.map(shrink::time_of_the_check);
+        }
+        How { limits, ..args.how() }
     };
     let meters = Meters::new(scenarios.len());
     let failed = AtomicBool::new(false);
@@ -252,11 +265,17 @@ pub(super) fn check_all<'a>(
         let meter = meters.start(&named.name);
         let mut report =
             |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let checked = args.engine.check(&named.scenario, &how(place), &mut report);
+        let began = Instant::now();
+        let mut found = |one: &Judgement, method| {
+            if scenarios.len() == 1 && !args.json {
+                meters.hidden(|| crate::cli::tell(verdicts::early(one, method, began.elapsed())));
+            }
+        };
+        let checked = args.engine.check(&named.scenario, &how(place), &mut report, &mut found);
         meter.finish();
-        let checked = checked.with_context(|| named.name.clone()).and_then(|report| {
+        let checked = checked.with_context(|| named.name.clone()).and_then(|mut report| {
             if !failed.load(Ordering::Relaxed) {
-                tell.lock().expect("no thread panics here")(named, &report)?;
+                tell.lock().expect("no thread panics here")(named, &mut report)?;
             }
             Ok((named, report))
         });
@@ -274,6 +293,12 @@ impl CheckArgs {
     pub(super) fn of(path: PathBuf, limits: Limits) -> CheckArgs {
         let Limits { states: max_states, time: timeout, .. } = limits;
         CheckArgs { paths: vec![path], max_states, timeout, ..CheckArgs::default() }
+    }
+
+    /// Whether a check that a limit ends goes on with smaller questions. They would keep other scenarios, shards and
+    /// workers waiting.
+    fn tries_smaller(&self, scenarios: usize) -> bool {
+        scenarios == 1 && self.shard.is_none() && !self.large.is_asked()
     }
 
     fn how(&self) -> How {
@@ -318,6 +343,9 @@ impl CheckArgs {
         text.extend(self.about_memory(reports));
         if self.coverage {
             text += &coverage::text(reports);
+            if reports.iter().any(|(_, report)| report.omits_repair) {
+                text += "These counts are of the whole model, as far as it was searched; --reductions off counts all.\n";
+            }
         }
         text
     }
@@ -336,7 +364,17 @@ impl CheckArgs {
             Some(_) => "",
             None => ", three quarters of what was available",
         };
-        let disk = if self.large.is_asked() { "" } else { "--spill FOLDER searches on disk.\n" };
+        let failures = reports.iter().filter_map(|(_, report)| report.unkept());
+        let disk = match (
+            self.large.is_asked(),
+            self.checkpoint.is_some() || self.engine != Engine::Dynamo,
+        ) {
+            (true, _) => String::new(),
+            (false, true) => "--spill FOLDER searches on disk.\n".into(),
+            (false, false) => {
+                failures.map(|why| format!("{why}; --spill names another folder.\n")).collect()
+            }
+        };
         let limit = HumanBytes(memory.limit_bytes);
         Some(format!("The limit of memory is {limit}{origin}; --max-memory sets another.\n{disk}"))
     }

@@ -39,7 +39,7 @@ pub(crate) struct TheoremsArgs {
     /// Gets that run together. 3 takes ten times as long, and finds every fault that breaks a sloppy read
     #[arg(long, value_name = "2|3", default_value_t = Gets::Two)]
     gets: Gets,
-    /// Skip orders of steps that make no difference. `off` takes longer, and finds the shortest
+    /// Search large worlds in an abstraction. `off` takes longer, and always finds the shortest
     /// counterexamples
     #[arg(long, value_name = "on|off", default_value_t = Switch::On)]
     reductions: Switch,

@@ -14,7 +14,7 @@ use std::process::ExitCode;
 /// Show the shortest run that breaks a promise, step by step.
 ///
 /// Each action says what a client, a node or a fault does, what changes on disk, and which promise is false
-/// from then on.
+/// from then on. In a large scenario a shorter run may exist, and the command says so.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 a run was printed, 1 the promise holds within the scenario's bounds, 2 inconclusive (a \
@@ -73,7 +73,7 @@ pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
     let limits = Limits { states: args.max_states, ..interruptible() };
     heed_interruptions()?;
     let meters = Meters::new(1);
-    let meter = meters.start("looking for a shortest run");
+    let meter = meters.start("looking for a counterexample");
     let found = match args.from {
         Some(step) => {
             let run = replay_on_core(&read(&args.scenario)?)?;
@@ -96,6 +96,9 @@ pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
     let what = args.property.map_or("every property".to_string(), |p| p.to_string());
     match found.with_context(|| args.scenario.display().to_string())? {
         Found::Trace(found) => {
+            if found.may_be_longer {
+                eprintln!("This run is from a part of the model: a shorter one may exist.");
+            }
             if let Some(path) = &args.save {
                 write(path, TraceFile::of(&found).to_json())?;
             }

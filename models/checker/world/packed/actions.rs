@@ -16,14 +16,8 @@ impl Packed {
         state: &PackedState,
         actions: &mut Vec<PackedAction>,
     ) {
-        if self.model.is_reduced()
-            && let Some(action) = self.model.ample(&self.unpack(state))
-        {
-            return actions.push(self.pack_action(action));
-        }
         let scene = &self.parts.scenes[state.scene];
-        let up = self.hosts(state).enumerate().map(|(node, host)| u32::from(host.is_up) << node);
-        let up: u32 = up.sum();
+        let up = self.up(state);
         self.client_actions(caches, state, scene, up, actions);
         self.orders(caches, state, scene, actions);
         let mut topics = 0;
@@ -55,7 +49,7 @@ impl Packed {
     }
 
     /// Clients read the scene, which nodes are up, those that they wait for, and whether the network is empty.
-    fn client_actions(
+    pub(super) fn client_actions(
         &self,
         caches: &mut Caches,
         state: &PackedState,

@@ -40,6 +40,11 @@ impl<A: Copy> Cache<A> {
         }
     }
 
+    #[inline(always)]
+    pub(super) fn get(&self, key: Key) -> Option<A> {
+        self.slots[self.place(halves(key))].map(|(_, answer)| answer)
+    }
+
     /// Lets the processor fetch the place of a key, while it goes on with other work.
     #[inline(always)]
     pub(super) fn prefetch(&self, key: Key) {
@@ -148,6 +153,7 @@ pub(super) struct Caches {
     /// The next scene, and whether `no-resurrection` holds.
     pub(super) resurrections: Cache<(u32, bool)>,
     pub(super) stores: Cache<Violated>,
+    pub(super) abstraction: super::abstraction::Cached,
     /// Buffers that are used again.
     pub(super) scratch: (Vec<PackedAction>, PackedState),
 }

@@ -44,7 +44,7 @@ impl Packed {
         state.violated.judge(Property::NoResurrection, holds);
     }
 
-    fn shown(&self, state: &PackedState) -> u128 {
+    pub(super) fn shown(&self, state: &PackedState) -> u128 {
         self.hosts(state).fold(0, |sum, host| sum.wrapping_add(host.shown))
     }
 }

@@ -9,12 +9,17 @@
 //! The rules stay in the model. This folder only knows *what each rule reads* (`reads.rs`). If a rule begins to read
 //! more, a cached answer is wrong: `models/tests/reductions/packed.rs` compares both models state by state.
 
+mod abstraction;
 mod actions;
 mod cache;
 mod judge;
+mod narrowed;
 mod parts;
 mod reads;
 mod steps;
+
+pub use abstraction::{Abstraction, Doubt};
+pub(crate) use narrowed::{MOST_STATES_AHEAD, Narrowed, Orders};
 
 use super::ahead::looks_ahead;
 use super::{Action, ClusterModel, Kind, Violated};
@@ -115,6 +120,11 @@ impl Packed {
 }
 
 impl PackedState {
+    /// The same hosts and scene, for rules that do not read the sum of hashes.
+    fn without_network(&self) -> PackedState {
+        PackedState { network: Vec::new(), ..*self }
+    }
+
     fn fingerprint(&self) -> u128 {
         self.sum.wrapping_add(spread(self.violated.0.into()))
     }

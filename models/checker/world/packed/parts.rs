@@ -6,8 +6,9 @@ use crate::scenario::{FaultCounts, MAX_NODES, Subject};
 use crate::seal::{Sealed, long_fingerprint};
 use crate::world::shown::Dot;
 use crate::world::{Action, Envelope, Host, Kind, Network, Run, State, Violated};
-use dynamo_protocol::door::Timer;
+use dynamo_protocol::door::{Ambient, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::versions::{Epoch, Stamp};
 use hashbrown::HashTable;
 use std::ops::Index;
 use std::sync::{Mutex, PoisonError};
@@ -17,7 +18,7 @@ pub(super) struct Parts {
     pub(super) hosts: Pool<HostPart>,
     pub(super) envelopes: Pool<EnvelopePart>,
     pub(super) scenes: Pool<Scene>,
-    actions: Pool<Action>,
+    pub(super) actions: Pool<Action>,
     topics: Pool<()>,
 }
 
@@ -117,7 +118,7 @@ pub(super) struct Pool<T> {
 
 impl<T> Pool<T> {
     /// The number of the value with this hash. Equal hashes of 128 bits count as equal values, as in a fingerprint.
-    fn number(&self, hash: u128, make: impl FnOnce() -> T) -> u32 {
+    pub(super) fn number(&self, hash: u128, make: impl FnOnce() -> T) -> u32 {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = numbers.entry(hash as u64, |it| it.0 == hash, |it| it.0 as u64);
         entry.or_insert_with(|| (hash, self.values.push(make()) as u32)).get().1
@@ -187,6 +188,16 @@ impl Packed {
     pub(super) fn hosts(&self, state: &PackedState) -> impl Iterator<Item = &HostPart> {
         let nodes = usize::from(self.model.scenario().cluster.nodes);
         state.hosts[..nodes].iter().map(|&host| &self.parts.hosts[host])
+    }
+
+    /// The nodes that are up, as a set of bits.
+    pub(super) fn up(&self, state: &PackedState) -> u32 {
+        self.hosts(state).enumerate().map(|(node, host)| u32::from(host.is_up) << node).sum()
+    }
+
+    pub(super) fn ambient(&self, state: &PackedState, node: u8) -> Ambient {
+        let number = u64::from(self.parts.scenes[state.scene].ambients[usize::from(node)]);
+        Ambient { stamp: Stamp(number >> 16), epoch: Epoch(number & 0xffff) }
     }
 
     pub(super) fn envelope(&self, number: u32) -> &Sealed<Envelope> {

@@ -9,6 +9,7 @@ use crate::scenario::Subject;
 use crate::world::{Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
+use smallvec::SmallVec;
 
 /// The effect of an action on a state, except on the messages that are already in flight.
 #[derive(Clone, Copy)]
@@ -68,6 +69,21 @@ impl Packed {
         if self.asks_resurrection && (change.has_new_disk || change.scene != 0) {
             self.judge_resurrection(caches, after);
         }
+    }
+
+    /// What an action does, apart from the network: the messages that it sends, the next scene, the wrong answers, and the
+    /// next host. The action must not start a reaper's delay.
+    pub(super) fn effect(
+        &self,
+        caches: &mut Caches,
+        state: &PackedState,
+        action: PackedAction,
+    ) -> (SmallVec<[Letter; 8]>, u32, Violated, u32) {
+        let change = self.change(caches, state, action);
+        let change = change.unwrap_or_else(|| self.work_out(&mut caches.sent, state, action).1);
+        let host = state.hosts[usize::from(action.node)].wrapping_add(change.host);
+        let sent = SmallVec::from_slice(caches.sent.get(change.sent));
+        (sent, state.scene.wrapping_add(change.scene), change.wrong_answers, host)
     }
 
     #[cold]
@@ -150,7 +166,12 @@ impl Packed {
 
     /// Whether a message can have no effect any more. It must watch something. The lowest bit of its [`Watch`] is a node only if that is an outline.
     #[inline(always)]
-    fn is_dead(&self, cache: &mut Cache<bool>, state: &PackedState, letter: Letter) -> bool {
+    pub(super) fn is_dead(
+        &self,
+        cache: &mut Cache<bool>,
+        state: &PackedState,
+        letter: Letter,
+    ) -> bool {
         let read = match state.hosts.get(letter.watches.0.trailing_zeros() as usize) {
             Some(&host) => self.parts.hosts[host].outline.wrapping_add(letter.number.into()),
             None => {

@@ -4,7 +4,7 @@ use super::Engine;
 use crate::cli::lab::columns::paragraph;
 use crate::report::coverage;
 use crate::report::tally::Tally;
-use dynamo_models::check::{Judgement, NEVER_COVERED, Outcome, Report, Verdict};
+use dynamo_models::check::{Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
 use dynamo_models::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Trace, TraceFile, model_for};
@@ -24,11 +24,12 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
             "name": judgement.property.name(),
             "verdict": judgement.verdict.name(),
             "expected": judgement.expected.map(|expected| expected.name()),
+            "method": report.method(judgement.property).map(Method::name),
         });
         if let Verdict::Refuted(trace) = &judgement.verdict {
             object["steps"] = trace.len().into();
             object["counterexample"] = counterexample(report, judgement.property, trace);
-            object["shortest"] = (engine == Engine::Dynamo).into();
+            object["shortest"] = engine.is_shortest(report, judgement.property).into();
         }
         object
     };
@@ -46,6 +47,7 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
         "limited-by": report.limited_by(),
         "seconds": report.elapsed().as_secs_f64(),
         "exchanged-bytes": report.passes().map(|pass| pass.progress.exchanged_bytes).sum::<u64>(),
+        "no-abstraction": report.no_abstraction,
         "bounds": report.bounds(),
         "excluded": report.excluded(),
         "reached": report.reached().map(Mechanism::name).collect::<Vec<_>>(),

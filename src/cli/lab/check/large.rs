@@ -16,7 +16,7 @@ use std::process::ExitCode;
 #[derive(Args, Default)]
 #[group(id = "Large", multiple = true, conflicts_with_all = ["checkpoint", "engine", "jobs"])]
 pub(super) struct Large {
-    /// Keep the visited states in this folder, for a search that does not fit into memory. The same command continues it
+    /// Keep the visited states in this folder, from the start of a search. The same command continues it
     #[arg(long, visible_alias = "resume", value_name = "FOLDER")]
     pub(super) spill: Option<PathBuf>,
     /// Share each search among N processes on this machine, or among the machines of a file with a line `HOST[:PORT]` for
@@ -115,9 +115,9 @@ impl Large {
                     (meters.start(&named.name), team.as_mut().map(|it| &mut **it as _));
                 let mut show = |progress: &_| meter.show(progress);
                 let report = check_spilled(&named.scenario, &args.how(), folder, team, &mut show);
-                let report: Report = report.with_context(|| named.name.clone())?;
+                let mut report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
-                tell(named, &report)?;
+                tell(named, &mut report)?;
                 // All workers know of this interruption. Of Ctrl-C itself, some may not know yet.
                 let is_last = report.passes().any(|it| it.stopped == Some(Stopped::Interrupted));
                 reports.push((named, report));

@@ -72,7 +72,7 @@ impl Question {
                 file.display()
             ),
             None if is_given("quorum") || is_given("anti-entropy") => String::new(),
-            None => " Quorums are strict and anti-entropy is off, which keeps the search short. A node has \
+            None => " Quorums are strict and anti-entropy is off. A node has \
                      --quorum sloppy --anti-entropy on."
                 .into(),
         };

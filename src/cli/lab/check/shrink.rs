@@ -32,11 +32,18 @@ pub(super) struct Answerable<'a> {
     found: Vec<Smaller>,
 }
 
-/// Searches for smaller scenarios if a limit has ended the check, for about as long as the check took.
+/// The part of `--timeout` that is not kept for smaller scenarios.
+pub(super) fn time_of_the_check(timeout: Duration) -> Duration {
+    timeout - (timeout / 5).min(LONGEST)
+}
+
+/// Searches for smaller scenarios if a limit has ended the check that began at `began`: for about as long as the check took,
+/// and within `--timeout`. Their counterexamples go into the report.
 pub(super) fn answerable<'a>(
     args: &CheckArgs,
     named: &'a Named,
-    report: &Report,
+    report: &mut Report,
+    began: Instant,
 ) -> anyhow::Result<Answerable<'a>> {
     let mut answerable =
         Answerable { asked: &named.scenario, was_searched: false, found: Vec::new() };
@@ -45,7 +52,8 @@ pub(super) fn answerable<'a>(
         return Ok(answerable);
     }
     answerable.was_searched = true;
-    let time = report.elapsed().clamp(SHORTEST, LONGEST) / 2;
+    let left = args.timeout.map_or(LONGEST, |timeout| timeout.saturating_sub(began.elapsed()));
+    let time = report.elapsed().clamp(SHORTEST, LONGEST).min(left) / 2;
     let spinner = ProgressBar::new_spinner();
     for keep in [Keep::Steps, Keep::Features] {
         let began = Instant::now();
@@ -62,11 +70,12 @@ pub(super) fn answerable<'a>(
                 !is_interrupted()
             };
             let how = How { limits, ..args.how() };
-            let report = args.engine.check(scenario, &how, &mut show)?;
-            anyhow::Ok(match report.limited_by() {
-                None => Tried::Done(Box::new(report)),
+            let smaller = args.engine.check(scenario, &how, &mut show, &mut |_, _| ())?;
+            report.adopt(&smaller);
+            anyhow::Ok(match smaller.limited_by() {
+                None => Tried::Done(Box::new(smaller)),
                 Some(_) if is_interrupted() => Tried::TimeIsUp,
-                Some(_) => Tried::TooLarge(report.unique()),
+                Some(_) => Tried::TooLarge(smaller.unique()),
             })
         };
         let found = shrink(&named.scenario, keep, &mut explore)?;

@@ -5,7 +5,7 @@ use super::{CheckArgs, Engine, commands};
 use crate::cli::lab::columns::paragraph;
 use crate::report::suite::{Checked, Named, names};
 use crate::report::tally::{Tally, effort};
-use dynamo_models::check::{Judgement, Outcome, Report, Verdict};
+use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict};
 use dynamo_models::explore::Progress;
 use dynamo_models::scenario::{Expectation, Faults, Property, Scenario};
 use dynamo_models::trace::{Trace, text};
@@ -26,10 +26,15 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
         ("Not as expected:", Group::Different),
         ("Inconclusive:", Group::Inconclusive),
         (refuted, Group::Refuted),
+        ("Refuted in a part of the model; a shorter run may exist:", Group::RefutedInPart),
         ("Holds, in every run within the bounds:", Group::Holding),
+        (
+            "Holds, in an abstraction that covers every run within the bounds:",
+            Group::HoldingInAbstraction,
+        ),
     ];
     for (heading, group) in groups {
-        let judgements = report.judgements.iter().filter(|one| Group::of(one) == group);
+        let judgements = report.judgements.iter().filter(|one| Group::of(report, one) == group);
         let blocks: Vec<String> = judgements
             .map(|one| match group {
                 // The headline says which limit came first.
@@ -41,6 +46,10 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
             parts.push(format!("{heading}\n{}", blocks.join("\n")));
         }
     }
+    let without = |why: &String| {
+        paragraph("", &format!("The abstraction could not decide everything: {why}."))
+    };
+    parts.extend(report.no_abstraction.as_ref().map(without));
     parts.extend(unjudged(args, scenario));
     parts.push(question(args, report));
     parts.push(paragraph("", &effort(std::slice::from_ref(checked), Some(elapsed))));
@@ -55,16 +64,21 @@ enum Group {
     Different,
     Inconclusive,
     Refuted,
+    RefutedInPart,
     Holding,
+    HoldingInAbstraction,
 }
 
 impl Group {
-    fn of(judgement: &Judgement) -> Group {
+    fn of(report: &Report, judgement: &Judgement) -> Group {
+        let is_exhaustive = report.method(judgement.property) == Some(Method::Exhaustive);
         match (judgement.outcome(), &judgement.verdict) {
             (Outcome::Different, _) => Group::Different,
             (_, Verdict::Inconclusive) | (Outcome::Inconclusive, _) => Group::Inconclusive,
-            (Outcome::AsExpected, Verdict::Refuted(_)) => Group::Refuted,
-            (Outcome::AsExpected, Verdict::Holds) => Group::Holding,
+            (Outcome::AsExpected, Verdict::Refuted(_)) if is_exhaustive => Group::Refuted,
+            (Outcome::AsExpected, Verdict::Refuted(_)) => Group::RefutedInPart,
+            (Outcome::AsExpected, Verdict::Holds) if is_exhaustive => Group::Holding,
+            (Outcome::AsExpected, Verdict::Holds) => Group::HoldingInAbstraction,
         }
     }
 }
@@ -108,10 +122,14 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
         (Outcome::Different, Some(Expectation::Holds)) => "; expected: it holds",
         (Outcome::Different, Some(Expectation::Refuted)) => "; expected: it is refuted",
     };
-    let mut lines = match Group::of(one) {
-        Group::Holding => return promise(*property),
+    // The other groups say this in their headings.
+    let method =
+        report.method(*property).filter(|it| *it != Method::Exhaustive && !expected.is_empty());
+    let how = method.map_or(String::new(), |method| format!(" ({})", place(method)));
+    let mut lines = match Group::of(report, one) {
+        Group::Holding | Group::HoldingInAbstraction => return promise(*property),
         _ => vec![
-            format!("  {property} {verdict_text}{expected}"),
+            format!("  {property} {verdict_text}{expected}{how}"),
             paragraph("    ", property.meaning()),
         ],
     };
@@ -120,6 +138,20 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
         lines.push(format!("    {}", commands::steps(args, named, *property)));
     }
     lines.join("\n")
+}
+
+/// A verdict that is known while the check goes on.
+pub(super) fn early(one: &Judgement, method: Method, elapsed: Duration) -> String {
+    let verdict = if one.verdict == Verdict::Holds { "holds" } else { "is refuted" };
+    format!("{:6.1} s  {} {verdict}, {}", elapsed.as_secs_f64(), one.property, place(method))
+}
+
+fn place(method: Method) -> &'static str {
+    match method {
+        Method::Abstraction => "in the abstraction",
+        Method::Narrowed => "in a part of the model",
+        _ => "in the whole model",
+    }
 }
 
 fn promise(property: Property) -> String {

@@ -1,0 +1,106 @@
+//! Chooses where a breadth-first search keeps its states: in memory, in a checkpoint, or on disk.
+
+use super::{CheckError, key};
+use crate::clock::Instant;
+use crate::explore::{
+    Checkpoint, Exploration, Limits, Progress, Space, Spill, Stopped, explore, explore_frontier,
+    explore_kept, explore_spilled,
+};
+use crate::scenario::Property;
+use crate::world::{Action, ClusterModel};
+use std::path::Path;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Engine<'a> {
+    /// In memory. When memory ends, the search begins again on disk, in a new folder within this one.
+    Memory(Option<&'a Path>),
+    /// In memory, with checkpoints in this folder.
+    Kept(&'a Path),
+    /// On disk, in this folder.
+    Spilled(&'a Path),
+}
+
+impl Engine<'_> {
+    /// Whether a later search of the whole model continues an earlier one.
+    pub(super) fn continues(self) -> bool {
+        !matches!(self, Engine::Memory(_))
+    }
+
+    /// Searches the whole model.
+    pub(super) fn exhaust(
+        self,
+        model: &ClusterModel,
+        asked: &[Property],
+        every_way: bool,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Exploration<Action>, CheckError> {
+        let packed = model.packed();
+        Ok(packed.unpacked(match self {
+            Engine::Memory(_) => self.explore(&packed, asked, every_way, limits, report),
+            Engine::Kept(folder) => explore_kept(
+                &packed,
+                asked,
+                limits,
+                &Checkpoint::new(folder, &key(model, asked)),
+                report,
+            )?,
+            Engine::Spilled(folder) => explore_spilled(
+                &packed,
+                asked,
+                limits,
+                &Spill::new(folder, &key(model, asked)),
+                report,
+            )?,
+        }))
+    }
+
+    /// A search that no later one continues. If the disk fails, too, the result is that of the search in memory.
+    pub(super) fn explore<S: Space>(
+        self,
+        space: &S,
+        asked: &[Property],
+        every_way: bool,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<S::Action> {
+        if every_way {
+            return explore_frontier(space, asked, limits, report);
+        }
+        let began = Instant::now();
+        let mut found = explore(space, asked, limits, report);
+        let (Engine::Memory(Some(within)) | Engine::Spilled(within)) = self else { return found };
+        if found.stopped != Some(Stopped::Memory) {
+            return found;
+        }
+        let open: Vec<Property> =
+            asked.iter().copied().filter(|it| found.trace(*it).is_none()).collect();
+        let on_disk = tempfile::TempDir::with_prefix_in("dynamo-states-", within)
+            .map_err(|error| error.to_string())
+            .and_then(|folder| {
+                let limits = Limits {
+                    time: limits.time.map(|time| time.saturating_sub(began.elapsed())),
+                    ..limits
+                };
+                explore_spilled(space, &open, limits, &Spill::new(folder.path(), ""), report)
+                    .map_err(|error| error.to_string())
+            });
+        match on_disk {
+            // It has not even come as far as the search in memory.
+            Ok(more) if more.hit_limit() && more.progress.unique < found.progress.unique => {
+                Exploration { stopped: more.stopped, elapsed: began.elapsed(), ..found }
+            }
+            Ok(mut more) => {
+                found.refuted.append(&mut more.refuted);
+                Exploration { refuted: found.refuted, elapsed: began.elapsed(), ..more }
+            }
+            Err(error) => Exploration {
+                unkept: Some(format!(
+                    "The search could not continue in {}: {error}",
+                    within.display()
+                )),
+                ..found
+            },
+        }
+    }
+}

@@ -1,0 +1,255 @@
+//! Runs the stages of `decide.rs` on one model, and keeps their verdicts, their effort and what is left of the limits.
+
+mod candidates;
+
+use super::CheckError;
+use super::decide::{Decision, Method, Strategy};
+use super::engine::Engine;
+use crate::clock::Instant;
+use crate::explore::{Exploration, Limits, Progress, Space as _, Stopped};
+use crate::scenario::{FaultCounts, Property};
+use crate::world::{Abstraction, Action, ClusterModel};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    First,
+    /// With its most states.
+    Abstraction(Option<u64>),
+    Narrowed,
+    /// The last stage with half of the time that is left, where another pass needs the rest.
+    Half,
+    Last,
+}
+
+/// The brief search of the abstraction finds most candidates. Without their properties, the long one has fewer states.
+pub(super) const STAGES: &[Stage] = &[
+    Stage::First,
+    Stage::Abstraction(Some(30_000)),
+    Stage::Abstraction(None),
+    Stage::Narrowed,
+    Stage::Last,
+];
+
+/// Where there is no abstraction, the first stage has this many times the states, because the last one repeats it.
+const WITHOUT_ABSTRACTION: u64 = 8;
+
+type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
+
+/// The searches on one model.
+pub(super) struct Pass<'a> {
+    model: &'a ClusterModel,
+    asked: &'a [Property],
+    strategy: Strategy,
+    engine: Engine<'a>,
+    began: Instant,
+    /// `None` when it has done its work, or cannot.
+    abstraction: Option<Abstraction>,
+    no_abstraction: Option<String>,
+    /// The properties that further searches could tell more about.
+    open: Vec<Property>,
+    /// The candidates for which no real run was found, by their property and their faults.
+    unreal: Vec<(Property, FaultCounts)>,
+    found: Exploration<Action>,
+    methods: Vec<(Property, Method)>,
+    /// The part of `found` that a search of the whole model has counted. The next one visits those states again.
+    exhausted: Progress,
+    /// Whether a limit of the caller was met, so that no further stage may run.
+    has_ended: bool,
+}
+
+impl<'a> Pass<'a> {
+    /// The limit of time counts from `began`.
+    pub(super) fn new(
+        model: &'a ClusterModel,
+        asked: &'a [Property],
+        strategy: Strategy,
+        engine: Engine<'a>,
+        began: Instant,
+    ) -> Pass<'a> {
+        Pass {
+            model,
+            asked,
+            strategy,
+            engine,
+            began,
+            abstraction: None,
+            no_abstraction: None,
+            open: asked.to_vec(),
+            unreal: Vec::new(),
+            found: Exploration::empty(),
+            methods: Vec::new(),
+            exhausted: Progress::default(),
+            has_ended: false,
+        }
+    }
+
+    pub(super) fn is_done(&self) -> bool {
+        self.has_ended || (self.open.is_empty() && !self.found.hit_limit())
+    }
+
+    pub(super) fn decision(&self) -> Decision {
+        Decision {
+            exploration: self.found.clone(),
+            methods: self.methods.clone(),
+            no_abstraction: self.no_abstraction.clone(),
+        }
+    }
+
+    pub(super) fn run(&mut self, stage: Stage, report: Report<'_>) -> Result<(), CheckError> {
+        if self.is_done() {
+            return Ok(());
+        }
+        let (began, before) = (Instant::now(), self.found.elapsed);
+        // Only the whole model can show that a mechanism is out of reach.
+        let has_marks = self.found.marks.include(self.model.wanted());
+        match stage {
+            Stage::First => return self.first(report),
+            Stage::Half => return self.exhaust(self.limits(None).halved(), false, report),
+            Stage::Last => return self.exhaust(self.limits(None), true, report),
+            _ if !has_marks => {
+                self.no_abstraction = Some("a mechanism of `reaches` was not reached early".into())
+            }
+            Stage::Abstraction(states) => self.abstracted(states, report),
+            Stage::Narrowed => self.narrowed(report),
+        }
+        self.found.elapsed = before + began.elapsed();
+        if self.open.is_empty() && has_marks {
+            let is_refuted = |property: &Property| self.found.trace(*property).is_some();
+            self.found.stopped = self.asked.iter().all(is_refuted).then_some(Stopped::AllRefuted);
+            self.abstraction = None;
+        }
+        Ok(())
+    }
+
+    fn first(&mut self, report: Report<'_>) -> Result<(), CheckError> {
+        let refusal = Abstraction::refusal(self.model.scenario());
+        let factor = if refusal.is_some() { WITHOUT_ABSTRACTION } else { 1 };
+        self.exhaust(self.limits(Some(factor * self.strategy.first_states)), true, report)?;
+        if !self.is_done() {
+            self.abstraction = Abstraction::of(self.model).ok();
+            self.no_abstraction = refusal.map(String::from);
+        }
+        Ok(())
+    }
+
+    /// The limits of the next search: at most `states`, and what is left of the caller's.
+    fn limits(&self, states: Option<u64>) -> Limits {
+        let all = self.strategy.limits;
+        let left = all.states.map(|all| all.saturating_sub(self.found.progress.unique));
+        let time = all.time.map(|time| time.saturating_sub(self.began.elapsed()));
+        Limits { states: left.into_iter().chain(states).min(), time, ..all }
+    }
+
+    /// Tells whether time is left and nobody has interrupted, for work that is not a search.
+    fn goes_on(&self) -> impl Fn() -> bool + Sync + use<> {
+        let (Limits { time, stop, .. }, began) = (self.strategy.limits, self.began);
+        let limits = Limits { time, stop, ..Limits::default() };
+        move || limits.met(&Progress::default(), 0, began.elapsed()).is_none()
+    }
+
+    /// Runs a search and counts it. Notes whether it has met a limit of the caller.
+    fn count<A, E>(
+        &mut self,
+        report: Report<'_>,
+        search: impl FnOnce(Report<'_>) -> Result<Exploration<A>, E>,
+    ) -> Result<Exploration<A>, E> {
+        let before = self.found.progress;
+        let done = search(&mut |progress| report(&before.and(progress)))?;
+        self.found.progress = before.and(&done.progress);
+        let left = self.limits(None);
+        let limit = match done.stopped {
+            Some(Stopped::Interrupted) => done.stopped,
+            _ if !done.hit_limit() => None,
+            _ if left.time.is_some_and(|time| time.is_zero()) && !self.engine.continues() => {
+                Some(Stopped::Time)
+            }
+            _ => (left.states == Some(0)).then_some(Stopped::States),
+        };
+        self.has_ended |= limit.is_some();
+        self.found.stopped = limit.or(self.found.stopped);
+        Ok(done)
+    }
+
+    /// Searches the whole model.
+    fn exhaust(
+        &mut self,
+        mut limits: Limits,
+        has_all_time: bool,
+        report: Report<'_>,
+    ) -> Result<(), CheckError> {
+        self.abstraction = None;
+        self.found.progress.unique -= self.exhausted.unique;
+        self.found.progress.generated -= self.exhausted.generated;
+        limits.states = limits.states.map(|states| states + self.exhausted.unique);
+        let (model, engine, every_way) = (self.model, self.engine, self.strategy.every_way);
+        // A search that is continued must be asked the same each time.
+        let asked = if engine.continues() || self.open.is_empty() {
+            self.asked.to_vec()
+        } else {
+            self.open.clone()
+        };
+        if engine.continues() {
+            // Each command must get further, however long the other stages take.
+            limits.time =
+                self.strategy.limits.time.map(|all| limits.time.unwrap_or(all).max(all / 4));
+        }
+        let done =
+            self.count(report, |report| engine.exhaust(model, &asked, every_way, limits, report))?;
+        let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = done;
+        self.exhausted = progress;
+        (self.found.stopped, self.found.coverage, self.found.unkept) = (stopped, coverage, unkept);
+        self.has_ended |=
+            stopped == Some(Stopped::Memory) || (has_all_time && stopped == Some(Stopped::Time));
+        self.found.marks = self.found.marks.with(marks);
+        self.found.elapsed += elapsed;
+        for (property, trace) in refuted {
+            self.refute(property, trace, Method::Exhaustive);
+        }
+        if !self.found.hit_limit() {
+            self.open
+                .clone()
+                .into_iter()
+                .for_each(|property| self.close(property, Method::Exhaustive));
+            let holds = |property: &Property| self.found.trace(*property).is_none();
+            self.found.stopped = stopped.filter(|_| !self.asked.iter().any(holds));
+        }
+        Ok(())
+    }
+
+    /// Whether a counterexample with these faults would be no news.
+    fn is_covered(&self, property: Property, faults: FaultCounts) -> bool {
+        let mut known = self.found.refuted.iter().filter(|(refuted, _)| *refuted == property);
+        known.any(|(_, trace)| !self.strategy.every_way || self.spent(trace).is_within(faults))
+    }
+
+    fn spent(&self, trace: &[Action]) -> FaultCounts {
+        self.model
+            .setup()
+            .iter()
+            .chain(trace)
+            .filter_map(Action::fault)
+            .map(|fault| (fault, 1))
+            .collect()
+    }
+
+    fn refute(&mut self, property: Property, trace: Vec<Action>, method: Method) {
+        let spent = self.spent(&trace);
+        if self.is_covered(property, spent) {
+            return;
+        }
+        self.found.refuted.push((property, trace));
+        if self.methods.iter().all(|(decided, _)| *decided != property) {
+            self.methods.push((property, method));
+        }
+        if !self.strategy.every_way || spent.is_none() {
+            self.close(property, method);
+        }
+    }
+
+    fn close(&mut self, property: Property, method: Method) {
+        self.open.retain(|open| *open != property);
+        if self.methods.iter().all(|(decided, _)| *decided != property) {
+            self.methods.push((property, method));
+        }
+    }
+}

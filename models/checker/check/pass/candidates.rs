@@ -1,0 +1,139 @@
+//! The stages between the two searches of the whole model: the abstraction, and the searches for real runs.
+
+use super::{Pass, Report};
+use crate::check::Method;
+use crate::check::shorten::shortened;
+use crate::explore::{Crew, explore, explore_walks};
+use crate::scenario::{FaultCounts, Property};
+use crate::world::{Abstraction, Action, Doubt, Narrowed, Orders};
+use std::convert::Infallible;
+
+#[derive(Clone, Copy)]
+enum Search {
+    BreadthFirst,
+    Walks,
+}
+
+/// The searches for a real run, in order: how, with which orders of steps, and whether clients ask as in the candidate.
+const ATTEMPTS: [(Search, Orders, bool); 6] = [
+    (Search::BreadthFirst, Orders::Prompt, true),
+    (Search::Walks, Orders::Prompt, false),
+    (Search::BreadthFirst, Orders::NoAntiEntropy, true),
+    (Search::BreadthFirst, Orders::Prompt, false),
+    (Search::Walks, Orders::All, false),
+    (Search::BreadthFirst, Orders::All, true),
+];
+
+/// The most states of one narrowed search.
+const NARROWED_STATES: u64 = 200_000;
+
+/// The steps of all walks of one attempt.
+const WALKED_STEPS: u64 = 2_000_000;
+
+impl Pass<'_> {
+    pub(super) fn abstracted(&mut self, states: Option<u64>, report: Report<'_>) {
+        let Some(mut abstraction) = self.abstraction.take() else { return };
+        let (open, engine, every_way) = (self.open.clone(), self.engine, self.strategy.every_way);
+        abstraction.judge_only(&open);
+        let mut limits = self.limits(states);
+        // The rest of the time is for the candidates, or for a search that the next command continues.
+        limits.time = limits.time.map(|time| time - time / if engine.continues() { 2 } else { 10 });
+        let Ok(done) = self.count(report, |report| {
+            Ok::<_, Infallible>(engine.explore(&abstraction, &open, every_way, limits, report))
+        });
+        let mut doubtful = Vec::new();
+        for (property, candidate) in &done.refuted {
+            if !self.realise(&abstraction, *property, abstraction.outline(candidate), report) {
+                doubtful.push(*property);
+            }
+        }
+        if done.hit_limit() {
+            self.abstraction = Some(abstraction).filter(|_| states.is_some());
+            return;
+        }
+        self.conclude(&abstraction, &doubtful);
+    }
+
+    /// Closes the open properties whose candidates all have real runs, if the core meets the premises.
+    fn conclude(&mut self, abstraction: &Abstraction, doubtful: &[Property]) {
+        let sure: Vec<Property> =
+            self.open.iter().copied().filter(|it| !doubtful.contains(it)).collect();
+        if sure.len() < self.open.len() {
+            self.no_abstraction =
+                Some("it has a counterexample for which no real run was found".into());
+        }
+        if sure.is_empty() {
+            return;
+        }
+        let threads = Crew::new(self.strategy.limits.threads);
+        let checked = abstraction.check_premises(threads, &self.goes_on());
+        match checked {
+            Ok(()) => {
+                sure.into_iter().for_each(|property| self.close(property, Method::Abstraction))
+            }
+            Err(Doubt::Broken(premise)) => self.no_abstraction = Some(premise),
+            Err(Doubt::Unfinished) => {}
+        }
+    }
+
+    /// Searches a real run with a candidate's faults, at first with its clients' contacts. Says whether one is known.
+    fn realise(
+        &mut self,
+        abstraction: &Abstraction,
+        property: Property,
+        (outline, faults): (Vec<Action>, FaultCounts),
+        report: Report<'_>,
+    ) -> bool {
+        // To find every way, the whole model must be searched anyway once a candidate has no real run.
+        let is_vain = |it: &(Property, FaultCounts)| {
+            it.0 == property && (self.strategy.every_way || it.1 == faults)
+        };
+        let attempts = if self.unreal.iter().any(is_vain) { &[] } else { &ATTEMPTS[..] };
+        for &(search, orders, is_guided) in attempts {
+            if !self.is_covered(property, faults) {
+                let calls = is_guided.then_some(&outline[..]);
+                let part = Narrowed { whole: abstraction.real(), orders, calls, faults };
+                self.search(search, &part, &[property], report);
+            }
+        }
+        let is_real = self.is_covered(property, faults);
+        self.unreal.extend((!is_real).then_some((property, faults)));
+        is_real
+    }
+
+    pub(super) fn narrowed(&mut self, report: Report<'_>) {
+        let (whole, faults) = (self.model.packed(), self.model.scenario().faults.budgets);
+        for (search, orders, _) in ATTEMPTS.into_iter().filter(|(.., is_guided)| !is_guided) {
+            let part = Narrowed { whole: &whole, orders, calls: None, faults };
+            let is_tried = |it: &Property| {
+                self.unreal.contains(&(*it, faults)) || self.found.trace(*it).is_some()
+            };
+            let open: Vec<Property> =
+                self.open.iter().copied().filter(|it| !is_tried(it)).collect();
+            self.search(search, &part, &open, report);
+        }
+    }
+
+    fn search(
+        &mut self,
+        search: Search,
+        part: &Narrowed<'_>,
+        asked: &[Property],
+        report: Report<'_>,
+    ) {
+        if self.has_ended || asked.is_empty() {
+            return;
+        }
+        let limits = self.limits(Some(NARROWED_STATES));
+        let Ok(done) = self.count(report, |report| {
+            Ok::<_, Infallible>(match search {
+                Search::BreadthFirst => explore(part, asked, limits, report),
+                Search::Walks => explore_walks(part, asked, (WALKED_STEPS, limits), report),
+            })
+        });
+        for (property, trace) in part.whole.unpacked(done).refuted {
+            let trace = shortened(self.model, property, trace, &self.goes_on());
+            self.refute(property, trace, Method::Narrowed);
+        }
+    }
+}

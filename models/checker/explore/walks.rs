@@ -1,0 +1,66 @@
+//! Seeded random walks. They find a long counterexample sooner than a breadth-first search, and never show that a property
+//! holds. Each walk favours other kinds of action, as in swarm testing.
+
+use super::{Exploration, Known, Limits, Marks, Progress, Space, Stopped};
+use crate::clock::Instant;
+use crate::scenario::Property;
+use crate::seal::fingerprint;
+
+/// The most steps of one walk.
+const LONGEST: u64 = 128;
+
+/// Walks between two looks at the limits.
+const LOOK_EVERY: u64 = 256;
+
+/// Takes walks until they have `steps` steps together. Properties of continuations are judged where a walk ends.
+pub(crate) fn explore_walks<S: Space>(
+    space: &S,
+    asked: &[Property],
+    (steps, limits): (u64, Limits),
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Exploration<S::Action> {
+    let (began, mut found, mut open) = (Instant::now(), Exploration::empty(), asked.to_vec());
+    let mut known = Known::default();
+    known.keep_to(limits, began);
+    for seed in 0_u64.. {
+        let (mut state, mut walk) = (space.initial(), Vec::new());
+        loop {
+            let next = choose(space, &state, (seed, walk.len() as u64));
+            let mut violated = space.violated(&state);
+            if next.is_none() {
+                violated = violated.with(space.violated_ahead(&state, &open, &mut known));
+            }
+            let refuted = open.extract_if(.., |property| violated.has(*property));
+            found.refuted.extend(refuted.map(|property| (property, walk.clone())));
+            let Some(action) = next else { break };
+            state = space.step(&state, &action, &mut Marks::default());
+            walk.push(action);
+        }
+        found.progress.generated += 1 + walk.len() as u64;
+        let limit = || {
+            let interrupted = || (!report(&found.progress)).then_some(Stopped::Interrupted);
+            limits.met(&found.progress, 0, began.elapsed()).or_else(interrupted)
+        };
+        found.stopped = match () {
+            () if open.is_empty() => Some(Stopped::AllRefuted),
+            () if found.progress.generated >= steps => Some(Stopped::States),
+            () => seed.is_multiple_of(LOOK_EVERY).then(limit).flatten(),
+        };
+        if found.stopped.is_some() {
+            break;
+        }
+    }
+    Exploration { elapsed: began.elapsed(), ..found }
+}
+
+/// The next action of a walk; `None` at its end.
+fn choose<S: Space>(space: &S, state: &S::State, (seed, step): (u64, u64)) -> Option<S::Action> {
+    let weight = |action: &S::Action| 1_u64 << (2 * (fingerprint(&(seed, space.kind(action))) % 4));
+    let actions = if step < LONGEST { space.actions(state) } else { Vec::new() };
+    let mut left = fingerprint(&(seed, step)).checked_rem(actions.iter().map(weight).sum())?;
+    actions.into_iter().find(|action| {
+        let (rest, is_it) = left.overflowing_sub(weight(action));
+        left = rest;
+        is_it
+    })
+}

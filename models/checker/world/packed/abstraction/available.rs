@@ -1,0 +1,170 @@
+//! Decides `available-writes` and `available-reads` for an abstract state, by a *witness*: a run of the real nodes in which
+//! a fresh request succeeds, while all other messages wait.
+//!
+//! The witness takes no message and no timer but those of the fresh request, and the retries of suspects. So it is possible
+//! whatever is in flight, and depends only on the few hosts that it touches. It is run on each combination of their silent
+//! merges, and cached by these hosts. If there is no witness, the property may still hold after other work has finished:
+//! that is a candidate.
+
+use super::{AbstractState, Abstraction, cached};
+use crate::scenario::{MAX_NODES, Property};
+use crate::seal::Sealed;
+use crate::world::ahead::{FRESH_SESSION, Question, is_good};
+use crate::world::memo::Event;
+use crate::world::packed::cache::{Caches, key, spread};
+use crate::world::{Envelope, Host, request_id};
+use dynamo_protocol::door::{Effect, Timer};
+use dynamo_protocol::ids::RequestId;
+use smallvec::SmallVec;
+
+/// The most steps of a witness. A longer one counts as none.
+const MOST_STEPS: usize = 256;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::world::packed) enum Witness {
+    Succeeds,
+    Fails,
+    /// It depends on this node, too.
+    Needs(u8),
+}
+
+/// The fresh request of a witness, and the nodes that the witness may look at so far.
+struct Attempt<'a> {
+    state: &'a AbstractState,
+    id: RequestId,
+    coordinator: u8,
+    down: u32,
+    seen: u32,
+}
+
+#[derive(Clone, Default)]
+struct Run {
+    /// The hosts that have taken a step.
+    hosts: [Option<Sealed<Host>>; MAX_NODES as usize],
+    network: SmallVec<[Sealed<Envelope>; 8]>,
+    steps: usize,
+}
+
+impl Abstraction {
+    pub(super) fn is_available(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        property: Property,
+    ) -> bool {
+        let up = self.real.up(&state.real);
+        let is_possible = |down: &&u32| (*down | up).count_ones() as usize == self.nodes().len();
+        (0..self.model().plan().keys().len()).all(|key| {
+            self.sets_down.iter().filter(is_possible).all(|&down| {
+                let mut coordinators = self.nodes().filter(|node| down >> node & 1 == 0);
+                coordinators.any(|node| {
+                    self.succeeds(caches, state, Question { property, key }, node, down)
+                })
+            })
+        })
+    }
+
+    /// Whether a fresh request at `coordinator` succeeds. The cache is a tree: each answer names the next host to look at.
+    fn succeeds(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        question: Question,
+        coordinator: u8,
+        down: u32,
+    ) -> bool {
+        let id = request_id(self.model().plan().clients(), FRESH_SESSION, 0);
+        let mut attempt = Attempt { state, id, coordinator, down, seen: 0 };
+        let ambients = &self.real.parts.scenes[state.real.scene].ambients;
+        let asked = [question.property as u32, question.key as u32, state.pool, coordinator.into()];
+        let (mut read, mut witness) = (key(asked), Witness::Needs(coordinator));
+        while let Witness::Needs(node) = witness {
+            let host = match down >> node & 1 {
+                0 => self.real.parts.hosts[state.real.hosts[usize::from(node)]].hash,
+                _ => 0,
+            };
+            read = spread(read).wrapping_add(host).wrapping_add(ambients[usize::from(node)].into());
+            attempt.seen |= 1 << node;
+            witness = cached(
+                caches,
+                |answers| &mut answers.witnesses,
+                read,
+                |caches| {
+                    let ambient = self.real.ambient(&state.real, coordinator);
+                    let request = Event::Request(self.model().fresh_request(id, question), ambient);
+                    self.at_each_copy(
+                        caches,
+                        &attempt,
+                        &Run::default(),
+                        coordinator,
+                        &request.later(),
+                    )
+                },
+            );
+        }
+        witness == Witness::Succeeds
+    }
+
+    /// Lets a node handle an event, and goes on. A node that takes its first step is tried in each of its states.
+    fn at_each_copy(
+        &self,
+        caches: &mut Caches,
+        attempt: &Attempt<'_>,
+        run: &Run,
+        node: u8,
+        event: &Event,
+    ) -> Witness {
+        if let Some(host) = &run.hosts[usize::from(node)] {
+            return self.go_on(caches, attempt, run, (node, host), event);
+        }
+        let AbstractState { real, pool, .. } = attempt.state;
+        let hosts = self.trusting(caches, node, real.hosts[usize::from(node)], *pool).into_iter();
+        let hosts = hosts.map(|host| &self.real.parts.hosts[host].host);
+        let mut all = hosts.map(|host| self.go_on(caches, attempt, run, (node, host), event));
+        all.find(|witness| *witness != Witness::Succeeds).unwrap_or(Witness::Succeeds)
+    }
+
+    fn go_on(
+        &self,
+        caches: &mut Caches,
+        attempt: &Attempt<'_>,
+        run: &Run,
+        (node, host): (u8, &Sealed<Host>),
+        event: &Event,
+    ) -> Witness {
+        let handled = self.model().handled(host, event).filter(|_| run.steps < MOST_STEPS);
+        let Some(handled) = handled else { return Witness::Fails };
+        for effect in &handled.effects.0 {
+            if let Effect::Reply { id, answer } = effect
+                && *id == attempt.id
+            {
+                return if is_good(answer) { Witness::Succeeds } else { Witness::Fails };
+            }
+        }
+        let mut run = Run { steps: run.steps + 1, ..run.clone() };
+        run.hosts[usize::from(node)] = Some(handled.host.clone());
+        // The newest message arrives first, so that an answer comes before the next node is looked at.
+        let sent = handled.sent.iter().rev();
+        run.network.extend(sent.filter(|it| it.message.request() == Some(attempt.id)).cloned());
+        while let Some(envelope) = run.network.pop() {
+            let to = envelope.to.0 as u8;
+            if attempt.seen >> to & 1 == 0 {
+                return Witness::Needs(to);
+            }
+            if attempt.down >> to & 1 == 0 {
+                let event = Event::Message(envelope, self.real.ambient(&attempt.state.real, to));
+                return self.at_each_copy(caches, attempt, &run, to, &event.later());
+            }
+        }
+        // Nothing can answer any more. A node that was forwarded the request times out before the one that waits for it.
+        let timer = Timer::Request(attempt.id);
+        let waits = |node: &u8| {
+            run.hosts[usize::from(*node)].as_ref().is_some_and(|it| it.timers.contains(&timer))
+        };
+        let others = self.nodes().filter(|node| *node != attempt.coordinator);
+        match others.chain([attempt.coordinator]).find(waits) {
+            Some(node) => self.at_each_copy(caches, attempt, &run, node, &Event::Timer(timer)),
+            None => Witness::Fails,
+        }
+    }
+}

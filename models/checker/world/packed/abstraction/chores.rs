@@ -1,0 +1,149 @@
+//! Handoffs and refills in fewer steps. Both begin with a timer. If that timer only sends, it may as well fire at the moment
+//! at which its message arrives. [`Abstraction::only_sends`] tests this at each step.
+//!
+//! **A hint goes home in one step**, at the time of its release. The earlier merge at its home is a silent one. This needs a
+//! home that keeps what it has merged, so no full disk, and no disk that can still be lost.
+//!
+//! **The question of a refill arrives when it is asked.** To ask again after a loss is the same as to ask late. A second lost
+//! disk can make a question outdated, and a duplicate can repeat it: with these faults it stays in flight. Its page arrives at
+//! once, too, if it brings nothing and the node goes on refilling: only the time of the last page matters.
+
+use super::letters::Role;
+use super::steps::{Letters, Meet};
+use super::{AbstractState, Abstraction};
+use crate::scenario::Fault;
+use crate::seal::long_fingerprint;
+use crate::world::Kind;
+use crate::world::packed::PackedAction;
+use crate::world::packed::cache::Caches;
+use crate::world::packed::parts::Letter;
+
+impl Abstraction {
+    /// Whether a timer leaves its node as it is, whichever silent steps came before. Only then may it fire at the moment at
+    /// which its message arrives.
+    pub(super) fn only_sends(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+    ) -> bool {
+        self.choices(caches, state, action).into_iter().all(|host| {
+            let mut before = state.real.without_network();
+            self.set_host(&mut before, action.node, host);
+            self.real.effect(caches, &before, action).3 == host
+        })
+    }
+
+    /// A refilling node asks a peer for a page.
+    pub(super) fn refill(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        peer: u8,
+        meet: &mut Meet<'_>,
+    ) {
+        let (sent, ..) = self.real.effect(caches, &state.real, action);
+        if sent.iter().all(|letter| self.facts(caches, *letter).role == Role::Repair) {
+            // The peer's copies are merged already. The premises cover the timer.
+            return;
+        }
+        let pair = [action.node, peer];
+        let mut begun = Letters::from_slice(&state.real.network);
+        begun.retain(|it| pair.contains(&it.from()) && pair.contains(&it.to()));
+        begun.retain(|it| self.facts(caches, *it).is_exchange);
+        if self.in_all(state, Fault::DiskLoss) > 1
+            || self.left(state)[Fault::Duplicate] > 0
+            || !self.only_sends(caches, state, action)
+        {
+            return self.unblocked(caches, state, action, &begun, meet);
+        }
+        if !begun.is_empty() {
+            return;
+        }
+        self.lazily(caches, state, action, &mut |caches, _, asked, is_moved| {
+            let is_new = |letter: &&Letter| !state.real.network.contains(letter);
+            match asked.real.network.iter().filter(is_new).collect::<Vec<_>>()[..] {
+                [&question] => {
+                    self.note_letter(caches, asked.pool, question);
+                    let mut served = Vec::new();
+                    self.deliver(caches, &asked, question, Kind::Deliver, &mut |_, luck, after| {
+                        served.push((luck, after))
+                    });
+                    for (luck, after) in served {
+                        let taken = self.with_idle_page(caches, &after, question);
+                        meet(Some(action), is_moved || luck, taken.unwrap_or(after));
+                    }
+                }
+                _ => meet(Some(action), is_moved, asked),
+            }
+        });
+    }
+
+    /// The state after the page that answers `question` has arrived; `None` if it brings something, or ends the refill.
+    fn with_idle_page(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        question: Letter,
+    ) -> Option<AbstractState> {
+        let is_back = |it: &Letter| (it.from(), it.to()) == (question.to(), question.from());
+        let mut back = state.real.network.iter().copied().filter(is_back);
+        let page = back.find(|letter| self.facts(caches, *letter).is_exchange)?;
+        let counts = |state: &AbstractState| {
+            let keys = self.model().plan().keys().iter();
+            self.host(state, page.to()).up().map(|node| {
+                (node.is_refilling(), Vec::from_iter(keys.map(|key| node.copy_counts(key))))
+            })
+        };
+        let is_idle = |after: &AbstractState| counts(after) == counts(state);
+        self.hurried(caches, state, page, &is_idle)
+    }
+
+    pub(super) fn hand_off(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        meet: &mut Meet<'_>,
+    ) {
+        self.lazily(caches, state, action, &mut |caches, _, mut offered, is_moved| {
+            let mut hints = Letters::from_slice(&offered.real.network);
+            hints.retain(|letter| !state.real.network.contains(letter));
+            hints.retain(|letter| self.facts(caches, *letter).role == Role::Hint);
+            for &hint in &hints {
+                self.set_aside(caches, &mut offered.real, offered.pool, hint);
+            }
+            if hints.is_empty() {
+                return meet(Some(action), is_moved, self.tidied(caches, offered));
+            }
+            for hint in hints {
+                self.go_home(caches, &offered, hint, &mut |_, needs_luck, after| {
+                    meet(Some(action), is_moved || needs_luck, after);
+                });
+            }
+        });
+    }
+
+    /// A home merges a hint, and the fallback gets the confirmation. The home goes on suspecting the fallback, because
+    /// the hint may have arrived before the suspicion.
+    fn go_home(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        hint: Letter,
+        meet: &mut Meet<'_>,
+    ) {
+        let (mut after, home) = (state.clone(), hint.to());
+        for (key, object) in self.real.envelope(hint.number).message.objects() {
+            let Some(key) = key else { continue };
+            let object = (key.clone(), object.clone(), long_fingerprint(&(key, object)));
+            let merged = self.merged(caches, (home, after.real.hosts[usize::from(home)]), &object);
+            after = self.with_host(caches, &after, home, merged);
+        }
+        let (confirmations, ..) = self.real.effect(caches, &state.real, hint.action(Kind::Deliver));
+        for confirmation in confirmations {
+            self.run(caches, (&after, false), confirmation.action(Kind::Deliver), meet);
+        }
+    }
+}

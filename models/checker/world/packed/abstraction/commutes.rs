@@ -1,0 +1,112 @@
+//! The premise that steps commute. The search lets answers arrive early, and ends answered gets at once. Each step that it has
+//! taken next at such a node is run here in the other order, and must give the same messages, answers and node.
+
+use super::Abstraction;
+use super::letters::Role;
+use super::met::Met;
+use super::premises::{Checked, GoesOn, each, ensure};
+use crate::explore::Crew;
+use crate::seal::fingerprint;
+use crate::world::memo::Event;
+use crate::world::{Host, network};
+use dynamo_protocol::door::{Effect, Timer};
+use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::message::Answer;
+use std::collections::BTreeSet;
+
+/// A host after some events, and the hashes of all that it has sent and answered, sorted.
+#[derive(Clone, PartialEq)]
+struct Outcome {
+    host: Host,
+    said: Vec<u64>,
+}
+
+impl Abstraction {
+    pub(super) fn steps_commute(&self, crew: (Crew, GoesOn<'_>), met: &Met) -> Checked {
+        let next = |host: u32| met.events.get(&host).into_iter().flatten();
+        let begin = |host: u32| Outcome {
+            host: Host::clone(&self.real.parts.hosts[host].host),
+            said: Vec::new(),
+        };
+        each::<_, ()>(crew, &Vec::from_iter(&met.hurried), |(before, answer, after), _| {
+            let before = begin(*before);
+            let early = self.then(&before, answer);
+            let doubts =
+                next(*after).map(|event| self.answer_commutes((&before, &early), answer, event));
+            doubts.filter_map(Result::err).min().map_or(Ok(()), Err)
+        })?;
+        let stragglers = met.pools.values().flat_map(|pool| &pool.stragglers);
+        let stragglers = Vec::from_iter(stragglers.copied().collect::<BTreeSet<_>>());
+        each::<_, ()>(crew, &stragglers, |&(_, host, settled), _| {
+            let (with, without) = (begin(host), begin(settled));
+            let get = self.straggler(&with.host);
+            let mut others = next(settled).filter(|event| request_of(event) != get);
+            let is_same = others.all(|event| self.then(&with, event) == self.then(&without, event));
+            ensure(is_same, || "an answered get changes other steps of its node".into())
+        })?;
+        Ok(())
+    }
+
+    /// Whether an answer may as well arrive before an event. `early` is what the answer makes of `before`.
+    fn answer_commutes(
+        &self,
+        (before, early): (&Outcome, &Outcome),
+        answer: &Event,
+        event: &Event,
+    ) -> Checked {
+        let first = self.then(before, event);
+        // Within one request, only the order of answers from different replicas before the quorum is changed. A timeout of
+        // the request cannot come while the answer is in flight.
+        if request_of(event) == request_of(answer) {
+            let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
+                return Ok(());
+            };
+            if one.from == other.from || !first.said.is_empty() || !early.said.is_empty() {
+                return Ok(());
+            }
+        }
+        let [one, other] =
+            [self.then(early, event), self.then(&first, answer)].map(|it| self.trusting_all(it));
+        let Event::Message(answer, _) = answer else { return Ok(()) };
+        ensure(one == other, || {
+            format!("an answer does not commute with the next step: {}", **answer)
+        })
+    }
+
+    /// The outcome after one more event, as the abstraction sees it.
+    fn then(&self, before: &Outcome, event: &Event) -> Outcome {
+        let Some((host, effects)) = before.host.after(self.model().config(), event) else {
+            return before.clone();
+        };
+        let from = host.up().map(|node| node.id());
+        let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
+        let sent = sent
+            .filter(|letter| self.role(letter) != Role::Repair)
+            .map(|letter| letter.short_hash());
+        let answers = effects.0.iter().filter_map(|effect| match effect {
+            // No client reads how many replicas had answered.
+            Effect::Reply { id, answer: Answer::QuorumUnavailable { .. } } => Some(fingerprint(id)),
+            Effect::Reply { id, answer } => Some(fingerprint(&(id, answer))),
+            _ => None,
+        });
+        let mut said: Vec<u64> = before.said.iter().copied().chain(sent).chain(answers).collect();
+        said.sort_unstable();
+        Outcome { host: self.without_stragglers(&host).unwrap_or(host), said }
+    }
+
+    /// A late answer ends a suspicion that an early one does not. A retry does the same.
+    fn trusting_all(&self, outcome: Outcome) -> Outcome {
+        let retries = outcome.host.timers.iter().filter(|timer| matches!(timer, Timer::Retry(_)));
+        let retries: Vec<Event> = retries.copied().map(Event::Timer).collect();
+        retries.iter().fold(outcome, |outcome, retry| self.then(&outcome, retry))
+    }
+}
+
+fn request_of(event: &Event) -> Option<RequestId> {
+    match event {
+        Event::Request(request, _) => Some(request.id),
+        Event::Message(envelope, _) => envelope.message.request(),
+        Event::Timer(Timer::Request(id) | Timer::Straggler(id)) => Some(*id),
+        _ => None,
+    }
+}

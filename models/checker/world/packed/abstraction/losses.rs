@@ -1,0 +1,127 @@
+//! Lost messages, and the faults that explain them.
+//!
+//! A message that never arrives differs from a lost one only in that it holds back a timeout, the next question of a
+//! refill, or the final read. So a message is lost only together with such a step, and a fault is spent only if no
+//! earlier one explains the loss.
+//!
+//! The abstraction does not keep when a fault ends. A node that has crashed, lost its disk or had a full one may miss any
+//! message from then on, except the answers to its new requests. After a partition any message between the two sides may
+//! be lost. Messages may also arrive during that time.
+
+use super::letters::Role;
+use super::{AbstractState, Abstraction, cached};
+use crate::scenario::Fault;
+use crate::world::Kind;
+use crate::world::packed::cache::{Caches, key};
+use crate::world::packed::parts::Letter;
+
+/// The messages that faults have made free to lose.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Lossy {
+    /// The nodes that may miss messages, as a set of bits.
+    nodes: u8,
+    /// The pairs of nodes that a partition has separated: bit `8 * from + to`.
+    links: u64,
+}
+
+impl Lossy {
+    pub(super) fn bits(self) -> u128 {
+        u128::from(self.links) << 8 | u128::from(self.nodes)
+    }
+
+    #[must_use]
+    pub(super) fn with_node(self, node: u8) -> Lossy {
+        Lossy { nodes: self.nodes | 1 << node, ..self }
+    }
+
+    #[must_use]
+    fn with_partition(self, far_side: u8) -> Lossy {
+        let others = |node: u8| if far_side >> node & 1 == 1 { !far_side } else { far_side };
+        let links = u64::from_le_bytes(std::array::from_fn(|node| others(node as u8)));
+        Lossy { links: self.links | links, ..self }
+    }
+
+    pub(super) fn may_lose(self, letter: Letter, role: Role) -> bool {
+        letter.is_orphan
+            || (role != Role::Answer && self.nodes >> letter.to() & 1 == 1)
+            || self.links >> (8 * letter.from() + letter.to()) & 1 == 1
+    }
+}
+
+impl Abstraction {
+    pub(super) fn spend(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        fault: Fault,
+    ) -> AbstractState {
+        let ask = |_: &mut Caches| {
+            let mut whole = self.real.unpack_without_network(&state.real);
+            whole.spent[fault] += 1;
+            self.real.pack_scene(&whole)
+        };
+        let read = key([state.real.scene, fault as u32, 0, 0]);
+        let (mut after, scenes) = (state.clone(), &self.real.parts.scenes);
+        after.real.scene = cached(caches, |answers| &mut answers.scenes, read, ask);
+        let without = after.real.sum.wrapping_sub(scenes[state.real.scene].hash);
+        after.real.sum = without.wrapping_add(scenes[after.real.scene].hash);
+        after
+    }
+
+    /// Adds to `cleared` each way to get `letters` out of the network without a step of their own, and whether it loses
+    /// one. An owed object arrives or is lost; any other message is lost.
+    pub(super) fn clear(
+        &self,
+        caches: &mut Caches,
+        (mut state, loses): (AbstractState, bool),
+        letters: &[Letter],
+        cleared: &mut Vec<(AbstractState, bool)>,
+    ) {
+        let [letter, rest @ ..] = letters else { return cleared.push((state, loses)) };
+        let (letter, facts) = (*letter, self.facts(caches, *letter));
+        let is_owed = self.is_owed(&state, letter, facts);
+        // In the real run an owed object may have arrived before its sender was suspected.
+        let is_free = state.lossy.may_lose(letter, facts.role)
+            || (is_owed && self.ends_suspicion(&state, letter));
+        if is_owed && !is_free {
+            let after = self.go(caches, &state, letter.action(Kind::Deliver));
+            let is_same = after.real.hosts == state.real.hosts;
+            self.clear(caches, (after, loses), rest, cleared);
+            if is_same {
+                return;
+            }
+        }
+        self.take(&mut state.real, letter);
+        if is_free {
+            return self.clear(caches, (state, true), rest, cleared);
+        }
+        for (fault, lossy) in self.explanations(&state, letter, facts.role) {
+            let after = AbstractState { lossy, ..self.spend(caches, &state, fault) };
+            self.clear(caches, (after, true), rest, cleared);
+        }
+    }
+
+    /// The faults that are left and can lose a message, each with the losses that are free after it. A crash here changes
+    /// no node: one that does is a step of its own.
+    fn explanations(
+        &self,
+        state: &AbstractState,
+        letter: Letter,
+        role: Role,
+    ) -> Vec<(Fault, Lossy)> {
+        let (left, lossy) = (self.left(state), state.lossy);
+        let mut all = Vec::new();
+        if left[Fault::Drop] > 0 {
+            all.push((Fault::Drop, lossy));
+        }
+        if left[Fault::Crash] > 0 && role != Role::Answer {
+            all.push((Fault::Crash, lossy.with_node(letter.to())));
+        }
+        if left[Fault::Partition] > 0 {
+            let sides = (0..1u8 << self.nodes().end).step_by(2);
+            let cuts = sides.filter(|far| (far >> letter.from() ^ far >> letter.to()) & 1 == 1);
+            all.extend(cuts.map(|far| (Fault::Partition, lossy.with_partition(far))));
+        }
+        all
+    }
+}

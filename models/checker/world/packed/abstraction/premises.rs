@@ -1,0 +1,316 @@
+//! Checks on the core under test what the abstraction assumes of it. The check runs after a search, on all that the search
+//! has met (`met.rs`).
+//!
+//! 1. **Repair only merges.** Each message that silent steps stand for is given to each state of its receiver, and so is
+//!    each timer of anti-entropy and each message that follows. The receiver must end in its own closure, and send only
+//!    objects of the pool. Each message must be nearer to the end of its exchange than the one before.
+//! 2. **An answered get only repairs**, whichever copies come late.
+//! 3. **Steps commute** (`commutes.rs`).
+//! 4. **A start after a crash does not depend on its time.**
+//!
+//! The second and third premise are checked for each next step of a node, not for all later ones.
+
+use super::Abstraction;
+use super::letters::Role;
+use super::met::{InPool, Met};
+use crate::explore::Crew;
+use crate::seal::Sealed;
+use crate::world::memo::Event;
+use crate::world::{Envelope, Host, client_of, network};
+use dynamo_protocol::door::{Ambient, Effect, Effects, Start, Timer};
+use dynamo_protocol::ids::{ClientId, Key, NodeId};
+use dynamo_protocol::merkle::{Hash, MAX_DEPTH};
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::store::{Record, RecordKey, Store as _};
+use dynamo_protocol::versions::Object;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Why the premises are not known to hold.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Doubt {
+    /// The check was told to stop.
+    Unfinished,
+    /// A sentence that names the premise, and the step that breaks it.
+    Broken(String),
+}
+
+pub(super) type Checked<T = ()> = Result<T, Doubt>;
+
+/// Asked between two pieces of the check.
+pub(super) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
+
+type Letters = BTreeSet<Sealed<Envelope>>;
+
+/// The number of hosts that a thread takes at a time.
+const PIECE: usize = 64;
+
+/// Applies a check to all items, and collects what it finds. Of several doubts the least one counts, so that the result
+/// does not depend on the numbers that threads have given to hosts.
+pub(super) fn each<T: Sync, F: Send>(
+    (crew, goes_on): (Crew, GoesOn<'_>),
+    items: &[T],
+    check: impl Fn(&T, &mut Vec<F>) -> Checked + Sync,
+) -> Checked<Vec<F>> {
+    let piece = |piece: &[T]| {
+        let mut found = Vec::new();
+        let doubt = match goes_on() {
+            true => piece.iter().filter_map(|item| check(item, &mut found).err()).min(),
+            false => Some(Doubt::Unfinished),
+        };
+        (found, doubt)
+    };
+    let (found, doubts): (Vec<_>, Vec<_>) =
+        crew.share(items.chunks(PIECE).collect(), piece).into_iter().unzip();
+    doubts
+        .into_iter()
+        .flatten()
+        .min()
+        .map_or_else(|| Ok(found.into_iter().flatten().collect()), Err)
+}
+
+impl Abstraction {
+    /// Checks the premises on all that the searches have met. Call it once, after the last search.
+    ///
+    /// # Errors
+    /// A premise is broken, or `goes_on` has returned false.
+    pub fn check_premises(&self, crew: Crew, goes_on: GoesOn<'_>) -> Checked {
+        let (met, crew): (Met, _) = (std::mem::take(&mut self.met()), (crew, goes_on));
+        ensure(!met.is_incomplete, || "merges lead to too many different copies".into())?;
+        let mut pools: Vec<(u32, &InPool)> =
+            met.pools.iter().map(|(pool, it)| (*pool, it)).collect();
+        pools.sort_by_key(|(pool, _)| (self.pools[*pool].all.len(), self.pools[*pool].hash));
+        let mut checked: Vec<(u32, Letters)> = Vec::new();
+        for (pool, in_pool) in pools {
+            // A message can arrive after later puts have made the pool larger.
+            let earlier =
+                checked.iter().filter(|(other, _)| self.pools[*other].is_within(&self.pools[pool]));
+            let earlier = earlier.flat_map(|(_, letters)| letters).cloned().collect();
+            checked.push((pool, self.only_merges(crew, pool, in_pool, earlier)?));
+        }
+        self.steps_commute(crew, &met)?;
+        met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
+    }
+
+    /// The first two premises, for one pool. Returns all messages that silent steps stand for.
+    fn only_merges(
+        &self,
+        crew: (Crew, GoesOn<'_>),
+        pool: u32,
+        met: &InPool,
+        mut new: Letters,
+    ) -> Checked<Letters> {
+        let hosts = Vec::from_iter(met.hosts.iter().copied());
+        new.extend(met.letters.iter().map(|&letter| self.real.envelope(letter).clone()));
+        new.extend(each(crew, &hosts, |&host, sent| self.begins_exchanges(pool, host, sent))?);
+        let stragglers = Vec::from_iter(met.stragglers.iter().copied());
+        new.extend(each(crew, &stragglers, |&(node, host, settled), sent| {
+            let host = &self.real.parts.hosts[host].host;
+            self.only_repairs(&self.site(pool, node, settled), host, sent, self.nodes().end)
+        })?);
+        let mut all = Letters::new();
+        while !new.is_empty() {
+            let mut by_receiver: BTreeMap<u64, Vec<&Sealed<Envelope>>> = BTreeMap::new();
+            new.iter().for_each(|letter| by_receiver.entry(letter.to.0).or_default().push(letter));
+            let sent = each(crew, &hosts, |&(node, host), sent| {
+                let site = self.site(pool, node, host);
+                let mut letters = by_receiver.get(&node.into()).into_iter().flatten();
+                letters.try_for_each(|letter| self.arrives_silently(&site, letter, sent))
+            })?;
+            all.append(&mut new);
+            new.extend(sent.into_iter().filter(|letter| !all.contains(letter)));
+        }
+        Ok(all)
+    }
+
+    fn site(&self, pool: u32, node: u8, host: u32) -> Site<'_> {
+        let closure = self.closure(&mut self.real.caches.mine(), node, host, pool);
+        let closure = closure.into_iter().map(|host| &*self.real.parts.hosts[host].host).collect();
+        Site { node: NodeId(node.into()), closure, objects: &self.pools[pool].all }
+    }
+
+    fn begins_exchanges(
+        &self,
+        pool: u32,
+        (node, host): (u8, u32),
+        sent: &mut Vec<Sealed<Envelope>>,
+    ) -> Checked {
+        let site = self.site(pool, node, host);
+        let host = site.closure[0];
+        let is_refilling = host.up().is_some_and(|node| node.is_refilling());
+        for &timer in host.timers.iter().filter(|timer| matches!(timer, Timer::Exchange(_))) {
+            let Some((mut after, effects)) =
+                host.after(self.model().config(), &Event::Timer(timer))
+            else {
+                continue;
+            };
+            let is_repair = |letter: &Envelope| self.role(letter) == Role::Repair;
+            if is_refilling && !network::sent(&effects, site.node).all(|it| is_repair(&it)) {
+                // The question of a refill is a step of the search.
+                continue;
+            }
+            // The timer of a finished refill sends nothing, and is not set again.
+            if network::sent(&effects, site.node).next().is_none() {
+                after.timers.insert(timer);
+            }
+            let is_silent = site.closure.contains(&&after) && site.sends(&effects, is_repair, sent);
+            ensure(is_silent, || format!("repair does more than merge: {} {timer}", site.node))?;
+        }
+        Ok(())
+    }
+
+    fn arrives_silently(
+        &self,
+        site: &Site<'_>,
+        letter: &Sealed<Envelope>,
+        sent: &mut Vec<Sealed<Envelope>>,
+    ) -> Checked {
+        let host = site.closure[0];
+        if releases_its_hint(host, letter) {
+            return Ok(());
+        }
+        let event = Event::Message(letter.clone(), Ambient::default());
+        let Some((after, effects)) = host.after(self.model().config(), &event) else {
+            return Ok(());
+        };
+        let may_follow = |next: &Envelope| match (&letter.message, &next.message) {
+            (
+                Message::SameLayout(SameLayout::Handoff { key, object }),
+                Message::AnyLayout(AnyLayout::HandedOff { hash, .. }),
+            ) => *hash == Hash::of_object(key, object) && holds(&after, key, object),
+            (
+                Message::SameLayout(SameLayout::RefillAsk { .. }),
+                Message::SameLayout(SameLayout::RefillPage { .. }),
+            ) => true,
+            (question, answer) if answer.is_answer() => answer.request() == question.request(),
+            (before, after) => steps_left(after)
+                .zip(steps_left(before))
+                .is_some_and(|(after, before)| after < before),
+        };
+        let is_silent = site.closure.contains(&&after) && site.sends(&effects, may_follow, sent);
+        ensure(is_silent, || format!("repair does more than merge: {}", **letter))
+    }
+
+    /// Lets each late answer, and the timer, reach the answered get of `host`; and so on, `depth` times.
+    fn only_repairs(
+        &self,
+        site: &Site<'_>,
+        host: &Host,
+        sent: &mut Vec<Sealed<Envelope>>,
+        depth: u8,
+    ) -> Checked {
+        let (Some(id), Some(node)) = (self.straggler(host), host.up()) else { return Ok(()) };
+        let plan = self.model().plan();
+        let step = plan.step(client_of(id.client), id.sequence as usize - 1);
+        // The id of the final read does not tell its key.
+        let key = step.map(|step| plan.key(step)).or((plan.keys().len() == 1).then_some(0));
+        let objects =
+            site.objects.iter().filter(|it| key.is_some_and(|key| plan.keys()[key] == it.0));
+        let copies = objects
+            .map(|it| Some(it.1.clone()))
+            .chain([None])
+            .map(|object| AnyLayout::Copy { id, object });
+        let answers: Vec<AnyLayout> = copies.chain([AnyLayout::Refilling { id }]).collect();
+        let silent =
+            self.nodes().map(|from| NodeId(from.into())).filter(|from| node.waits_for(*from));
+        let late = silent.flat_map(|from| answers.iter().map(move |answer| (from, answer))).map(
+            |(from, answer)| {
+                let (view, message) = (node.view(), answer.clone().into());
+                let envelope =
+                    Envelope { from, to: site.node, view, message, orphan: false, dying: 0 };
+                Event::Message(Sealed::new(envelope), Ambient::default())
+            },
+        );
+        for event in late.chain([Event::Timer(Timer::Straggler(id))]) {
+            let Some((after, effects)) = host.after(self.model().config(), &event) else {
+                continue;
+            };
+            let is_repair = |letter: &Envelope| self.role(letter) == Role::Repair;
+            let ends = self.straggler(&after).is_none();
+            let is_silent = site.sends(&effects, is_repair, sent)
+                && if ends {
+                    site.closure.contains(&&after)
+                } else {
+                    depth > 0 && matches!(event, Event::Message(..)) && after.disk() == host.disk()
+                };
+            ensure(is_silent, || {
+                format!("an answered get does more than repair: {} {id}", site.node)
+            })?;
+            if !ends && after != *host {
+                self.only_repairs(site, &after, sent, depth - 1)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn starts_alike(&self, node: u8, host: u32) -> Checked {
+        let (host, node) = (&self.real.parts.hosts[host].host, NodeId(node.into()));
+        let [early, late] = [0, u64::MAX].map(|latest| {
+            host.after(
+                self.model().config(),
+                &Event::Start(node, Start::Restart { latest: ClientId(latest) }),
+            )
+        });
+        ensure(early == late, || "a start after a crash depends on its time".into())
+    }
+}
+
+/// A host, and what silent steps may do there.
+struct Site<'a> {
+    node: NodeId,
+    /// The host comes first.
+    closure: Vec<&'a Host>,
+    objects: &'a [(Key, Object, u128)],
+}
+
+impl Site<'_> {
+    /// Whether a step answers no client, and sends only messages that are allowed and hold objects of the pool. Adds the
+    /// messages to `sent`, so that they are checked in turn. Answers and pages are left out: the model drops the answers to a
+    /// finished request, and the search itself delivers pages.
+    fn sends(
+        &self,
+        effects: &Effects,
+        is_allowed: impl Fn(&Envelope) -> bool,
+        sent: &mut Vec<Sealed<Envelope>>,
+    ) -> bool {
+        let is_known = |(key, object): (Option<&Key>, &Object)| {
+            self.objects.iter().any(|it| it.1 == *object && key.is_none_or(|key| *key == it.0))
+        };
+        !effects.0.iter().any(|effect| matches!(effect, Effect::Reply { .. }))
+            && network::sent(effects, self.node).all(|letter| {
+                let is_page =
+                    matches!(letter.message, Message::SameLayout(SameLayout::RefillPage { .. }));
+                if !letter.message.is_answer() && !is_page && !sent.contains(&letter) {
+                    sent.push(letter.clone());
+                }
+                is_allowed(&letter) && letter.message.objects().all(is_known)
+            })
+    }
+}
+
+pub(super) fn ensure(holds: bool, premise: impl FnOnce() -> String) -> Checked {
+    if holds { Ok(()) } else { Err(Doubt::Broken(premise())) }
+}
+
+/// The most messages that may follow a message of repair, one after the other; `None` for other messages.
+fn steps_left(message: &Message) -> Option<u8> {
+    match message {
+        Message::SameLayout(SameLayout::Roots { .. }) => Some(MAX_DEPTH + 3),
+        Message::SameLayout(SameLayout::Subtree { path, .. }) => Some(MAX_DEPTH + 2 - path.depth()),
+        Message::SameLayout(SameLayout::Swap { .. }) => Some(1),
+        Message::AnyLayout(AnyLayout::Repair { .. }) => Some(0),
+        _ => None,
+    }
+}
+
+fn holds(host: &Host, key: &Key, object: &Object) -> bool {
+    matches!(host.disk().get(&RecordKey::Object(key.clone())), Some(Record::Object(copy)) if copy.includes(object))
+}
+
+/// Whether a message confirms just the hint that its receiver holds. That is a step of the search.
+fn releases_its_hint(host: &Host, letter: &Envelope) -> bool {
+    let Message::AnyLayout(AnyLayout::HandedOff { key, hash }) = &letter.message else {
+        return false;
+    };
+    let hint = host.disk().get(&RecordKey::Hint { home: letter.from, key: key.clone() });
+    matches!(hint, Some(Record::Object(hint)) if Hash::of_object(key, &hint) == *hash)
+}

@@ -1,0 +1,275 @@
+//! Silent steps: an owner merges an object of the *pool*, or a node stops suspecting another one.
+//!
+//! The pool holds every object that a disk has held in this run, and their merges. Anti-entropy, read repair and late
+//! copies of a put bring an owner nothing else (a premise), so a silent merge at any time stands for all of them.
+//!
+//! A silent step changes one node and sends nothing, so it commutes with the steps of all other nodes. It is therefore
+//! put off until its own node takes a step. That step is run on each state of the node that silent steps lead to: its
+//! *closure*. An outcome is left out if silent steps after another outcome give the same. This compares real results,
+//! and assumes nothing about the step.
+
+use super::letters::Role;
+use super::{AbstractState, Abstraction, cached};
+use crate::explore::Marks;
+use crate::seal::{Sealed, long_fingerprint};
+use crate::world::memo::Event;
+use crate::world::packed::cache::{Caches, List, key};
+use crate::world::packed::{PackedAction, PackedState};
+use crate::world::shown::objects;
+use crate::world::{ClusterModel, Host, Process};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::versions::Object;
+use smallvec::SmallVec;
+use std::collections::BTreeSet;
+
+/// A pool: objects in their order, each with its hash. It is closed under merges.
+pub(super) struct Objects {
+    pub(super) hash: u128,
+    pub(super) all: Vec<(Key, Object, u128)>,
+}
+
+impl Objects {
+    pub(super) fn is_within(&self, other: &Objects) -> bool {
+        self.all.iter().all(|object| other.all.iter().any(|other| other.2 == object.2))
+    }
+
+    /// Whether a dot names two puts. Messages of repair can bring any two objects together.
+    pub(super) fn has_clash(&self, model: &ClusterModel) -> bool {
+        let dots = model.dots(self.all.iter().map(|(key, object, _)| (key, object)));
+        dots.iter().any(|(dot, put)| dots.iter().any(|other| other.0 == *dot && other.1 != *put))
+    }
+}
+
+/// The most objects of a pool, and the most hosts of a closure. Beyond them the abstraction gives no `holds`.
+const MOST_OBJECTS: usize = 512;
+
+/// States of one node, by their numbers.
+pub(super) type Hosts = SmallVec<[u32; 16]>;
+
+impl Abstraction {
+    pub(super) fn host(&self, state: &AbstractState, node: u8) -> &Sealed<Host> {
+        &self.real.parts.hosts[state.real.hosts[usize::from(node)]].host
+    }
+
+    pub(super) fn set_host(&self, state: &mut PackedState, node: u8, host: u32) {
+        let (hosts, old) = (&self.real.parts.hosts, &mut state.hosts[usize::from(node)]);
+        state.sum = state.sum.wrapping_sub(hosts[*old].hash).wrapping_add(hosts[host].hash);
+        *old = host;
+    }
+
+    /// The pool of the objects `known` and those of some hosts.
+    pub(super) fn pool_of(
+        &self,
+        hosts: impl Iterator<Item = u32>,
+        known: &[(Key, Object, u128)],
+    ) -> u32 {
+        let held = hosts.flat_map(|host| objects(self.real.parts.hosts[host].host.disk()));
+        let mut new: Vec<_> = held.map(|(key, object)| (key.clone(), object.clone())).collect();
+        let mut all: BTreeSet<_> = known.iter().map(|it| (it.0.clone(), it.1.clone())).collect();
+        while let Some((key, object)) = new.pop() {
+            if all.insert((key.clone(), object.clone())) && all.len() < MOST_OBJECTS {
+                let others = all.iter().filter(|(other, _)| *other == key);
+                new.extend(others.map(|(_, other)| (key.clone(), other.merge(&object))));
+            }
+        }
+        let hash = long_fingerprint(&all);
+        let hashed = |it: (Key, Object)| (it.0.clone(), it.1.clone(), long_fingerprint(&it));
+        self.pools.number(hash, || Objects { hash, all: all.into_iter().map(hashed).collect() })
+    }
+
+    /// The host after an event that sends nothing.
+    fn after(&self, node: u8, host: u32, event: &Event) -> u32 {
+        let before = &self.real.parts.hosts[host].host;
+        match self.model().handled(before, event) {
+            Some(handled) if handled.host != *before => {
+                self.real.pack_host(node.into(), &handled.host)
+            }
+            _ => host,
+        }
+    }
+
+    /// The host after it has merged an object. A node that does not own the key stays as it is.
+    pub(super) fn merged(
+        &self,
+        caches: &mut Caches,
+        (node, host): (u8, u32),
+        (key, object, hash): &(Key, Object, u128),
+    ) -> u32 {
+        let ask = |_: &mut _| self.after(node, host, &Event::Import(key.clone(), object.clone()));
+        cached(caches, |answers| &mut answers.imports, hash.wrapping_add(host.into()), ask)
+    }
+
+    /// The states that silent steps lead to from a host, the host itself first.
+    pub(super) fn closure(&self, caches: &mut Caches, node: u8, host: u32, pool: u32) -> Hosts {
+        let ask = |caches: &mut Caches| -> List {
+            let (mut all, mut done) = (vec![host], 0);
+            while let Some(&host) = all.get(done).filter(|_| done < MOST_OBJECTS) {
+                let objects = self.pools[pool].all.iter();
+                let mut next: Hosts =
+                    objects.map(|object| self.merged(caches, (node, host), object)).collect();
+                let timers = self.real.parts.hosts[host].host.timers.iter();
+                let retries = timers.filter(|timer| matches!(timer, Timer::Retry(_)));
+                next.extend(retries.map(|timer| self.after(node, host, &Event::Timer(*timer))));
+                for host in next {
+                    if !all.contains(&host) {
+                        all.push(host);
+                    }
+                }
+                done += 1;
+            }
+            self.met().is_incomplete |= all.len().max(self.pools[pool].all.len()) >= MOST_OBJECTS;
+            self.met()
+                .pools
+                .entry(pool)
+                .or_default()
+                .hosts
+                .extend(all.iter().map(|&host| (node, host)));
+            caches.abstraction.hosts.add(all)
+        };
+        let list = cached(caches, |answers| &mut answers.closures, key([host, pool, 0, 0]), ask);
+        Hosts::from_slice(caches.abstraction.hosts.get(list))
+    }
+
+    pub(super) fn closure_at(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Hosts {
+        self.closure(caches, node, state.real.hosts[usize::from(node)], state.pool)
+    }
+
+    /// A get of a host that has its answer, and only waits to repair.
+    pub(super) fn straggler(&self, host: &Host) -> Option<RequestId> {
+        host.timers.iter().find_map(|timer| match *timer {
+            Timer::Straggler(id) if !self.is_of_put(Some(id)) => Some(id),
+            _ => None,
+        })
+    }
+
+    /// The host without its answered gets; `None` if it has none. Their timers fire at once, and the disk stays as it was.
+    pub(super) fn without_stragglers(&self, host: &Host) -> Option<Host> {
+        let mut settled: Option<Host> = None;
+        for _ in 0..host.timers.len() {
+            let before = settled.as_ref().unwrap_or(host);
+            let Some(id) = self.straggler(before) else { break };
+            settled =
+                Some(before.after(self.model().config(), &Event::Timer(Timer::Straggler(id)))?.0);
+        }
+        if let Process::Up(node) = &mut settled.as_mut()?.process {
+            *node.store_mut() = host.disk().clone();
+        }
+        settled
+    }
+
+    /// One real step, without what silent merges stand for. Wrong answers add up, because this may be one of several real
+    /// steps in a step of the abstraction.
+    pub(super) fn go(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+    ) -> AbstractState {
+        let mut real = PackedState::default();
+        self.real.go(caches, &mut real, &state.real, action, &mut Marks::default());
+        real.violated = real.violated.with(state.real.violated);
+        let (node, host) = (action.node, real.hosts[usize::from(action.node)]);
+        let (settled, pool) = self.settled(caches, node, host, state.pool);
+        self.set_host(&mut real, node, settled);
+        for place in (0..real.network.len()).rev() {
+            let letter = real.network[place];
+            let may_die = settled != host && letter.watches.0 != 0;
+            let role = self.facts(caches, letter).role;
+            let is_dead = may_die && self.real.is_dead(&mut caches.is_dead, &real, letter);
+            if is_dead && role == Role::Answer {
+                self.take(&mut real, letter);
+            } else if is_dead || role == Role::Repair {
+                self.set_aside(caches, &mut real, pool, letter);
+            }
+        }
+        AbstractState { real, pool, ..*state }
+    }
+
+    /// A host after a step, [`Self::without_stragglers`], and the pool with its objects.
+    fn settled(&self, caches: &mut Caches, node: u8, host: u32, pool: u32) -> (u32, u32) {
+        let ask = |_: &mut Caches| {
+            let known = &self.pools[pool].all;
+            let whole = &self.real.parts.hosts[host].host;
+            let is_known = |(key, object)| known.iter().any(|it| (&it.0, &it.1) == (key, object));
+            let pool = match objects(whole.disk()).all(is_known) {
+                true => pool,
+                false => self.pool_of([host].into_iter(), known),
+            };
+            let Some(settled) = self.without_stragglers(whole) else { return (host, pool) };
+            let settled = self.real.pack_host(node.into(), &Sealed::new(settled));
+            self.met().pools.entry(pool).or_default().stragglers.insert((node, host, settled));
+            (settled, pool)
+        };
+        cached(caches, |answers| &mut answers.settled, key([host, pool, 0, 0]), ask)
+    }
+
+    /// The states in the closure of an action's node on which the action has to be run.
+    pub(super) fn choices(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+    ) -> Hosts {
+        let PackedAction { kind, node, number } = action;
+        let ask = |caches: &mut Caches| -> List {
+            let mut kept: Vec<(u32, u128, u32, Hosts)> = Vec::new();
+            for host in self.closure_at(caches, state, node) {
+                self.note_event(caches, state, host, action);
+                let (rest, after, pool) = self.outcome(caches, state, host, action);
+                let covers = |it: &(_, u128, _, Hosts)| it.1 == rest && it.3.contains(&after);
+                if !kept.iter().any(covers) {
+                    let closure = self.closure(caches, node, after, pool);
+                    kept.retain(|it| it.1 != rest || !closure.contains(&it.2));
+                    kept.push((host, rest, after, closure));
+                }
+            }
+            caches.abstraction.hosts.add(kept.into_iter().map(|(host, ..)| host))
+        };
+        let host = state.real.hosts[usize::from(node)];
+        let read = key([host, state.pool, state.real.scene, number << 5 | kind as u32]);
+        let list = cached(caches, |answers| &mut answers.choices, read, ask);
+        Hosts::from_slice(caches.abstraction.hosts.get(list))
+    }
+
+    /// What an action makes of a host: the hash of all that it does outside the node, the host after it, and the pool.
+    fn outcome(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        host: u32,
+        action: PackedAction,
+    ) -> (u128, u32, u32) {
+        let mut before = state.clone();
+        self.set_host(&mut before.real, action.node, host);
+        let (sent, scene, wrong, after) = self.real.effect(caches, &before.real, action);
+        let (after, pool) = self.settled(caches, action.node, after, state.pool);
+        let mut rest = Vec::new();
+        for letter in sent {
+            match self.facts(caches, letter).role {
+                Role::Repair => self.note_letter(caches, pool, letter),
+                _ => rest.push(letter.number),
+            }
+        }
+        (long_fingerprint(&(rest, scene, wrong.0, pool)), after, pool)
+    }
+
+    /// A state after silent steps have led a node to `host`.
+    pub(super) fn with_host(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        node: u8,
+        host: u32,
+    ) -> AbstractState {
+        let mut after = state.clone();
+        if host != state.real.hosts[usize::from(node)] {
+            self.set_host(&mut after.real, node, host);
+            if self.real.asks_resurrection {
+                self.real.judge_resurrection(caches, &mut after.real);
+                after.real.violated = after.real.violated.with(state.real.violated);
+            }
+        }
+        after
+    }
+}

@@ -1,0 +1,249 @@
+//! The steps of the abstraction: each is a real step, with the real steps that it takes along.
+//!
+//! **A crashed node starts again at once.** Its disk is the same, and `losses.rs` lets it miss messages. A node that has
+//! lost its disk stays down, because the time of its start decides which sessions it refuses.
+
+use super::{AbstractState, Abstraction, cached};
+use crate::explore::Space as _;
+use crate::scenario::Fault;
+use crate::world::packed::PackedAction;
+use crate::world::packed::cache::{Caches, List};
+use crate::world::packed::parts::Letter;
+use crate::world::{Action, Kind, Violated};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::{NodeId, RequestId};
+use smallvec::SmallVec;
+
+/// Gets each successor of a state, with the real step that it is built around and whether it needs luck.
+pub(super) type Meet<'a> = dyn FnMut(Option<PackedAction>, bool, AbstractState) + 'a;
+
+pub(super) type Letters = SmallVec<[Letter; 8]>;
+type Actions = SmallVec<[PackedAction; 16]>;
+
+impl Abstraction {
+    pub(super) fn steps(&self, caches: &mut Caches, state: &AbstractState, meet: &mut Meet<'_>) {
+        let is_wanted = |after: &AbstractState| {
+            let scene = &self.real.parts.scenes[after.real.scene];
+            let reader = &scene.run.clients[self.model().plan().clients()];
+            self.reads_after_faults
+                || scene.spent.is_none()
+                || (reader.done == 0 && reader.waiting.is_none())
+        };
+        let meet: &mut Meet<'_> = &mut |lead, needs_luck, after| {
+            if is_wanted(&after) {
+                meet(lead, needs_luck, after);
+            }
+        };
+        let mut state = state.clone();
+        state.real.violated = Violated::default();
+        let state = &state;
+        for action in self.client_actions(caches, state) {
+            match action.kind {
+                Kind::FinalRead if self.reads_after_faults || self.spent(state).is_none() => {
+                    self.unblocked(caches, state, action, &state.real.network, meet);
+                }
+                Kind::FinalRead => {}
+                _ => self.run(caches, (state, false), action, meet),
+            }
+        }
+        for &letter in &state.real.network {
+            let facts = self.facts(caches, letter);
+            if self.host(state, letter.to()).up().is_some() && !self.is_owed(state, letter, facts) {
+                self.deliver(caches, state, letter, Kind::Deliver, meet);
+                if self.left(state)[Fault::Duplicate] > 0 {
+                    self.deliver(caches, state, letter, Kind::Duplicate, meet);
+                }
+            }
+        }
+        for node in self.nodes() {
+            for action in self.moves(caches, state, node) {
+                self.befall(caches, state, action, meet);
+            }
+        }
+        self.visible_merges(caches, state, meet);
+        self.rests_by_faults(caches, state, meet);
+    }
+
+    /// The actions of clients, as if the network were empty.
+    fn client_actions(&self, caches: &mut Caches, state: &AbstractState) -> Vec<PackedAction> {
+        let (scene, mut actions) = (&self.real.parts.scenes[state.real.scene], Vec::new());
+        let up = self.real.up(&state.real);
+        self.real.client_actions(caches, &state.real.without_network(), scene, up, &mut actions);
+        actions
+    }
+
+    /// All that can happen to a node by itself, whatever the budgets and the network allow. Retries are silent steps.
+    fn moves(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Actions {
+        self.closure_at(caches, state, node);
+        let ask = |caches: &mut Caches| -> List {
+            let (host, id) = (self.host(state, node), NodeId(node.into()));
+            let counts = |timer: &&Timer| match timer {
+                Timer::Retry(_) => false,
+                Timer::Exchange(_) => host.up().is_some_and(|node| node.is_refilling()),
+                _ => true,
+            };
+            let fire = |&timer: &Timer| Action::Fire { node: id, timer, premature: false };
+            let others = [
+                Some(if host.up().is_some() { Action::Crash(id) } else { Action::Recover(id) }),
+                host.disk().records().next().map(|_| Action::LoseDisk(id)),
+                host.disk().is_full.then_some(Action::MakeRoom(id)),
+                host.up().filter(|_| !host.disk().is_full).map(|_| Action::Fill(id)),
+            ];
+            let all =
+                host.timers.iter().filter(counts).map(fire).chain(others.into_iter().flatten());
+            caches.abstraction.actions.add(all.map(|action| self.real.pack_action(action)))
+        };
+        let host = state.real.hosts[usize::from(node)];
+        let list = cached(caches, |answers| &mut answers.moves, host.into(), ask);
+        let is_left =
+            |action: &PackedAction| action.kind.fault().is_none_or(|it| self.left(state)[it] > 0);
+        caches.abstraction.actions.get(list).iter().copied().filter(is_left).collect()
+    }
+
+    fn befall(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        meet: &mut Meet<'_>,
+    ) {
+        let timer = match self.real.parts.actions[action.number] {
+            Action::Fire { timer, .. } => timer,
+            Action::Crash(_) => return self.crash(caches, state, action, meet),
+            Action::LoseDisk(_) | Action::Fill(_) => {
+                let lossy = state.lossy.with_node(action.node);
+                return self.run(
+                    caches,
+                    (&AbstractState { lossy, ..state.clone() }, true),
+                    action,
+                    meet,
+                );
+            }
+            _ => return self.run(caches, (state, false), action, meet),
+        };
+        let is_up = |peer: NodeId| self.host(state, peer.0 as u8).up().is_some();
+        match timer {
+            Timer::Request(id) | Timer::Straggler(id) => {
+                self.time_out(caches, state, action, id, meet)
+            }
+            Timer::Exchange(peer) if is_up(peer) => {
+                self.refill(caches, state, action, peer.0 as u8, meet)
+            }
+            Timer::Handoff(home) if is_up(home) => {
+                match self.disks_are_sound(state) && self.only_sends(caches, state, action) {
+                    true => self.hand_off(caches, state, action, meet),
+                    false => self.run(caches, (state, false), action, meet),
+                }
+            }
+            Timer::Exchange(_) | Timer::Handoff(_) => {}
+            _ => self.run(caches, (state, false), action, meet),
+        }
+    }
+
+    /// A timeout: after the loss of all that could still answer the request, or as a fault.
+    fn time_out(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        id: RequestId,
+        meet: &mut Meet<'_>,
+    ) {
+        let mut in_flight = Letters::from_slice(&state.real.network);
+        in_flight.retain(|letter| self.facts(caches, *letter).request == Some(id));
+        let works = |node: u8| self.host(state, node).up().is_some_and(|node| node.is_pending(id));
+        let is_worked_on = self.host(state, action.node).up().is_some_and(|it| it.is_forwarded(id))
+            && self.nodes().any(|node| node != action.node && works(node));
+        if !is_worked_on {
+            self.unblocked(caches, state, action, &in_flight, meet);
+        }
+        if (is_worked_on || !in_flight.is_empty()) && self.left(state)[Fault::Timeout] > 0 {
+            let early = self.spend(caches, state, Fault::Timeout);
+            self.run(caches, (&early, true), action, meet);
+        }
+    }
+
+    /// An action after each way to clear the messages that hold it back.
+    pub(super) fn unblocked(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        letters: &[Letter],
+        meet: &mut Meet<'_>,
+    ) {
+        let mut cleared = Vec::new();
+        self.clear(caches, (state.clone(), false), letters, &mut cleared);
+        for (state, loses) in cleared {
+            self.run(caches, (&state, loses), action, meet);
+        }
+    }
+
+    /// An action, after the silent steps that make a difference to it. Each result comes with whether it took one.
+    pub(super) fn lazily(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        each: &mut dyn FnMut(&mut Caches, &AbstractState, AbstractState, bool),
+    ) {
+        for host in self.choices(caches, state, action) {
+            if host == state.real.hosts[usize::from(action.node)] {
+                let after = self.go(caches, state, action);
+                each(caches, state, after, false);
+            } else {
+                let before = self.with_host(caches, state, action.node, host);
+                let after = self.go(caches, &before, action);
+                each(caches, &before, after, true);
+            }
+        }
+    }
+
+    pub(super) fn run(
+        &self,
+        caches: &mut Caches,
+        (state, needs_luck): (&AbstractState, bool),
+        action: PackedAction,
+        meet: &mut Meet<'_>,
+    ) {
+        let needs_luck = needs_luck || action.kind.fault().is_some();
+        self.lazily(caches, state, action, &mut |caches, _, after, is_moved| {
+            meet(Some(action), needs_luck || is_moved, self.tidied(caches, after));
+        });
+    }
+
+    /// A crash and the next start. It is left out if it changes no node and no message: a loss can spend it later.
+    fn crash(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        meet: &mut Meet<'_>,
+    ) {
+        let (node, closure) = (action.node, self.closure_at(caches, state, action.node));
+        let recover = self.recovery(caches, node);
+        let mut started: SmallVec<[u32; 16]> = SmallVec::new();
+        for &host in &closure {
+            let before = self.with_host(caches, state, node, host);
+            let down = self.go(caches, &before, action);
+            let mut after = self.go(caches, &down, recover);
+            let new = after.real.hosts[usize::from(node)];
+            self.note_crashed(caches, node, down.real.hosts[usize::from(node)]);
+            let is_idle = closure.contains(&new) && after.real.network == state.real.network;
+            if !is_idle && !started.contains(&new) {
+                started.extend(self.closure_at(caches, &after, node));
+                after.lossy = after.lossy.with_node(node);
+                meet(Some(action), true, self.tidied(caches, after));
+            }
+        }
+    }
+
+    fn recovery(&self, caches: &mut Caches, node: u8) -> PackedAction {
+        let ask = |caches: &mut Caches| {
+            let action = self.real.pack_action(Action::Recover(NodeId(node.into())));
+            caches.abstraction.actions.add([action])
+        };
+        let list = cached(caches, |answers| &mut answers.moves, u128::from(node + 1) << 32, ask);
+        caches.abstraction.actions.get(list)[0]
+    }
+}

@@ -1,0 +1,149 @@
+//! A part of the cluster model in which a counterexample is found early. It only leaves out actions, so each of its runs is
+//! a run of the whole model. It can refute a property, and never show that one holds.
+
+use super::cache::Caches;
+use super::{Packed, PackedAction, PackedState};
+use crate::explore::{Agreement, Known, Marks, Space, cut_off_within};
+use crate::scenario::{FaultCounts, Property};
+use crate::world::state::is_cut_off;
+use crate::world::{Action, Kind, Violated};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::NodeId;
+
+/// The most states of a search for agreement. `converges` is not refuted where the search needs more.
+pub(crate) const MOST_STATES_AHEAD: usize = 20_000;
+
+/// The orders of steps that are tried, the fewest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Orders {
+    /// No anti-entropy. Answers arrive at once, and messages that cannot arrive are lost at once.
+    Prompt,
+    NoAntiEntropy,
+    All,
+}
+
+pub(crate) struct Narrowed<'a> {
+    pub(crate) whole: &'a Packed,
+    pub(crate) orders: Orders,
+    /// If there are some, clients ask only where they do in these actions.
+    pub(crate) calls: Option<&'a [Action]>,
+    /// The most faults, within those of the scenario.
+    pub(crate) faults: FaultCounts,
+}
+
+impl Narrowed<'_> {
+    fn offer(&self, caches: &mut Caches, state: &PackedState) -> Vec<PackedAction> {
+        let mut actions = Vec::with_capacity(32);
+        self.whole.offer(caches, state, &mut actions);
+        if self.orders == Orders::Prompt
+            && let Some(&action) = actions.iter().find(|action| self.is_prompt(state, **action))
+        {
+            return vec![action];
+        }
+        actions.retain(|action| self.is_kept(state, *action));
+        actions
+    }
+
+    fn is_prompt(&self, state: &PackedState, action: PackedAction) -> bool {
+        let envelope = || self.whole.envelope(action.number);
+        let far_side = self.whole.parts.scenes[state.scene].far_side;
+        match action.kind {
+            Kind::Deliver => envelope().message.is_answer(),
+            Kind::Lose => {
+                self.whole.up(state) >> action.node & 1 == 0
+                    || is_cut_off(far_side, envelope().from, envelope().to)
+            }
+            _ => false,
+        }
+    }
+
+    fn is_kept(&self, state: &PackedState, action: PackedAction) -> bool {
+        let parts = &self.whole.parts;
+        if let Some(fault) = action.kind.fault() {
+            return parts.scenes[state.scene].spent[fault] < self.faults[fault];
+        }
+        if Action::of_message(action.kind).is_some() {
+            return true;
+        }
+        match (&parts.actions[action.number], self.calls) {
+            (Action::Call { client, node, .. }, Some(calls)) => {
+                self.next_contact(state, calls, *client) == Some(*node)
+            }
+            (read @ Action::FinalRead { .. }, Some(calls)) => calls.contains(read),
+            (Action::Fire { timer: Timer::Exchange(_), .. }, _) if self.orders != Orders::All => {
+                let host = &parts.hosts[state.hosts[usize::from(action.node)]].host;
+                host.up().is_some_and(|node| node.is_refilling())
+            }
+            _ => true,
+        }
+    }
+
+    fn next_contact(&self, state: &PackedState, calls: &[Action], client: usize) -> Option<NodeId> {
+        let done =
+            |state: &PackedState| self.whole.parts.scenes[state.scene].run.clients[client].done;
+        let mut contacts = calls.iter().filter_map(|call| match call {
+            Action::Call { client: caller, node, .. } if *caller == client => Some(*node),
+            _ => None,
+        });
+        contacts.nth(usize::from(done(state) - done(&self.whole.initial)))
+    }
+}
+
+impl Space for Narrowed<'_> {
+    type State = PackedState;
+    type Action = PackedAction;
+
+    fn initial(&self) -> PackedState {
+        self.whole.initial()
+    }
+
+    fn fingerprint(&self, state: &PackedState) -> u128 {
+        state.fingerprint()
+    }
+
+    fn actions(&self, state: &PackedState) -> Vec<PackedAction> {
+        self.offer(&mut self.whole.caches.mine(), state)
+    }
+
+    fn step(&self, state: &PackedState, action: &PackedAction, marks: &mut Marks) -> PackedState {
+        self.whole.step(state, action, marks)
+    }
+
+    fn violated(&self, state: &PackedState) -> Violated {
+        self.whole.violated(state)
+    }
+
+    /// What can follow a state is asked of the whole model. `converges` is asked only where all scripts have ended.
+    fn violated_ahead(
+        &self,
+        state: &PackedState,
+        open: &[Property],
+        known: &mut Known,
+    ) -> Violated {
+        let mut violated = self.whole.violated_ahead(state, open, known);
+        let has_ended =
+            || state.network.is_empty() && self.whole.model.has_ended(&self.whole.unpack(state));
+        if open.contains(&Property::Converges) && has_ended() {
+            let is_cut_off = cut_off_within(self.whole, state, MOST_STATES_AHEAD).is_some();
+            violated.judge(Property::Converges, !is_cut_off);
+        }
+        violated
+    }
+
+    /// The graph of these steps says nothing about `converges`, so the engine must find no state cut off in it.
+    fn agreement(&self, _: &PackedState) -> Agreement {
+        Agreement::OnNothing
+    }
+
+    fn kind(&self, action: &PackedAction) -> u8 {
+        self.whole.kind(action)
+    }
+
+    fn bytes(&self) -> u64 {
+        self.whole.bytes()
+    }
+
+    fn spent(&self, state: &PackedState) -> FaultCounts {
+        self.whole.spent(state)
+    }
+}

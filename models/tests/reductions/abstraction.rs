@@ -1,0 +1,108 @@
+//! The abstraction allows all that the real cluster does. Verdicts are too coarse for most mistakes in it, because another run
+//! breaks the same property. So this compares what can be seen whenever no client waits.
+
+use super::{passes, random, world};
+use crate::is_whole;
+use dynamo_models::explore::{Crew, Marks, Space};
+use dynamo_models::scenario::{FaultCounts, Scenario};
+use dynamo_models::seal::fingerprint;
+use dynamo_models::world::{Abstraction, State};
+use dynamo_protocol::store::RecordKey;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// For each observation, the faults with which it is made.
+type Observed = BTreeMap<u64, BTreeSet<FaultCounts>>;
+
+/// Adds the copies and hints of all nodes, the clients' answers and memories, and what each put replaced.
+fn observe(observed: &mut Observed, state: &State) {
+    let (clients, ghost) = (&state.run.clients, &state.run.ghost);
+    if clients.iter().any(|client| client.waiting.is_some()) {
+        return;
+    }
+    let is_copy =
+        |(name, _): &(&RecordKey, _)| matches!(name, RecordKey::Object(_) | RecordKey::Hint { .. });
+    let copies =
+        state.nodes.iter().map(|host| Vec::from_iter(host.disk().records().filter(is_copy)));
+    let answers = Vec::from_iter(ghost.history.iter().flatten().map(|operation| operation.phase));
+    let replaced = Vec::from_iter(ghost.called.iter().map(|put| ghost.overwrote(put)));
+    let seen = fingerprint(&(Vec::from_iter(copies), clients, answers, replaced));
+    observed.entry(seen).or_default().insert(state.spent);
+}
+
+/// All states of a space; `None` if there are more than `most`.
+fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
+    let (mut all, mut seen, mut done) = (vec![space.initial()], HashSet::new(), 0);
+    while let Some(state) = all.get(done).cloned() {
+        space.successors(&state, &mut Marks::default(), &mut |_, after| {
+            all.extend(seen.insert(space.fingerprint(after)).then(|| after.clone()));
+        });
+        done += 1;
+        if all.len() > most {
+            return None;
+        }
+    }
+    Some(all)
+}
+
+/// Asserts that the abstraction misses no observation, and that the core meets its premises. `None` if the scenario has more
+/// than `most` states; otherwise the number of observations.
+fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
+    let [_, model] = passes(scenario);
+    let (whole, abstraction) = (model.packed(), Abstraction::of(&model).expect("it is covered"));
+    let (mut real, mut allowed) = (Observed::new(), Observed::new());
+    states(&whole, most)?.iter().for_each(|state| observe(&mut real, &whole.unpack(state)));
+    for state in states(&abstraction, usize::MAX)? {
+        abstraction.combinations(&state).iter().for_each(|state| observe(&mut allowed, state));
+    }
+    let is_allowed = |seen: &u64, spent: &FaultCounts| {
+        allowed.get(seen).is_some_and(|faults| faults.iter().any(|it| it.is_within(*spent)))
+    };
+    let missed =
+        real.iter().filter(|(seen, faults)| !faults.iter().all(|spent| is_allowed(seen, spent)));
+    assert_eq!(missed.count(), 0, "observations are missed in\n{}", scenario.to_toml());
+    assert_eq!(
+        abstraction.check_premises(Crew::new(None), &|| true),
+        Ok(()),
+        "{}",
+        scenario.to_toml()
+    );
+    Some(real.len())
+}
+
+/// These worlds show the mistakes of `mistakes/reductions.toml`.
+#[test]
+fn the_abstraction_misses_no_observation() {
+    let sloppy = "nodes=3 n=2 r=1 w=2 read-repair='off' anti-entropy='off'";
+    for (cluster, scripts, faults) in [
+        ("nodes=2 n=2 r=1 w=1", "put k@0|get k@1,put k@1", "drops=1"),
+        (
+            "nodes=2 n=2 r=2 w=2 versioning='last-writer-wins' anti-entropy='off'",
+            "put k@0|get k@1,put k@1",
+            "",
+        ),
+        ("nodes=3 n=3 r=2 w=1 read-repair='blocking' anti-entropy='off'", "put k@0|get k@1", ""),
+        ("nodes=2 n=2 r=2 w=1 anti-entropy='off'", "put k@0|get k@1", "disk-losses=1"),
+        (
+            "nodes=2 n=2 r=1 w=2 read-repair='blocking' anti-entropy='off'",
+            "put k@1,get k@1",
+            "drops=1",
+        ),
+        (sloppy, "put k@0,get k@0", "crashes=1"),
+        (sloppy, "put k@0,get k@2", "partitions=1"),
+        (sloppy, "put k@0,get k@0", "timeouts=1 duplicates=1"),
+        (sloppy, "put k@0", "drops=1 disk-losses=1"),
+        (sloppy, "put k@0,get k@1", "full-disks=1"),
+    ] {
+        let scenario = world(cluster, scripts, &format!("[faults]\n{}", faults.replace(' ', "\n")));
+        assert!(compare(&scenario, usize::MAX) > Some(5), "{cluster}: {scripts}");
+    }
+}
+
+#[test]
+fn the_abstraction_misses_no_observation_of_a_random_scenario() {
+    let (wanted, most) = if is_whole() { (300, 30_000) } else { (15, 4_000) };
+    let compared = (0..).filter_map(|seed| compare(&random::scenario(seed), most));
+    let observations: usize = compared.take(wanted).sum();
+    println!("{wanted} scenarios, {observations} observations");
+    assert!(observations > 5 * wanted);
+}

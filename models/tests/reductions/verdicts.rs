@@ -1,0 +1,199 @@
+//! The searches of a large scenario, applied to small ones, give the verdicts of the unreduced search.
+
+use super::{passes, random, world};
+use crate::{is_whole, museum, sampled, suite_up_to};
+use dynamo_models::check::{Decision, Method, Strategy, Verdict, decide};
+use dynamo_models::explore::{Exploration, Limits};
+use dynamo_models::scenario::{FaultCounts, Property, Scenario};
+use dynamo_models::trace::Trace;
+use dynamo_models::world::{Abstraction, Action, ClusterModel};
+use std::collections::BTreeSet;
+
+/// The most states of an unreduced search. Larger scenarios are not compared.
+fn most_states() -> u64 {
+    if is_whole() { 300_000 } else { 10_000 }
+}
+
+/// Decides as if the scenario were too large for the first stage.
+fn as_if_large(model: &ClusterModel, every_way: bool) -> Decision {
+    let mut scenario = model.scenario().clone();
+    scenario.reaches.clear();
+    let large = ClusterModel::new(&scenario).expect("a cluster").up_to_symmetry();
+    let large = if model.has_history() { large.with_history() } else { large };
+    let strategy = Strategy { limits: Limits::default(), every_way, first_states: 0 };
+    decide(&large, &Vec::from_iter(large.asked()), strategy, &mut |_| true)
+}
+
+/// How many scenarios were compared, and how many verdicts came from each search.
+#[derive(Debug, Default)]
+struct Compared {
+    scenarios: usize,
+    exhaustive: usize,
+    abstraction: usize,
+    narrowed: usize,
+}
+
+impl Compared {
+    fn compare(&mut self, name: &str, scenario: &Scenario, most_states: u64) {
+        if Abstraction::refusal(scenario).is_some() {
+            return;
+        }
+        let limits = Limits { states: Some(most_states), ..Limits::default() };
+        let mut unreduced = Vec::new();
+        for model in passes(scenario).into_iter().filter(|model| model.asked().next().is_some()) {
+            let asked = Vec::from_iter(model.asked());
+            let whole = model.clone().with_the_dead().search(&asked, limits, &mut |_| true);
+            if whole.hit_limit() {
+                return;
+            }
+            unreduced.push((model, whole));
+        }
+        for (model, whole) in unreduced {
+            let decision = as_if_large(&model, false);
+            for property in model.asked() {
+                let verdict = decision.verdict(property);
+                let expected = if whole.trace(property).is_some() { "refuted" } else { "holds" };
+                assert_eq!(verdict.name(), expected, "{name}, {property}:\n{}", scenario.to_toml());
+                if let Verdict::Refuted(run) = verdict {
+                    assert!(replays(&model, property, &run), "{name}, {property}: {run:?}");
+                }
+                match decision.method(property) {
+                    Some(Method::Abstraction) => self.abstraction += 1,
+                    Some(Method::Narrowed) => self.narrowed += 1,
+                    _ => self.exhaustive += 1,
+                }
+            }
+        }
+        self.scenarios += 1;
+    }
+}
+
+fn replays(model: &ClusterModel, property: Property, run: &[Action]) -> bool {
+    let step =
+        |state, action| model.actions(&state).contains(action).then(|| model.step(&state, action));
+    run.iter().try_fold(model.initial(), step).is_some()
+        && Trace::new(model, Some(property), run).refutes()
+}
+
+#[test]
+fn no_verdict_of_the_suite_differs() {
+    let mut compared = Compared::default();
+    suite_up_to(most_states())
+        .iter()
+        .for_each(|(name, scenario)| compared.compare(name, scenario, most_states()));
+    println!("suite: {compared:?}");
+    assert!(compared.abstraction > 100 && compared.narrowed > 10, "{compared:?}");
+}
+
+#[test]
+fn no_verdict_of_the_museum_differs() {
+    let mut compared = Compared::default();
+    for exhibit in museum::short() {
+        let name = exhibit.bug;
+        compared.compare(&name, &exhibit.broken, most_states());
+        compared.compare(&name, &exhibit.safe, most_states());
+    }
+    println!("museum: {compared:?}");
+    assert!(compared.abstraction > 5 && compared.narrowed > 5, "{compared:?}");
+}
+
+#[test]
+fn no_verdict_of_a_random_scenario_differs() {
+    let (mut compared, mut seed) = (Compared::default(), 0);
+    while compared.scenarios < if is_whole() { 500 } else { 25 } {
+        compared.compare(
+            &format!("seed {seed}"),
+            &random::scenario(seed),
+            most_states().min(40_000),
+        );
+        seed += 1;
+    }
+    println!("{seed} seeds: {compared:?}");
+    assert!(compared.abstraction > 5 * compared.scenarios && compared.narrowed > 0, "{compared:?}");
+}
+
+/// For each property, the minimal sets of faults among its counterexamples.
+fn ways(found: &Exploration<Action>) -> BTreeSet<(Property, FaultCounts)> {
+    let spent = |run: &[Action]| run.iter().filter_map(Action::fault).map(|it| (it, 1)).collect();
+    let all: BTreeSet<(Property, FaultCounts)> =
+        found.refuted.iter().map(|(property, run)| (*property, spent(run))).collect();
+    let is_minimal = |way: &&(Property, FaultCounts)| {
+        !all.iter().any(|less| less != *way && less.0 == way.0 && less.1.is_within(way.1))
+    };
+    all.iter().filter(is_minimal).copied().collect()
+}
+
+#[test]
+fn the_minimal_sets_of_faults_do_not_differ() {
+    let faults = "[faults]\ncrashes=1\ndrops=1\ntimeouts=1\ndisk-losses=1\npartitions=1\ntotal=1";
+    let worlds = [
+        ("nodes=2 n=2 r=1 w=2 anti-entropy='off'", "put k@0,get k@1"),
+        ("nodes=3 n=2 r=1 w=2 anti-entropy='off' read-repair='off'", "put k@0"),
+        ("nodes=2 n=2 r=2 w=1", "put k@0"),
+    ];
+    let mut sets = 0;
+    for (cluster, scripts) in worlds {
+        let [model, _] = passes(&world(cluster, scripts, faults));
+        let whole =
+            model.search_frontier(&Vec::from_iter(model.asked()), Limits::default(), &mut |_| true);
+        assert_eq!(ways(&as_if_large(&model, true).exploration), ways(&whole), "{cluster}");
+        sets += ways(&whole).len();
+    }
+    assert!(sets >= 10, "{sets}");
+}
+
+/// The canaries of the premises: with these bugs repair does more than merge, and no `holds` may come from the abstraction.
+#[test]
+fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
+    let mut refused = BTreeSet::new();
+    for exhibit in museum::short() {
+        let name = exhibit.bug;
+        let scenario =
+            Scenario { expect: vec![(Property::NoFalseFailure, None)], ..exhibit.broken };
+        let [model, _] = passes(&scenario);
+        let limits = Limits { states: Some(most_states()), ..Limits::default() };
+        if Abstraction::refusal(&scenario).is_some()
+            || model.search(&[], limits, &mut |_| true).hit_limit()
+        {
+            continue;
+        }
+        let decision = as_if_large(&model, false);
+        if let Some(why) =
+            decision.no_abstraction.as_ref().filter(|why| why.contains("more than merge"))
+        {
+            println!("{name}: {why}");
+            assert_ne!(decision.method(Property::NoFalseFailure), Some(Method::Abstraction));
+            refused.insert(name);
+        }
+    }
+    assert!(refused.len() >= 2, "{refused:?}");
+}
+
+#[test]
+fn ordinary_scenarios_get_all_their_verdicts() {
+    let scenarios = [
+        ("slow-node", "read-your-writes regular linearizable"),
+        ("repeated-message", ""),
+        ("client-retries", "linearizable"),
+        ("split-network", "regular linearizable"),
+    ];
+    for (name, refuted) in sampled(scenarios, 2) {
+        let file = format!("{}/models/ordinary/{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        for model in passes(&Scenario::load(file).expect("a scenario")) {
+            let limits = Limits { states: Some(1_000_000), ..Limits::default() };
+            let decision =
+                decide(&model, &Vec::from_iter(model.asked()), limits.into(), &mut |_| true);
+            for property in model.asked() {
+                match decision.verdict(property) {
+                    Verdict::Refuted(run) => assert!(
+                        refuted.contains(property.name()) && replays(&model, property, &run)
+                    ),
+                    verdict => assert!(
+                        verdict == Verdict::Holds && !refuted.contains(property.name()),
+                        "{name}: {property}"
+                    ),
+                }
+            }
+        }
+    }
+}
