@@ -165,9 +165,10 @@ fn check_in_stages(
 ) -> Result<Report, CheckError> {
     let (began, models) = (Instant::now(), models(scenario, how)?);
     let asked = models.each_ref().map(|model| Vec::from_iter(model.asked()));
+    let strategy = Strategy::of(scenario, how.limits);
     let mut passes = [0, 1].map(|pass| {
         let (model, asked) = (&models[pass], &asked[pass]);
-        (!asked.is_empty()).then(|| Pass::new(model, asked, how.limits.into(), engine, began))
+        (!asked.is_empty()).then(|| Pass::new(model, asked, strategy, engine, began))
     });
     let stages = if how.reductions.is_on() { STAGES } else { &[Stage::Last] };
     let report_of = |passes: &[Option<Pass<'_>>; 2]| {

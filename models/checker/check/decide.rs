@@ -16,7 +16,7 @@ use super::engine::Engine;
 use super::pass::{Pass, STAGES};
 use crate::clock::Instant;
 use crate::explore::{Exploration, Limits, Progress};
-use crate::scenario::Property;
+use crate::scenario::{Property, Scenario};
 use crate::world::{Action, ClusterModel};
 
 /// The search that gave a verdict.
@@ -50,6 +50,18 @@ pub struct Strategy {
     pub every_way: bool,
     /// The states of the whole model that are explored first.
     pub first_states: u64,
+}
+
+impl Strategy {
+    /// With anti-entropy the whole model is seldom small, so the first stage is shorter. It stays long for a scenario that
+    /// expects verdicts: that is a test of the core, and should rest on no premise.
+    pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
+        let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
+        match scenario.cluster.anti_entropy && !is_test {
+            true => Strategy { first_states: 50_000, ..limits.into() },
+            false => limits.into(),
+        }
+    }
 }
 
 impl From<Limits> for Strategy {
