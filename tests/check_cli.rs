@@ -290,3 +290,22 @@ fn many_scenarios_are_summed_up() {
     assert_eq!(code, Some(1), "{stderr}");
     assert!(stdout.starts_with("NOT AS EXPECTED in 1 of 2 scenarios."), "{stdout}");
 }
+
+#[test]
+fn each_verdict_of_a_large_scenario_names_its_search() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/models/ordinary/client-retries.toml");
+    let (code, printed, _) = run(&[file, "--json"]);
+    assert_eq!(code, Some(0));
+    let report: Value = serde_json::from_str(&printed).expect("one object");
+    let properties = report["properties"].as_array().expect("a list");
+    let of = |name: &str| properties.iter().find(|it| it["name"] == name).expect("it is asked");
+    assert_eq!(of("converges")["method"], "abstraction");
+    assert_eq!(of("linearizable")["method"], "narrowed");
+    assert_eq!(of("linearizable")["shortest"], false);
+
+    let (_, printed, early) = run(&[file]);
+    assert!(early.contains("converges holds, in the abstraction"), "{early}");
+    assert!(
+        printed.contains("Holds, in an abstraction") && printed.contains("a shorter run may exist")
+    );
+}

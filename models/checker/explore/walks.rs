@@ -1,7 +1,7 @@
 //! Seeded random walks. They find a long counterexample sooner than a breadth-first search, and never show that a property
 //! holds. Each walk favours other kinds of action, as in swarm testing.
 
-use super::{Exploration, Known, Limits, Marks, Progress, Space, Stopped};
+use super::{Exploration, KINDS, Known, Limits, Marks, Progress, Space, Stopped};
 use crate::clock::Instant;
 use crate::scenario::Property;
 use crate::seal::fingerprint;
@@ -24,8 +24,9 @@ pub(crate) fn explore_walks<S: Space>(
     known.keep_to(limits, began);
     for seed in 0_u64.. {
         let (mut state, mut walk) = (space.initial(), Vec::new());
+        let weights = std::array::from_fn(|kind| 1 << (2 * (fingerprint(&(seed, kind as u8)) % 4)));
         loop {
-            let next = choose(space, &state, (seed, walk.len() as u64));
+            let next = choose(space, &state, &weights, (seed, walk.len() as u64));
             let mut violated = space.violated(&state);
             if next.is_none() {
                 violated = violated.with(space.violated_ahead(&state, &open, &mut known));
@@ -54,8 +55,13 @@ pub(crate) fn explore_walks<S: Space>(
 }
 
 /// The next action of a walk; `None` at its end.
-fn choose<S: Space>(space: &S, state: &S::State, (seed, step): (u64, u64)) -> Option<S::Action> {
-    let weight = |action: &S::Action| 1_u64 << (2 * (fingerprint(&(seed, space.kind(action))) % 4));
+fn choose<S: Space>(
+    space: &S,
+    state: &S::State,
+    weights: &[u64; KINDS],
+    (seed, step): (u64, u64),
+) -> Option<S::Action> {
+    let weight = |action: &S::Action| weights[usize::from(space.kind(action))];
     let actions = if step < LONGEST { space.actions(state) } else { Vec::new() };
     let mut left = fingerprint(&(seed, step)).checked_rem(actions.iter().map(weight).sum())?;
     actions.into_iter().find(|action| {
