@@ -87,6 +87,8 @@ fn the_abstraction_misses_no_observation() {
             "put k@1,get k@1",
             "drops=1",
         ),
+        ("nodes=2 n=1 r=1 w=1 versioning='last-writer-wins'", "put k@1|put k@0", ""),
+        ("nodes=2 n=1 r=1 w=1", "get k@1,put k@1,put k@0,get k@1", "timeouts=1 disk-losses=1"),
         (sloppy, "put k@0,get k@0", "crashes=1"),
         (sloppy, "put k@0,get k@2", "partitions=1"),
         (sloppy, "put k@0,get k@0", "timeouts=1 duplicates=1"),
