@@ -136,6 +136,28 @@ fn a_file_gives_the_same_result_as_its_name() {
 }
 
 #[test]
+fn a_saved_table_gives_the_same_result_as_its_samples_alone() {
+    let folder = tempfile::tempdir().unwrap();
+    let legs = ["w", "a", "r", "s"].map(|leg| format!("{leg} = {{ empirical = \"m.csv\" }}\n"));
+    fs::write(folder.path().join("own.toml"), legs.concat()).unwrap();
+    let found = |measured: &str| {
+        fs::write(folder.path().join("m.csv"), measured).unwrap();
+        text_in(folder.path(), "--distribution own.toml --samples 2000")
+    };
+    let plain = found("4\n0.5\n30\n");
+    assert_ne!(found("4\n0.5\n30\n34.5\n"), plain, "one more sample shows");
+    let table = "Sent,Latency,Status\n901,4,200\n902,0.5,200\n903,30,200\n";
+    for saved in [
+        "\u{feff}4\n0.5\n30\n".to_string(),
+        table.to_string(),
+        format!("# Saved by the probe\n# Region: north\n{table}"),
+        format!("Latency in May,,\n,,\n{table},,\nTotal,34.5,\n"),
+    ] {
+        assert_eq!(found(&saved), plain, "{saved}");
+    }
+}
+
+#[test]
 fn the_table_has_the_papers_values_beside_ours() {
     let table = text("--table --samples 20000");
     let rows: Vec<_> = table.lines().filter(|line| line.contains("lnkd-disk")).collect();
@@ -197,6 +219,7 @@ fn damaged_files_are_refused_with_the_line() {
         ("s = { empirical = \"m.txt\" }", "1\n\n-2\n", "m.txt, line 3: \"-2\" is not a delay"),
         ("s = { empirical = \"m.txt\" }", "inf", "m.txt, line 1: \"inf\" is not a delay"),
         ("s = { empirical = \"m.txt\" }", "\n", "m.txt has 0 delays"),
+        ("s = { empirical = \"m.txt\" }", "4,125\n8,000", "line 1: \"4,125\" is ambiguous"),
         ("s = { empirical = \"n.txt\" }", "", "cannot read n.txt"),
     ] {
         fs::write(folder.path().join("own.toml"), format!("{whole}{file}\n")).unwrap();

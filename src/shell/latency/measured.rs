@@ -1,32 +1,24 @@
 //! Measured delays, as programs and spreadsheets save them: one a line, or a column of a table.
 
+use super::heading::Layout;
+use super::number::{Marks, Number};
+use super::rows::{Row, rows};
 use crate::text;
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 /// The largest file of measured delays.
 const MAX_BYTES: u64 = 256 << 20;
 
-/// Names that a column of delays may have, and others may not.
-const NAMES: [&str; 5] = ["latency", "delay", "duration", "elapsed", "response time"];
-
-/// The units by their names, and how many milliseconds each has.
-const UNITS: [(&[&str], f64); 4] = [
-    (&["ns", "nanos", "nanosecond", "nanoseconds"], 1e-6),
-    (&["us", "µs", "μs", "micros", "microsecond", "microseconds"], 1e-3),
-    (&["ms", "msec", "millis", "millisecond", "milliseconds"], 1.0),
-    (&["s", "sec", "secs", "second", "seconds"], 1e3),
-];
-
-/// The milliseconds of a unit.
-fn unit(name: &str) -> Option<f64> {
-    UNITS.iter().find(|(names, _)| names.contains(&name)).map(|(_, unit)| *unit)
-}
+/// Labels of rows that summarise other rows, with spaces between them.
+const SUMMARIES: &str = "total totals subtotal sum summe gesamt overall average avg mean median min minimum max \
+                         maximum count stdev stddev p50 p75 p90 p95 p99 p99.9 p999";
 
 /// The delays in a file, in milliseconds. `FILE#COLUMN` names the column of a table.
 ///
 /// # Errors
-/// The file has no delays, or it is unclear which column has them.
+/// The file has no delays, or it is unclear which column has them or what a number means.
 pub(super) fn read(path: &Path) -> Result<Vec<f64>> {
     let name = path.to_string_lossy();
     let (file, column) = match name.rsplit_once('#') {
@@ -37,100 +29,107 @@ pub(super) fn read(path: &Path) -> Result<Vec<f64>> {
         .map_err(|error| anyhow!("{}{error}", file.display()))
 }
 
+/// A cell of the column of delays.
+struct Sample<'a> {
+    line: usize,
+    cell: &'a str,
+    number: Option<Number>,
+    /// The word of its row that is among [`SUMMARIES`].
+    label: Option<&'static str>,
+    /// Whether its row has fewer cells than the row of the sample before.
+    is_sparse: bool,
+}
+
 /// Errors go on after the name of the file.
 fn parse(text: &str, column: Option<&str>) -> Result<Vec<f64>> {
-    let mut lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()).peekable();
-    let (_, first) = lines.peek().context(" has 0 delays")?;
-    let gap = [';', '\t', ','].into_iter().find(|gap| first.contains(*gap));
-    // `2,5` alone on a line is a number with a decimal comma.
-    let is_number = |cell: &str| number(cell, 1.0).is_some();
-    let gap = gap.filter(|_| !is_number(first));
-    let cells = |line: &str| cells(line, gap);
-    let heading = cells(first);
-    // One word alone is no heading, but a mistake.
-    let has_heading = lines.clone().count() > 1 && !heading.iter().any(|cell| is_number(cell));
-    let (place, unit) = match has_heading {
-        true => {
-            let place = choose(&heading, column)?;
-            lines.next();
-            (place, unit_of(&heading[place]))
-        }
-        false => {
-            ensure!(
-                gap.is_none() && column.is_none(),
-                " has several columns and no heading; keep the column of delays, or write a heading above it"
-            );
-            (0, 1.0)
-        }
-    };
-    let value = |(line, text): (usize, &str)| {
-        let cells = cells(text);
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    let mut samples = samples(&text, &Layout::of(&text, column)?)?;
+    drop_summaries(&mut samples);
+    ensure!(!samples.is_empty(), " has 0 delays");
+    let mut marks = Marks::default();
+    for sample in &samples {
+        sample.number.into_iter().for_each(|number| marks.learn(sample.cell, number));
+    }
+    samples.iter().map(|sample| delay(sample, &marks)).collect()
+}
+
+fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, marks: &Marks) -> Result<f64> {
+    let number = number.with_context(|| {
+        format!(", line {line}: {cell:?} is not a delay; use milliseconds, 0 or more, or a unit as in 2.5s")
+    })?;
+    marks.resolve(cell, number).with_context(|| {
+        let digits = cell.trim_end_matches(char::is_alphabetic).trim();
+        let (whole, fraction) = digits.split_once([',', '.']).unwrap_or((digits, ""));
+        let small = format!("{whole}.{fraction}");
+        let small = small.trim_end_matches('0').trim_end_matches('.');
+        format!(
+            ", line {line}: {cell:?} is ambiguous, it may be {small} or {whole}{fraction}; write all delays with a \
+             decimal point and no mark between thousands"
+        )
+    })
+}
+
+/// The cells below the heading, without comments and repeated headings.
+fn samples<'a>(text: &'a str, layout: &Layout<'_>) -> Result<Vec<Sample<'a>>> {
+    let is_data =
+        |row: &Row<'_>| row.line > layout.end && !row.is_comment && row.cells != layout.heading;
+    let (mut samples, mut filled) = (Vec::new(), 0);
+    for row in rows(text, layout.separator).filter(is_data) {
+        let (line, cell) = (row.line, row.cell(layout.column));
         ensure!(
-            cells.len() <= heading.len(),
+            row.cells.len() <= layout.heading.len().max(1),
             ", line {line}: there are more cells than headings; put quotes around a cell with a comma"
         );
-        let cell = cells.get(place).map_or("", String::as_str);
-        number(cell, unit).with_context(|| {
-            format!(", line {line}: {cell:?} is not a delay; use milliseconds, 0 or more, or a unit as in 2.5s")
-        })
-    };
-    lines.map(value).collect()
-}
-
-/// The cells of a line. Between quotes the separator is part of a cell.
-fn cells(line: &str, gap: Option<char>) -> Vec<String> {
-    let mut is_quoted = false;
-    let parts = line.split(|c| {
-        is_quoted ^= c == '"';
-        Some(c) == gap && !is_quoted
-    });
-    parts.map(|cell| cell.trim().trim_matches('"').trim().to_string()).collect()
-}
-
-/// The column of delays: the one that is named, the only one, or the only one with a usual name.
-fn choose(heading: &[String], column: Option<&str>) -> Result<usize> {
-    let has = |place: &usize| {
-        let name = heading[*place].to_lowercase();
-        match column {
-            Some(column) => name == column.to_lowercase(),
-            None => {
-                heading.len() == 1
-                    || NAMES.iter().any(|usual| name.replace('_', " ").contains(usual))
-            }
+        let label = row.cells.iter().find_map(|cell| label(cell));
+        let (number, is_sparse) = (Number::of(cell, layout.unit), row.filled() < filled);
+        if label.is_none() {
+            filled = row.filled();
         }
-    };
-    let fit: Vec<usize> = (0..heading.len()).filter(has).collect();
-    match fit[..] {
-        [place] => Ok(place),
-        _ => {
-            let names = heading.join(", ");
-            bail!(
-                " has the columns {names}; name the one with delays, as in \"FILE#{}\"",
-                heading[0]
-            )
-        }
+        samples.push(Sample { line, cell, number, label, is_sparse });
     }
+    Ok(samples)
 }
 
-/// The unit in a heading such as `latency (s)` or `delay_us`: milliseconds if it has none.
-fn unit_of(heading: &str) -> f64 {
-    let mut words = heading.split(|c: char| !c.is_alphabetic() && c != 'µ');
-    let last = words.rfind(|word| !word.is_empty()).unwrap_or_default();
-    unit(&last.to_lowercase()).unwrap_or(1.0)
+/// The word of a cell such as `Total`, `Grand total:` or `Mean: 2.5`. A host `max-1` has none.
+fn label(cell: &str) -> Option<&'static str> {
+    if !cell.starts_with(char::is_alphabetic) {
+        return None;
+    }
+    let mut words = cell.split([' ', ':', '=']).take(2);
+    words.find_map(|word| SUMMARIES.split(' ').find(|label| label.eq_ignore_ascii_case(word)))
 }
 
-/// A delay such as `2.5`, `2,5` or `300 us`, in milliseconds. A bare number has the `usual` unit.
-fn number(cell: &str, usual: f64) -> Option<f64> {
-    let digits = cell.trim_end_matches(char::is_alphabetic);
-    let name = &cell[digits.len()..];
-    let unit = match name {
-        "" => usual,
-        name => unit(name)?,
-    };
-    // `1,234.5` could be read in two ways.
-    let is_clear = !(digits.contains(',') && digits.contains('.'));
-    let value: f64 = digits.trim().replacen(',', ".", 1).parse().ok().filter(|_| is_clear)?;
-    Some(value * unit).filter(|value| (0.0..f64::INFINITY).contains(value))
+/// Drops totals and other summaries. A label alone does not make one: `count` may be the name of a request.
+fn drop_summaries(samples: &mut Vec<Sample<'_>>) {
+    let body = samples.iter().rposition(|sample| sample.label.is_none()).map_or(0, |last| last + 1);
+    let (mut names, mut place) = (BTreeSet::new(), 0);
+    // The sums of all samples, and of those since the last summary.
+    let (mut total, mut subtotal, mut count) = (0.0, 0.0, 0);
+    let (mut least, mut most) = (f64::INFINITY, 0.0_f64);
+    samples.retain(|sample| {
+        place += 1;
+        let value = sample.number.and_then(|it| it.with_point.or(it.with_comma));
+        let equals = |sum: f64| value.is_some_and(|value| (value - sum).abs() <= sum * 1e-3);
+        let is_sum = count > 1 && (equals(total) || equals(subtotal));
+        let is_summary = match sample.label {
+            Some(label) if names.contains(label) => false,
+            Some(_) if sample.is_sparse || value.is_none() => true,
+            Some("min" | "minimum") => count > 1 && equals(least),
+            Some("max" | "maximum") => count > 1 && equals(most),
+            Some("count") => count > 1 && equals(f64::from(count)),
+            Some(_) => is_sum || (body > 0 && place > body),
+            None => sample.is_sparse && is_sum,
+        };
+        if is_summary {
+            subtotal = 0.0;
+        } else {
+            names.extend(sample.label);
+            let value = value.unwrap_or_default();
+            (total, subtotal, count) = (total + value, subtotal + value, count + 1);
+            (least, most) = (least.min(value), most.max(value));
+        }
+        !is_summary
+    });
 }
 
 #[cfg(test)]
@@ -141,21 +140,94 @@ mod tests {
     fn tables_and_units_are_read() {
         for (text, column, expected) in [
             ("2.5\n\n3.1\n", None, [2.5, 3.1]),
+            ("2.5\r3.1\r", None, [2.5, 3.1]),
             ("2,5\n3,1\n", None, [2.5, 3.1]),
             ("latency (s)\n0.5\n1\n", None, [500.0, 1000.0]),
+            ("Latency, s\n0,5\n1,5\n", None, [500.0, 1500.0]),
+            ("# latency in seconds\n0.5\n1\n", None, [500.0, 1000.0]),
+            ("# one probe every 5 s\n0.5\n1\n", None, [0.5, 1.0]),
+            ("Probe 7\n\nrtt\n(s)\n0.5\n1\nTotal: 1.5\n", None, [500.0, 1000.0]),
             ("250 us\n3ms\n", None, [0.25, 3.0]),
             ("start,Latency,code\n17,2.5,200\n18,3.1,200\n", None, [2.5, 3.1]),
+            ("# start,latency\n17,2.5\n18,3.1\n", None, [2.5, 3.1]),
+            ("#,latency\n#1,2.5\n#2,3.1\n", None, [2.5, 3.1]),
             ("a;b\n1;2,5\n2;3,1\n", Some("b"), [2.5, 3.1]),
+            ("a,delay\n,s\nx,2\ny,3\n", None, [2000.0, 3000.0]),
+            ("a,delay\n\"x,\n\"\"y\"\"\",2\n5\" disk,3\n", None, [2.0, 3.0]),
             ("a,\"Latency (seconds)\"\n1,\"2,5\"\n2,3\n", None, [2500.0, 3000.0]),
         ] {
             assert_eq!(parse(text, column).expect(text), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn rows_around_the_samples_are_left_out() {
+        let heading = "node,latency,zone\n";
+        for (above, between, below) in [
+            ("# Saved on Monday, \"early\n// by a probe; twice\n", "# a pause\n", "# the end"),
+            ("Latency of March,,\n,,\n", ",,\n", ",,\n,,\n"),
+            ("Latency of March\nSamples,3\n\n", "\n", ""),
+            ("```csv\nsep=,\nWhere,What,\n", heading, "```\n"),
+            ("", "", "Total,13,\n"),
+            ("", "", ",13,\n"),
+            ("", "", "Min,2,all\nCount,3,all\np99,6.9,all\n"),
+            ("", "Subtotal,6,east\n", "Grand total:,13,all\nMean,4.3,all\nMax,7,all\n"),
+        ] {
+            let text = format!("{above}{heading}a,2,east\nb,4,east\n{between}c,7,west\n{below}");
+            for text in [text.replace(',', ";"), text.replace(',', "\t"), text] {
+                for column in [None, Some("Latency")] {
+                    assert_eq!(parse(&text, column).expect(&text), [2.0, 4.0, 7.0], "{text}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn samples_that_resemble_summaries_are_kept() {
+        for text in [
+            "1\n2\n3\n",
+            "host,delay\na,1\nb,2\nmax-1,3\n",
+            "user,delay\nAda,1\nBo,2\nMax,3\n",
+            "request,delay\nget,1\nput,2\ncount,3\n",
+            "request,delay\ncount,1\nget,2\ncount,3\n",
+            "request,delay\nsum,1\nsum,2\nsum,3\n",
+        ] {
+            assert_eq!(parse(text, None).expect(text), [1.0, 2.0, 3.0], "{text}");
+        }
+    }
+
+    #[test]
+    fn the_other_numbers_of_the_column_decide_what_a_mark_means() {
+        for (text, expected) in [
+            ("1.250\n3\n", [1.25, 3.0]),
+            ("1,250\n0,500\n", [1.25, 0.5]),
+            ("1,250\n2,000.5\n", [1250.0, 2000.5]),
+            ("1.250,5\n1\u{a0}250,5\n", [1250.5, 1250.5]),
+        ] {
+            assert_eq!(parse(text, None).expect(text), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn unclear_files_are_refused_with_the_cause() {
         for (text, problem) in [
             ("a,b\n1,2\n", " has the columns a, b; name the one with delays"),
+            ("Report,\na,b\n1,2\n", " has the columns a, b; name the one with delays"),
             ("1;2\n3;4\n", " has several columns and no heading"),
             ("a,delay\n1,2,5\n2,3\n", ", line 2: there are more cells than headings"),
-            ("delay\n1,234.5\n2\n", ", line 2: \"1,234.5\" is not a delay"),
+            ("1,2,3\na,delay,b\n4,5,6\n", ", line 1: a delay stands above the heading of line 2"),
+            ("7\n3,750\n", ", line 2: \"3,750\" is ambiguous, it may be 3.75 or 3750;"),
+            ("delay\n3,000 ms\n2.5\n", ", line 2: \"3,000 ms\" is ambiguous, it may be 3 or 3000;"),
+            ("a,delay\nx,\"3,750\"\n", ", line 2: \"3,750\" is ambiguous"),
+            ("2,5\n3.750\n", ", line 2: \"3.750\" is ambiguous"),
+            ("2\n3\n1,23.5\n", ", line 3: \"1,23.5\" is not a delay"),
+            ("id,ms\n1,5\n2,7\n", " has the columns id, ms;"),
+            ("a,delay\nx,n/a\ny,2\n", ", line 2: \"n/a\" is not a delay"),
+            ("1\n#N/A\n", ", line 2: \"#N/A\" is not a delay"),
+            ("timeout\n2\n", ", line 1: \"timeout\" is not a delay"),
             ("2.5\n-1\n", ", line 2: \"-1\" is not a delay"),
+            ("# nothing yet\n", " has 0 delays"),
+            ("a,delay\n", " has 0 delays"),
             ("", " has 0 delays"),
         ] {
             let error = parse(text, None).expect_err(text).to_string();

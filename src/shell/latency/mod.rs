@@ -2,9 +2,12 @@
 //! `dynamo pbs`, `dynamo simulate` and `[faults]` of a node use them.
 
 mod delay;
+mod heading;
 pub mod math;
 mod measured;
+mod number;
 mod random;
+mod rows;
 
 pub use delay::{Delay, Delay as Spec, Draws, Part};
 pub use random::{LANES, stream, uniform};

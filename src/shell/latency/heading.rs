@@ -1,0 +1,163 @@
+//! Finds the separator, the heading and the column of delays in the first rows of a table.
+
+use super::number::{is_number, unit};
+use super::rows::{Row, rows};
+use anyhow::{Result, bail};
+
+/// The heading is among this many rows at the start.
+const FIRST_ROWS: usize = 200;
+
+/// Names that a column of delays may have, and others may not.
+const NAMES: [&str; 5] = ["latency", "delay", "duration", "elapsed", "response time"];
+
+/// Words that stand for a failed measurement. They are not titles.
+const FAILURES: [&str; 7] = ["n/a", "na", "null", "none", "timeout", "error", "failed"];
+
+/// Where the delays of a table are.
+#[derive(Debug)]
+pub(super) struct Layout<'a> {
+    pub(super) separator: Option<char>,
+    /// Empty if the file has none.
+    pub(super) heading: Vec<&'a str>,
+    pub(super) column: usize,
+    /// The milliseconds of a bare number.
+    pub(super) unit: f64,
+    /// The last line of titles, heading and units.
+    pub(super) end: usize,
+}
+
+impl<'a> Layout<'a> {
+    /// Errors go on after the name of the file.
+    pub(super) fn of(text: &'a str, name: Option<&str>) -> Result<Layout<'a>> {
+        let separator = separator(text);
+        let first: Vec<Row<'a>> = rows(text, separator).take(FIRST_ROWS).collect();
+        if matches!(&first[..], [row] if is_named(row.cell(0), name) && !has_number(row)) {
+            bail!(" has 0 delays, only a heading");
+        }
+        let heading = match separator {
+            Some(_) => heading_of_table(&first, name),
+            None => heading_of_list(&first),
+        };
+        let Some(heading) = heading else {
+            if separator.is_some() {
+                bail!(
+                    " has several columns and no heading; keep the column of delays, or write a heading above it"
+                );
+            }
+            if let Some(name) = name.filter(|_| !first.is_empty()) {
+                bail!(" has no heading, so no column is named {name}; leave out \"#{name}\"");
+            }
+            return Ok(Layout { separator, heading: vec![], column: 0, unit: 1.0, end: 0 });
+        };
+        let column = choose(&heading.cells, name)?;
+        let mut above = first.iter().take_while(|row| row.line < heading.line);
+        if let Some(row) = above.find(|row| is_sample(row, heading, column)) {
+            bail!(
+                ", line {}: a delay stands above the heading of line {}; move the heading to the top",
+                row.line,
+                heading.line
+            );
+        }
+        let below = first.iter().find(|row| row.line > heading.line && !row.is_comment);
+        let units = below.filter(|row| is_units(row, column));
+        let unit = units.into_iter().chain([heading]).find_map(|row| unit_of(row.cell(column)));
+        let (unit, end) = (unit.unwrap_or(1.0), units.unwrap_or(heading).line);
+        Ok(Layout { separator, heading: heading.cells.clone(), column, unit, end })
+    }
+}
+
+fn has_number(row: &Row<'_>) -> bool {
+    row.cells.iter().any(|cell| is_number(cell))
+}
+
+/// The first separator that splits at least half of the rows with numbers.
+fn separator(text: &str) -> Option<char> {
+    let first = |separator| rows(text, separator).filter(|row| !row.is_comment).take(FIRST_ROWS);
+    let splits = |separator: &char| {
+        let numeric: Vec<_> = first(Some(*separator)).filter(has_number).collect();
+        let split = numeric.iter().filter(|row| row.cells.len() > 1).count();
+        split > 0 && 2 * split >= numeric.len()
+    };
+    // `2,5` alone on a line has a decimal comma, unless the line above names two columns.
+    let lines: Vec<Row<'_>> = first(None).collect();
+    let is_list = lines.iter().position(has_number).is_some_and(|place| {
+        let above = place.checked_sub(1).and_then(|above| lines[above].cell(0).split_once(','));
+        above.is_none_or(|(name, rest)| is_named(name, None) && unit(rest.trim()).is_some())
+    });
+    [';', '\t', ','].into_iter().filter(|it| *it != ',' || !is_list).find(splits)
+}
+
+/// The heading of several columns: the widest row of words that names the column of delays. A title is narrower.
+fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<&'r Row<'a>> {
+    let start = first.iter().position(|row| !row.is_comment && has_number(row))?;
+    let is_words = |row: &&Row<'_>| !row.is_comment && !has_number(row);
+    let has_name = |row: &&Row<'_>| row.cells.iter().any(|cell| is_named(cell, name));
+    let widest = |rows: &mut dyn Iterator<Item = &'r Row<'a>>| {
+        // Of equally wide rows, the last one above the numbers; or else the first one below them.
+        let is_above = |row: &Row<'_>| row.line < first[start].line;
+        let nearness = |row: &Row<'_>| usize::MAX - row.line.abs_diff(first[start].line);
+        rows.max_by_key(|row| (row.filled(), is_above(row), nearness(row)))
+    };
+    let is_as_wide = |row: &&Row<'_>| row.cells.len() == first[start].cells.len();
+    widest(&mut first.iter().filter(is_words).filter(has_name))
+        .or_else(|| widest(&mut first[..start].iter().filter(is_words)))
+        .or_else(|| first[..start].last().filter(is_as_wide))
+}
+
+/// The heading of a single column: the last line of words above the first number, or a comment that names delays.
+fn heading_of_list<'r, 'a>(first: &'r [Row<'a>]) -> Option<&'r Row<'a>> {
+    let is_value = |cell: &str| {
+        is_number(cell)
+            || cell.parse::<f64>().is_ok()
+            || cell.starts_with('#')
+            || FAILURES.contains(&cell.to_lowercase().as_str())
+            || (cell.contains(char::is_numeric) && !cell.contains(char::is_alphabetic))
+    };
+    let start = first.iter().position(|row| !row.is_comment && is_value(row.cell(0)))?;
+    let above = || first[..start].iter().rev();
+    let names_delays = |cell: &str| is_named(cell, None) && !cell.contains(char::is_numeric);
+    above()
+        .find(|row| !row.is_comment && !is_units(row, 0))
+        .or_else(|| above().find(|row| !row.is_comment || names_delays(row.cell(0))))
+}
+
+/// Whether a row above the heading looks like one of the table. `Samples,5` does not.
+fn is_sample(row: &Row<'_>, heading: &Row<'_>, column: usize) -> bool {
+    let is_detail = row.filled() == 2 && !is_number(row.cell(0));
+    !row.is_comment && !is_detail && row.filled() >= heading.filled() && is_number(row.cell(column))
+}
+
+/// Whether a row gives the units of the columns, as in `,(ms),`.
+fn is_units(row: &Row<'_>, column: usize) -> bool {
+    let name = row.cell(column).trim_matches(['(', ')', '[', ']']).to_lowercase();
+    let is_blank = |cell: &&str| cell.trim_matches('-').is_empty();
+    !has_number(row) && (unit(&name).is_some() || row.cells.iter().all(is_blank))
+}
+
+/// Whether a heading is this name; without a name, whether it has a usual one.
+fn is_named(heading: &str, name: Option<&str>) -> bool {
+    let heading = heading.to_lowercase();
+    match name {
+        Some(name) => heading == name.to_lowercase(),
+        None => NAMES.iter().any(|usual| heading.replace('_', " ").contains(usual)),
+    }
+}
+
+/// The column of delays: the one that is named, the only one, or the only one with a usual name.
+fn choose(heading: &[&str], name: Option<&str>) -> Result<usize> {
+    let fits = |at: &usize| is_named(heading[*at], name) || (name.is_none() && heading.len() == 1);
+    match (0..heading.len()).filter(fits).collect::<Vec<_>>()[..] {
+        [column] => Ok(column),
+        _ => bail!(
+            " has the columns {}; name the one with delays, as in \"FILE#{}\"",
+            heading.join(", "),
+            heading.iter().find(|it| is_named(it, None)).unwrap_or(&heading[0])
+        ),
+    }
+}
+
+/// The unit at the end of a heading such as `latency (s)` or `delay_us`.
+fn unit_of(heading: &str) -> Option<f64> {
+    let mut words = heading.split(|c: char| !c.is_alphabetic());
+    unit(&words.rfind(|word| !word.is_empty())?.to_lowercase())
+}

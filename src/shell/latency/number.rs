@@ -1,0 +1,89 @@
+//! Delays as people write them: with a unit, a decimal comma, or marks between thousands.
+
+/// The units by their names, and how many milliseconds each has.
+const UNITS: [(&[&str], f64); 4] = [
+    (&["ns", "nanos", "nanosecond", "nanoseconds"], 1e-6),
+    (&["us", "µs", "μs", "micros", "microsecond", "microseconds"], 1e-3),
+    (&["ms", "msec", "millis", "millisecond", "milliseconds"], 1.0),
+    (&["s", "sec", "secs", "second", "seconds"], 1e3),
+];
+
+/// Marks that only ever stand between thousands.
+const SPACES: [char; 5] = [' ', '\u{a0}', '\u{202f}', '\'', '’'];
+
+/// The milliseconds of a unit.
+pub(super) fn unit(name: &str) -> Option<f64> {
+    UNITS.iter().find(|(names, _)| names.contains(&name)).map(|(_, unit)| *unit)
+}
+
+/// The milliseconds that a cell means with a decimal point, and with a decimal comma. `1,250` has both readings.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Number {
+    pub(super) with_point: Option<f64>,
+    pub(super) with_comma: Option<f64>,
+}
+
+impl Number {
+    /// `None` if the cell is not a delay. A bare number has the `usual` unit.
+    pub(super) fn of(cell: &str, usual: f64) -> Option<Number> {
+        let digits = cell.trim_end_matches(char::is_alphabetic);
+        let unit = match &cell[digits.len()..] {
+            "" => usual,
+            name => unit(name)?,
+        };
+        let read = |decimal, thousands| {
+            let delay = value(digits.trim(), decimal, thousands)? * unit;
+            (0.0..f64::INFINITY).contains(&delay).then_some(delay)
+        };
+        let (with_point, with_comma) = (read('.', ','), read(',', '.'));
+        with_point.or(with_comma).map(|_| Number { with_point, with_comma })
+    }
+}
+
+pub(super) fn is_number(cell: &str) -> bool {
+    Number::of(cell, 1.0).is_some()
+}
+
+/// The value of digits with these marks. A mark between thousands must have three digits after it.
+fn value(digits: &str, decimal: char, thousands: char) -> Option<f64> {
+    let is_mark = |c| c == thousands || SPACES.contains(&c);
+    let (whole, fraction) = digits.split_once(decimal).unwrap_or((digits, ""));
+    if let Some((first, rest)) = whole.split_once(is_mark) {
+        let is_grouped = (1..=3).contains(&first.len())
+            && !first.starts_with('0')
+            && rest.split(is_mark).all(|group| group.len() == 3);
+        if !is_grouped {
+            return None;
+        }
+    }
+    let point = if digits.contains(decimal) { "." } else { "" };
+    format!("{}{point}{fraction}", whole.replace(is_mark, "")).parse().ok()
+}
+
+/// The marks that the clear numbers of a column use. They decide what `1,250` and `1.250` mean.
+#[derive(Debug, Default)]
+pub(super) struct Marks {
+    decimal_point: bool,
+    decimal_comma: bool,
+    thousands_comma: bool,
+}
+
+impl Marks {
+    pub(super) fn learn(&mut self, cell: &str, number: Number) {
+        self.decimal_point |= number.with_comma.is_none();
+        self.decimal_comma |= number.with_point.is_none();
+        self.thousands_comma |= number.with_comma.is_none() && cell.contains(',');
+    }
+
+    /// The milliseconds of a cell; `None` if it is ambiguous in this column.
+    pub(super) fn resolve(&self, cell: &str, number: Number) -> Option<f64> {
+        match (number.with_point, number.with_comma) {
+            (Some(point), Some(comma)) if point != comma => match cell.contains(',') {
+                true if self.decimal_comma && !self.decimal_point => Some(comma),
+                true => (self.thousands_comma && !self.decimal_comma).then_some(point),
+                false => (!self.decimal_comma).then_some(point),
+            },
+            (point, comma) => point.or(comma),
+        }
+    }
+}
