@@ -10,6 +10,10 @@ use alloc::{
     string::{String, ToString},
     vec::Vec,
 };
+use core::fmt::Display;
+
+/// A message lists at most this many values.
+const MOST_LISTED: usize = 10;
 
 pub(super) struct Told<'a> {
     pub(super) key: &'a Key,
@@ -104,13 +108,19 @@ impl Told<'_> {
     }
 
     fn say(&self, what: core::fmt::Arguments<'_>) -> String {
-        let Answer { line, client, .. } = self.answer;
-        format!(
-            "In line {line}, client {client} reads {} from {}: {what}.",
-            list(self.values),
-            self.key.name
-        )
+        sentence(self.answer, self.values, &self.key.name, what)
     }
+}
+
+/// Says what is wrong with the answer to a read.
+pub(super) fn sentence(
+    answer: Answer<'_>,
+    values: &[Name],
+    key: &Name,
+    what: impl Display,
+) -> String {
+    let Answer { line, client, .. } = answer;
+    format!("In line {line}, client {client} reads {} from {key}: {what}.", list(values))
 }
 
 /// `v1 and v2`, or `nothing`.
@@ -118,6 +128,10 @@ pub(super) fn list(values: &[Name]) -> String {
     match values {
         [] => "nothing".into(),
         [one] => one.to_string(),
+        _ if values.len() > MOST_LISTED => {
+            let first: Vec<String> = values[..MOST_LISTED].iter().map(Name::to_string).collect();
+            format!("{} and {} more", first.join(", "), values.len() - MOST_LISTED)
+        }
         [all @ .., last] => {
             let all: Vec<String> = all.iter().map(ToString::to_string).collect();
             format!("{} and {last}", all.join(", "))

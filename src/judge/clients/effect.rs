@@ -14,6 +14,8 @@ pub(super) enum Effect {
     Append(Name),
     /// Adds to a number.
     Add(i64),
+    /// Adds an element to a set, or removes it.
+    Member { element: Name, is_add: bool },
 }
 
 impl Effect {
@@ -28,11 +30,28 @@ impl Effect {
         }
     }
 
+    /// The effect of a write whose context is its own name: it changes that element of a set.
+    pub(super) fn on_set(operation: &Asked) -> Option<Effect> {
+        let (Asked::Write { name, context } | Asked::Delete { name, context }) = operation else {
+            return None;
+        };
+        let is_add = matches!(operation, Asked::Write { .. });
+        (context.as_ref() == Some(name)).then(|| Effect::Member { element: name.clone(), is_add })
+    }
+
+    pub(super) fn element(&self) -> Option<&Name> {
+        match self {
+            Effect::Member { element, .. } => Some(element),
+            _ => None,
+        }
+    }
+
     /// The value that it leaves, if that is the same whatever was there before.
     pub(super) fn adds(&self) -> Option<&Name> {
         match self {
             Effect::Put { adds, .. } => adds.as_ref(),
             Effect::Swap { to, .. } => Some(to),
+            Effect::Member { element, is_add } => is_add.then_some(element),
             Effect::Append(_) | Effect::Add(_) => None,
         }
     }
@@ -53,6 +72,15 @@ impl Effect {
                     && let Err(place) = next.binary_search(value)
                 {
                     next.insert(place, value.clone());
+                }
+                Some(next)
+            }
+            Effect::Member { element, is_add } => {
+                let mut next = values.to_vec();
+                match (next.binary_search(element), is_add) {
+                    (Err(place), true) => next.insert(place, element.clone()),
+                    (Ok(place), false) => _ = next.remove(place),
+                    _ => {}
                 }
                 Some(next)
             }

@@ -31,11 +31,6 @@ const NO_FINAL_READ: &str =
 
 impl Findings {
     pub(super) fn new(store: Store) -> Findings {
-        if store == Store::Counter {
-            let mut findings = Findings::new(Store::Register);
-            findings.keep_order_only();
-            return findings;
-        }
         let mut judged = Vec::from([
             // Not judged before there is a final read.
             Property::NoLostWrite,
@@ -44,8 +39,12 @@ impl Findings {
             Property::Regular,
             Property::Linearizable,
         ]);
-        if store == Store::Siblings {
+        if store != Store::Register {
             judged.push(Property::NoFalseConcurrency);
+        }
+        if store == Store::Counter {
+            // A sum does not show which adds a session has read.
+            judged.retain(|it| !matches!(it, Property::ReadYourWrites | Property::MonotonicReads));
         }
         let finding =
             |property| Finding { property, verdict: Verdict::Holds, violations: 0, why: None };
@@ -55,7 +54,7 @@ impl Findings {
         Findings(findings)
     }
 
-    /// Judges only the order of all operations: a read shows the sum of writes, and not which they were.
+    /// Judges only the order of all operations: a read shows appended texts as one, and not which writes they were.
     pub(super) fn keep_order_only(&mut self) {
         self.0.retain(|finding| finding.property == Property::Linearizable);
     }

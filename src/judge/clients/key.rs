@@ -1,9 +1,11 @@
 //! Judges the answers of one key.
 
-use super::answer::{Told, list};
+use super::answer::{Told, list, sentence};
+use super::counter::{self, Counter};
 use super::effect::Effect;
 use super::findings::Findings;
 use super::order::{Action, End, Id, Order, Outcome};
+use super::set::{Read, Set};
 use super::writes::{Begun, Number, Writes};
 use super::{Name, Operation, Store, What};
 use crate::Property;
@@ -33,6 +35,20 @@ pub(super) struct Key {
     reads: BTreeMap<Name, Begun>,
     /// Whether it is unknown what some write replaced. Then the key is not judged further.
     is_lost: bool,
+    content: Content,
+    /// A logical clock. It counts calls and answers.
+    now: u64,
+}
+
+/// The kind of value that a key has.
+#[derive(Debug)]
+enum Content {
+    /// Nothing was written, and no read has returned a context.
+    Undecided,
+    /// A register or siblings. `writes` has them.
+    Versions,
+    Set(Set),
+    Counter(Counter),
 }
 
 #[derive(Debug, Default)]
@@ -54,14 +70,19 @@ impl Session {
 
 #[derive(Debug)]
 pub(super) struct Open {
+    called: u64,
     order: Option<Id>,
     kind: Kind,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Kind {
-    Read { is_final: bool },
+    Read {
+        is_final: bool,
+    },
     Write(Number),
+    /// A write of a set or a counter.
+    Update,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -73,7 +94,16 @@ pub(super) struct Answer<'a> {
 
 impl Key {
     pub(super) fn new(name: Name, store: Store, initial: Option<&Name>) -> Key {
+        let number = counter::number(initial.cloned().as_slice()).unwrap_or_default();
+        let sum = Name::from(number.to_string());
+        let (content, initial) = match store {
+            Store::Siblings => (Content::Undecided, initial),
+            Store::Register => (Content::Versions, initial),
+            Store::Counter => (Content::Counter(Counter::new(number)), Some(&sum)),
+        };
         Key {
+            content,
+            now: 0,
             name,
             store,
             writes: Writes::new(store == Store::Register, initial),
@@ -90,18 +120,50 @@ impl Key {
         client: &Name,
         operation: Operation,
         findings: &mut Findings,
-    ) -> Open {
-        let (name, context, is_delete) = match &operation {
-            Operation::Read { is_final } => {
+    ) -> Result<Open, String> {
+        self.now += 1;
+        let member = Effect::on_set(&operation);
+        if matches!(self.content, Content::Undecided) && member.is_some() {
+            self.content = Content::Set(Set::default());
+        }
+        let (kind, effect) = match (&mut self.content, &operation, &member) {
+            (_, Operation::Read { is_final }, _) => {
                 self.reads.insert(client.clone(), self.writes.begin());
-                let order = self.order.as_mut().map(|order| order.call(line, None));
-                return Open { order, kind: Kind::Read { is_final: *is_final } };
+                (Kind::Read { is_final: *is_final }, None)
             }
+            (Content::Set(set), _, Some(Effect::Member { element, is_add })) => {
+                set.call(self.now, line, element, *is_add);
+                (Kind::Update, member)
+            }
+            (Content::Set(_), ..) => return Err("a set only adds and removes elements".into()),
+            (Content::Counter(counter), Operation::Add(add), _) => {
+                counter.call(self.now, *add);
+                (Kind::Update, Some(Effect::Add(*add)))
+            }
+            _ => {
+                self.content = Content::Versions;
+                let (write, effect) = self.write(line, client, &operation, findings);
+                (Kind::Write(write), Some(effect))
+            }
+        };
+        let order = self.order.as_mut().map(|order| order.call(line, effect));
+        Ok(Open { called: self.now, order, kind })
+    }
+
+    /// Records the call of a write of a register or of siblings.
+    fn write(
+        &mut self,
+        line: u64,
+        client: &Name,
+        operation: &Operation,
+        findings: &mut Findings,
+    ) -> (Number, Effect) {
+        let (name, context, is_delete) = match operation {
             Operation::Write { name, context } => (name.clone(), context.clone(), false),
             Operation::Delete { name, context } => (name.clone(), context.clone(), true),
             Operation::Swap { to, .. } => (to.clone(), None, false),
             Operation::Append(text) => (text.clone(), None, false),
-            Operation::Add(number) => (number.to_string().into(), None, false),
+            Operation::Add(_) | Operation::Read { .. } => unreachable!("`call` takes these"),
         };
         if self.store == Store::Siblings && !self.is_lost && self.writes.has(&name) {
             let why = format!(
@@ -117,12 +179,11 @@ impl Key {
                 removes: Some(self.writes.removed_by(write)),
                 adds: (!is_delete).then_some(name),
             },
-            Store::Register | Store::Counter => Effect::of(&operation),
+            Store::Register | Store::Counter => Effect::of(operation),
         };
-        let order = self.order.as_mut().map(|order| order.call(line, Some(effect)));
         let pinned = || self.sessions.values().flat_map(Session::needs).collect();
         self.writes.tidy(pinned, self.reads.values());
-        Open { order, kind: Kind::Write(write) }
+        (write, effect)
     }
 
     /// The writes that a client had read when it writes with this context.
@@ -166,15 +227,38 @@ impl Key {
         answer: Answer<'_>,
         findings: &mut Findings,
     ) -> Result<(), String> {
+        self.now += 1;
         let (outcome, values) = match (answer.what, open.kind) {
+            (What::Stored | What::Refused | What::Unknown, Kind::Update) => {
+                (self.end_update(open.called, answer), None)
+            }
             (What::Stored, Kind::Write(write)) => {
                 self.writes.acknowledge(write);
                 self.remember(answer.client, write);
                 (Outcome::Done, None)
             }
             (What::Returned(values, context), Kind::Read { is_final }) => {
-                self.judge(answer, values, context.as_ref(), is_final, findings);
                 let mut values = values.clone();
+                if is_final {
+                    findings.has_final_reads();
+                }
+                let (client, called) = (answer.client, open.called);
+                let wrong = match &mut self.content {
+                    Content::Set(set) => {
+                        set.read(&Read { client, called, values: &values, is_final })
+                    }
+                    Content::Counter(counter) => {
+                        let number = counter::number(&values)?;
+                        values = vec![number.to_string().into()];
+                        counter.read(called, number, is_final)
+                    }
+                    Content::Undecided | Content::Versions => {
+                        self.judge(answer, &values, context.as_ref(), is_final, findings);
+                        vec![]
+                    }
+                };
+                self.reads.remove(client);
+                self.report(answer, &values, &wrong, findings);
                 values.sort_unstable();
                 (Outcome::Done, Some(values))
             }
@@ -200,6 +284,35 @@ impl Key {
         Ok(())
     }
 
+    fn end_update(&mut self, called: u64, answer: Answer<'_>) -> Outcome {
+        match (answer.what, &mut self.content) {
+            (What::Stored, Content::Set(set)) => set.acknowledge(called, self.now, answer.client),
+            (What::Stored, Content::Counter(counter)) => counter.acknowledge(called, self.now),
+            (What::Refused, Content::Set(set)) => set.refuse(called),
+            (What::Refused, Content::Counter(counter)) => counter.refuse(called),
+            _ => return Outcome::Maybe,
+        }
+        if *answer.what == What::Stored { Outcome::Done } else { Outcome::Never }
+    }
+
+    /// Records what is wrong with a read of a set or a counter. No order explains such a read, so the search stops.
+    fn report(
+        &mut self,
+        answer: Answer<'_>,
+        values: &[Name],
+        wrong: &[(Property, String)],
+        findings: &mut Findings,
+    ) {
+        for (property, why) in wrong {
+            findings.violated(*property, || sentence(answer, values, &self.name, why));
+        }
+        if let Some((_, why)) = wrong.first()
+            && self.order.take().is_some()
+        {
+            findings.violated(Property::Linearizable, || sentence(answer, values, &self.name, why));
+        }
+    }
+
     /// Adds an acknowledged write to those that its client must read.
     fn remember(&mut self, client: &Name, write: Number) {
         let own = &mut self.sessions.entry(client.clone()).or_default().own;
@@ -212,6 +325,9 @@ impl Key {
 
     /// Forgets what a client must read, because its session has ended.
     pub(super) fn end_session(&mut self, client: &Name) {
+        if let Content::Set(set) = &mut self.content {
+            set.end_session(client);
+        }
         let Some(session) = self.sessions.get_mut(client) else { return };
         (session.own, session.seen) = (vec![], vec![]);
         if session.contexts.is_empty() {
@@ -229,9 +345,6 @@ impl Key {
     ) {
         let Some(begun) = self.reads.remove(answer.client) else { return };
         let returned = self.writes.returned(values);
-        if is_final {
-            findings.has_final_reads();
-        }
         if !self.is_lost {
             let told = Told { key: self, answer, values, returned: &returned };
             told.judge(&begun, is_final, findings);
@@ -254,6 +367,7 @@ impl Key {
             }
         }
         if let Some(context) = context {
+            self.content = Content::Versions;
             session.contexts.retain(|(other, _)| other != context);
             session.contexts.push_back((context.clone(), read));
             if session.contexts.len() > CONTEXTS {

@@ -3,7 +3,7 @@
 //!
 //! Give each [`Event`] to [`Judge::take`], then ask for the [`Judge::findings`]. The memory depends on the
 //! number of keys and clients, not on the number of operations: a write is forgotten when no answer can depend
-//! on it any more.
+//! on it any more. Sets and counters keep a few words for each write.
 //!
 //! | module | what it is |
 //! |---|---|
@@ -12,13 +12,16 @@
 //! | `order` | whether the operations of one key are linearizable |
 //! | `key` | the history of one key: its operations and sessions |
 //! | `answer` | judges an answer to a read |
+//! | `set`, `counter` | the same for sets and counters, whose writes do not replace the whole value |
 //! | `findings` | verdicts and violations |
 
 mod answer;
+mod counter;
 mod effect;
 mod findings;
 mod key;
 mod order;
+mod set;
 mod writes;
 
 pub use findings::{Finding, Verdict};
@@ -73,10 +76,12 @@ impl fmt::Display for Name {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Store {
     /// The versions that its client had read. Concurrent puts become siblings, and a get returns them all.
+    ///
+    /// A key is a set if the context of each write and delete is its own name: it adds or removes that element.
     Siblings,
     /// The only value.
     Register,
-    /// Nothing: each write adds to a number.
+    /// Nothing: each write adds to a number, which is 0 at the start by default.
     Counter,
 }
 
@@ -203,10 +208,13 @@ impl Judge {
             (Store::Register, Operation::Append(_)) => self.findings.keep_order_only(),
             _ => {}
         }
+        if self.store == Store::Counter {
+            counter::number(self.initial.as_slice())?;
+        }
         self.operations += 1;
         let new = || Key::new(name.clone(), self.store, self.initial.as_ref());
         let key = self.keys.entry(name.clone()).or_insert_with(new);
-        let open = key.call(line, client, operation.clone(), &mut self.findings);
+        let open = key.call(line, client, operation.clone(), &mut self.findings)?;
         let client = self.clients.entry(client.clone()).or_default();
         client.session.insert(name.clone());
         client.open = Some((name.clone(), open));

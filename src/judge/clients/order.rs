@@ -9,6 +9,9 @@
 //! The judge must know the answer to a read before it takes the call. So steps wait until the oldest call has
 //! its answer.
 
+mod counters;
+mod sets;
+
 use super::Name;
 use super::effect::Effect;
 use alloc::{
@@ -120,6 +123,10 @@ pub(super) struct Order {
     appends: bool,
     /// The values that reads return and swaps expect, if writes extend the value.
     wanted: BTreeSet<Name>,
+    is_set: bool,
+    /// Whether the key is a counter, and whether a negative add was called.
+    adds_numbers: bool,
+    subtracts: bool,
 }
 
 impl Order {
@@ -133,6 +140,9 @@ impl Order {
         let id = self.next;
         self.next += 1;
         self.appends |= matches!(effect, Some(Effect::Append(_)));
+        self.is_set |= matches!(effect, Some(Effect::Member { .. }));
+        self.adds_numbers |= matches!(effect, Some(Effect::Add(_)));
+        self.subtracts |= matches!(effect, Some(Effect::Add(..0)));
         let action = effect.map(Action::Write);
         self.operations.insert(id, Operation { line, action, outcome: None });
         self.waiting.push_back(Step::Call(id));
@@ -219,11 +229,17 @@ impl Order {
             self.furthest.1.insert(self.configuration.values.clone());
         }
         let before = self.configuration.clone();
-        let is_new = self.failed.insert((self.place, before.clone()));
+        // Before the first choice the search cannot come back, and a large set would fill the memory.
+        let is_first = self.choices.is_empty() && self.failed.is_empty();
+        let is_new = is_first || self.failed.insert((self.place, before.clone()));
         if self.failed.len() > MOST_TRIED {
             return Err(End::TooMany);
         }
-        let left = if is_new { self.candidates(id) } else { vec![] };
+        let left = match (is_new && !self.has_passed_a_read(), self.is_set) {
+            (false, _) => vec![],
+            (true, false) => self.candidates(id),
+            (true, true) => self.candidates_of_set(id),
+        };
         self.choices.push(Choice { place: self.place, before, left });
         while let Some(choice) = self.choices.last_mut() {
             let (place, next) = (choice.place, choice.left.pop());

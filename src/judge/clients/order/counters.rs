@@ -1,0 +1,19 @@
+//! Ends the search early for a counter that only grows.
+
+use super::super::counter::number;
+use super::{Action, Order};
+
+impl Order {
+    /// Whether the counter has passed the answer to an open read. Without a negative add it cannot come back.
+    pub(super) fn has_passed_a_read(&self) -> bool {
+        if !self.adds_numbers || self.subtracts {
+            return false;
+        }
+        let sum = number(&self.configuration.values).unwrap_or(i64::MIN);
+        let mut open = self.reads.iter().filter(|id| !self.configuration.done.contains(id));
+        open.any(|id| match &self.operations[id].action {
+            Some(Action::Read(values)) => number(values).is_ok_and(|read| read < sum),
+            _ => false,
+        })
+    }
+}

@@ -1,0 +1,47 @@
+//! The writes of a set that the search tries. Writes of different elements commute, so one order of them is enough.
+
+use super::{Action, Effect, Id, Name, Order};
+use alloc::vec::Vec;
+
+impl Order {
+    /// The writes that may take effect next, so that operation `id` can return; the best last.
+    ///
+    /// They are the writes of its own element, and for each open read those of the first element that the read does not
+    /// fit. Every other write can wait.
+    pub(super) fn candidates_of_set(&self, id: Id) -> Vec<Id> {
+        let is_open = |id: &&Id| self.configuration.done.binary_search(id).is_err();
+        let acknowledged = |element: &Name| -> Vec<Id> {
+            let writes = self.writes.iter().filter(is_open).copied();
+            writes.filter(|write| self.element(*write) == Some(element)).collect()
+        };
+        let mut reads: Vec<Id> = self.reads.iter().filter(is_open).copied().collect();
+        reads.sort_by_key(|read| *read == id);
+        let mut next = Vec::new();
+        for flip in reads.into_iter().filter_map(|read| self.first_flip(read)) {
+            // Of equal writes without an answer, one is enough.
+            let maybes = self.maybes.get(&flip.adds().cloned()).into_iter().flatten();
+            next.extend(maybes.filter(is_open).find(|it| self.effect(**it) == Some(&flip)));
+            next.extend(flip.element().map(acknowledged).unwrap_or_default());
+        }
+        if let Some(element) = self.element(id) {
+            next.extend(acknowledged(element));
+            next.retain(|write| *write != id);
+            next.push(id);
+        }
+        next
+    }
+
+    fn element(&self, write: Id) -> Option<&Name> {
+        self.effect(write)?.element()
+    }
+
+    /// The write that mends the first difference between the set and the answer to a read.
+    fn first_flip(&self, read: Id) -> Option<Effect> {
+        let Some(Action::Read(wanted)) = &self.operations[&read].action else { return None };
+        let values = &self.configuration.values;
+        let same = wanted.iter().zip(values).take_while(|(one, other)| one == other).count();
+        let element = wanted.get(same).into_iter().chain(values.get(same)).min()?;
+        let is_add = wanted.get(same) == Some(element);
+        Some(Effect::Member { element: element.clone(), is_add })
+    }
+}

@@ -1,0 +1,195 @@
+//! Checks the reads of a set, one element at a time.
+//!
+//! Each element is a register that is present or absent: an add and a remove are its writes. A write is *replaced* by a
+//! write that is called after its acknowledgement. A write without an answer may take effect at any time, so nothing
+//! replaces it. Each element begins with a remove at moment 0.
+
+use super::Name;
+use crate::Property;
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+    vec,
+    vec::Vec,
+};
+
+#[derive(Debug, Default)]
+pub(super) struct Set {
+    elements: BTreeMap<Name, Element>,
+    /// The writes without an answer by the moments of their calls: element, whether it is an add, and line.
+    open: BTreeMap<u64, (Name, bool, u64)>,
+    sessions: BTreeMap<Name, BTreeMap<Name, Known>>,
+}
+
+#[derive(Debug)]
+struct Element {
+    adds: Writes,
+    removes: Writes,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Write {
+    called: u64,
+    acknowledged: u64,
+    line: u64,
+}
+
+/// The adds or the removes of one element. Both lists ascend in `called` and in `acknowledged`.
+#[derive(Debug, Default)]
+struct Writes {
+    /// The acknowledged writes that were called after all that were acknowledged before them.
+    youngest: Vec<Write>,
+    /// The acknowledged writes that were called before all that were acknowledged after them.
+    oldest: Vec<Write>,
+    /// The calls of the writes without an answer.
+    unanswered: BTreeSet<u64>,
+}
+
+/// What a session knows of an element.
+#[derive(Clone, Copy, Debug, Default)]
+struct Known {
+    /// Its latest acknowledged write, and whether that is an add.
+    own: Option<(Write, bool)>,
+    /// It has read a write that was called at this moment or later.
+    seen: u64,
+}
+
+impl Writes {
+    fn acknowledge(&mut self, write: Write) {
+        if self.youngest.last().is_none_or(|last| last.called < write.called) {
+            self.youngest.push(write);
+        }
+        self.oldest.truncate(self.oldest.partition_point(|it| it.called < write.called));
+        self.oldest.push(write);
+    }
+
+    /// The write with the latest call among those that were acknowledged before this moment.
+    fn latest_before(&self, moment: u64) -> Option<&Write> {
+        self.youngest[..self.youngest.partition_point(|it| it.acknowledged < moment)].last()
+    }
+
+    /// The earliest call of a write that is not replaced by a write called at this moment.
+    fn surviving(&self, moment: u64) -> Option<u64> {
+        let first = self.oldest.get(self.oldest.partition_point(|it| it.acknowledged < moment));
+        first.map(|it| it.called).into_iter().chain(self.unanswered.first().copied()).min()
+    }
+}
+
+impl Element {
+    fn new() -> Element {
+        let mut removes = Writes::default();
+        removes.acknowledge(Write::default());
+        Element { adds: Writes::default(), removes }
+    }
+
+    fn writes(&mut self, is_add: bool) -> &mut Writes {
+        if is_add { &mut self.adds } else { &mut self.removes }
+    }
+}
+
+/// An answered read.
+pub(super) struct Read<'a> {
+    pub(super) client: &'a Name,
+    pub(super) called: u64,
+    pub(super) values: &'a [Name],
+    pub(super) is_final: bool,
+}
+
+impl Set {
+    pub(super) fn call(&mut self, now: u64, line: u64, name: &Name, is_add: bool) {
+        let element = self.elements.entry(name.clone()).or_insert_with(Element::new);
+        element.writes(is_add).unanswered.insert(now);
+        self.open.insert(now, (name.clone(), is_add, line));
+    }
+
+    pub(super) fn acknowledge(&mut self, called: u64, now: u64, client: &Name) {
+        let Some((name, is_add, line)) = self.close(called) else { return };
+        let write = Write { called, acknowledged: now, line };
+        if let Some(element) = self.elements.get_mut(&name) {
+            element.writes(is_add).acknowledge(write);
+        }
+        let session = self.sessions.entry(client.clone()).or_default();
+        session.entry(name).or_default().own = Some((write, is_add));
+    }
+
+    pub(super) fn refuse(&mut self, called: u64) {
+        self.close(called);
+    }
+
+    fn close(&mut self, called: u64) -> Option<(Name, bool, u64)> {
+        let (name, is_add, line) = self.open.remove(&called)?;
+        self.elements.get_mut(&name)?.writes(is_add).unanswered.remove(&called);
+        Some((name, is_add, line))
+    }
+
+    pub(super) fn end_session(&mut self, client: &Name) {
+        self.sessions.remove(client);
+    }
+
+    /// The properties that a read violates, each once and with the first cause.
+    pub(super) fn read(&mut self, read: &Read<'_>) -> Vec<(Property, String)> {
+        let (mut wrong, mut present) = (vec![], BTreeSet::new());
+        for value in read.values {
+            if !present.insert(value) {
+                wrong.push((Property::NoFalseConcurrency, format!("{value} is there twice")));
+            }
+            if self.elements.get(value).is_none_or(|it| it.adds.surviving(0).is_none()) {
+                wrong.push((
+                    Property::Regular,
+                    format!("it returns {value}, which nobody had added"),
+                ));
+                present.remove(value);
+            }
+        }
+        let session = self.sessions.entry(read.client.clone()).or_default();
+        for (name, element) in &self.elements {
+            let known = session.entry(name.clone()).or_default();
+            check(name, element, present.contains(name), read, known, &mut wrong);
+        }
+        wrong.sort_by_key(|(property, _)| *property);
+        wrong.dedup_by_key(|(property, _)| *property);
+        wrong
+    }
+}
+
+/// Checks that some write of the element explains the read, and is not replaced by a write that the read must see.
+fn check(
+    name: &Name,
+    element: &Element,
+    is_present: bool,
+    read: &Read<'_>,
+    known: &mut Known,
+    wrong: &mut Vec<(Property, String)>,
+) {
+    let (explaining, opposite) = match is_present {
+        true => (&element.adds, &element.removes),
+        false => (&element.removes, &element.adds),
+    };
+    let is_missed = |write: &&Write| explaining.surviving(write.called).is_none();
+    let say = |write: &Write, which: &str| match is_present {
+        true => format!("{name} is back after the remove of line {}, {which}", write.line),
+        false => format!("it misses {name} of line {}, {which}", write.line),
+    };
+    if let Some(write) = opposite.latest_before(read.called).filter(is_missed) {
+        wrong.push((Property::Regular, say(write, "which was acknowledged before")));
+        if read.is_final {
+            wrong.push((Property::NoLostWrite, say(write, "so that write is lost")));
+        }
+    }
+    let own = known.own.as_ref().filter(|(_, is_add)| *is_add != is_present);
+    if let Some(write) = own.map(|(write, _)| write).filter(is_missed) {
+        wrong.push((Property::ReadYourWrites, say(write, "its own write")));
+    }
+    match explaining.surviving(known.seen) {
+        Some(called) => known.seen = known.seen.max(called),
+        None => {
+            let why = match is_present {
+                true => format!("{name} is back, although it had read that {name} was removed"),
+                false => format!("it misses {name}, which it had read before"),
+            };
+            wrong.push((Property::MonotonicReads, why));
+            known.seen = explaining.surviving(0).unwrap_or_default();
+        }
+    }
+}
