@@ -14,11 +14,15 @@ const EVENTS: [&str; 4] = [
 ];
 
 fn audit(history: impl AsRef<[u8]>, flags: &str) -> (Option<i32>, String, String) {
+    run(history, &format!("--json {flags}"))
+}
+
+fn run(history: impl AsRef<[u8]>, flags: &str) -> (Option<i32>, String, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("history");
     fs::write(&file, history).expect("it can be written");
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.args(["audit", "--json", "--history"]).arg(&file).args(flags.split_whitespace());
+    command.args(["audit", "--history"]).arg(&file).args(flags.split_whitespace());
     let output = command.output().expect("it runs");
     let text = |bytes| String::from_utf8(bytes).expect("text");
     (output.status.code(), text(output.stdout), text(output.stderr))
@@ -94,8 +98,159 @@ fn the_answers_decide_what_the_store_is() {
     // The user knows better.
     assert!(!judged(&from_0, "--initial 1").1.is_empty());
     assert!(!judged(&overwritten, "--store siblings").1.is_empty());
-    let lost = edn(&[("add", "2", "2"), ("add", "3", "3"), ("read", "nil", "3")]);
-    assert_eq!(judged(&lost, "").1, [("linearizable".to_string(), 1)]);
+}
+
+/// An EDN history from events such as `0 invoke add 1`, with `;` between them. `do` is a call and its answer `ok`, and
+/// `final` is such a final read.
+fn events(short: &str) -> String {
+    let event = |short: &str| {
+        let [process, kind, f, value] = short.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
+            panic!("{short} needs four words")
+        };
+        let line = |kind: &str, value: &str, more: &str| {
+            format!("{{:process {process} :type :{kind} :f :{f} :value {value}{more}}}\n")
+        };
+        match kind {
+            "do" if f != "read" => line("invoke", value, "") + &line("ok", value, ""),
+            "do" => line("invoke", "nil", "") + &line("ok", value, ""),
+            "final" => line("invoke", "nil", "") + &line("ok", value, " :final? true"),
+            _ => line(kind, value, ""),
+        }
+    };
+    short.split(';').map(event).collect()
+}
+
+/// Asserts which properties a history refutes, and that the output has these words.
+#[track_caller]
+fn refutes(short: &str, properties: &str, words: &str) {
+    let (said, violations) = judged(events(short), "");
+    let refuted: Vec<&str> = violations.iter().map(|(property, _)| property.as_str()).collect();
+    assert_eq!(refuted.join(" "), properties, "{short}\n{said}");
+    assert!(said.to_string().contains(words), "{short}\n{said}");
+    assert!(!said.to_string().contains("inconclusive"), "{short}\n{said}");
+}
+
+#[test]
+fn a_removed_item_must_stay_out_of_the_cart() {
+    for remove in ["delete", "remove"] {
+        let cart = format!("0 do add :tea; 0 do add :jam; 0 do {remove} :tea");
+        let then =
+            |rest: &str, properties, words| refutes(&format!("{cart}; {rest}"), properties, words);
+        then("1 final read #{:jam}", "", "a set");
+        then("0 do add :tea; 1 final read [:tea :jam]", "", "a set");
+        then(
+            "1 do read #{:tea :jam}",
+            "regular linearizable",
+            "tea is back after the remove of line 5",
+        );
+        then("1 final read #{:tea :jam}", "no-lost-write regular linearizable", "is lost");
+        then("1 final read #{}", "no-lost-write regular linearizable", "misses jam of line 3");
+        then("0 do read #{:tea :jam}", "read-your-writes regular linearizable", "its own write");
+        then("1 do read #{:jam :gin}", "regular linearizable", "gin, which nobody had added");
+        then("1 do read [:jam :jam]", "linearizable no-false-concurrency", "jam is there twice");
+    }
+    refutes("0 do put 1; 0 do put 2; 0 do delete 1; 1 do read [2]", "", "a set");
+    refutes(
+        "0 do add [:a 1]; 0 do add [:b 1]; 0 do remove [:a 1]; 1 do read [:b [1]]",
+        "",
+        "a set",
+    );
+}
+
+#[test]
+fn a_remove_without_an_answer_may_take_effect_once() {
+    let cart = "0 do add 1; 0 invoke remove 1; 0 info remove 1";
+    refutes(&format!("{cart}; 1 do read #{{1}}; 1 final read #{{}}"), "", "a set");
+    let back = format!("{cart}; 1 do read #{{1}}; 1 do read #{{}}; 1 do read #{{1}}");
+    refutes(&back, "monotonic-reads linearizable", "it had read that 1 was removed");
+    let failed = "0 do add 1; 0 invoke remove 1; 0 fail remove 1; 1 do read #{}";
+    refutes(failed, "regular linearizable", "misses 1 of line 1");
+}
+
+#[test]
+fn a_counter_ends_too_low_too_high_or_right() {
+    // The stale read refutes `regular` and `linearizable`, whatever the end is.
+    let ends = |sum| format!("0 do add 4; 1 do read 0; 0 do add 6; 1 final read {sum}");
+    refutes(&ends(10), "regular linearizable", r#""no-lost-write","verdict":"holds""#);
+    refutes(&ends(4), "no-lost-write regular linearizable", "6 too low");
+    refutes(&ends(16), "regular linearizable no-false-concurrency", "an add counts twice");
+
+    let unsure = |sum| format!("0 do add 4; 0 invoke add 6; 0 info add 6; 1 final read {sum}");
+    refutes(&unsure(4), "", "a counter");
+    refutes(&unsure(10), "", "a counter");
+    refutes(&unsure(8), "regular linearizable no-false-concurrency", "no choice of the adds");
+
+    refutes("0 do add -2; 1 final read 0", "no-lost-write regular linearizable", "2 too high");
+    refutes("0 invoke add 1; 1 do read 0; 0 ok add 1; 1 final read 1", "", "a counter");
+    refutes("1 do read 7; 0 do inc nil; 0 do decrement 3; 1 final read 5", "", r#""initial":"7""#);
+}
+
+#[test]
+fn a_call_and_an_answer_that_disagree_are_refused_with_both_lines() {
+    for (right, wrong, cause) in [
+        ("\"x\"", "\"X\"", "line 1 has the key \"x\", but its answer in line 3 has \"X\""),
+        ("write", "read", "line 1 has the operation \"write\", but its answer in line 3 has"),
+        (": 3", ": 4", "line 1 has the value \"3\", but its answer in line 3 has \"4\""),
+    ] {
+        let mut events = EVENTS.map(String::from);
+        events[2] = events[2].replace(right, wrong);
+        is_refused(&events.join("\n"), cause);
+        is_refused(&format!("[{}]", events.join(",")), "its answer in line 1 (event 3)");
+    }
+    let pairs = events("0 do write [:a 1]; 0 invoke read [:a nil]; 0 ok read [:b 1]");
+    is_refused(&pairs, "line 3 has the key \"a\", but its answer in line 4 has \"b\"");
+}
+
+#[track_caller]
+fn is_refused(history: &str, cause: &str) {
+    let (code, out, errors) = audit(history, "");
+    let said = (out + &errors).replace("\\\"", "\"");
+    assert!(code == Some(64) && said.contains(cause), "{history}\n{said}");
+}
+
+#[test]
+fn an_operation_that_cannot_be_checked_is_refused() {
+    for (short, cause) in [
+        ("0 do write 1; 0 do scan nil", "line 3: `f` is scan"),
+        ("0 invoke write 1; 0 done write 1", "line 2: `type` is \"done\""),
+        ("0 do write 1; 0 ok write 1", "line 3: client 0 gets an answer without a call"),
+        ("0 do add 1; 0 do delete nil; 0 do read #{}", "line 3: this delete names no element"),
+        ("0 do add #{1 2}; 0 do read #{1 2}", "line 1: this add names a set"),
+        ("0 do add 1; 0 do read #{1}; 0 do read 1", "line 6: a read of a set returns 1"),
+        ("0 do add 1; 0 do read {1 2}", "line 4: a read of a set returns {1 2}"),
+        ("0 do add 1; 0 do delete 1; 0 do read 0", "line 3: a counter has no delete"),
+        ("0 do add 1; 0 do read :many", "line 4: a counter takes whole numbers"),
+        ("0 do add 1; 0 do put 2", "put in line 3 and add in line 1"),
+        ("0 do write 1; 0 do read #{1}", "line 4: a read returns the collection #{1}"),
+        ("0 do write [:a 1]; 0 do write 2", "line 3 names no key, but line 1 does"),
+        ("0 do write 1; 0 do write [2; 0 do read 7", "line 3: this record is not closed"),
+    ] {
+        is_refused(&events(short), cause);
+    }
+}
+
+#[test]
+fn what_the_verdicts_do_not_cover_is_counted_in_text_and_json() {
+    let no_value = events("0 invoke read nil") + "{:process 0 :type :ok :f :read :result 1}";
+    let two_keys = "0 do write [:a 1]; 0 do write [:b 1]; 0 do read [:a 1]";
+    for (history, what, count, line) in [
+        (events("0 do read 1; :nemesis info kill nil; :nemesis info heal nil"), "nemesis", 2, 3),
+        (events("0 invoke write 1; 0 do read 1; 1 invoke read nil"), "unanswered", 2, 1),
+        (no_value, "read-without-value", 1, 2),
+        (events("0 do add 1; 0 invoke add 1; 0 ok add 2; 0 do read 2"), "answer-of-add", 1, 4),
+        (events("0 do write 1; 0 do delete 2; 0 do read nil"), "value-of-delete", 1, 3),
+        (events("0 do put 1; 0 do delete nil; 0 do read [1]"), "delete-without-context", 1, 3),
+        (events(two_keys), "never-read", 1, 3),
+        (events(&format!("{two_keys}; 0 final read [:b 1]")), "no-final-read", 1, 1),
+    ] {
+        let said = judged(&history, "").0;
+        let [caveat] = &said["caveats"].as_array().expect("a list")[..] else { panic!("{said}") };
+        let found = (&caveat["what"], &caveat["count"], &caveat["first-line"]);
+        assert_eq!(found, (&what.into(), &count.into(), &line.into()), "{said}");
+        let text = run(&history, "").1;
+        assert!(text.contains(&format!(": {count}, first in line {line}.")), "{text}");
+    }
+    assert_eq!(judged(EVENTS.join("\n"), "").0["caveats"], Value::Array(vec![]));
 }
 
 #[test]
@@ -127,8 +282,7 @@ fn what_is_no_history_is_refused_with_the_cause() {
         ("{\"process\": 0, \"type\": \"invoke\"}\n", "line 1: the event has no `f`"),
         ("{\"value\": 18446744073709551617}\n", "line 1: a number is too large"),
     ] {
-        let (code, out, errors) = audit(history, "");
-        assert!(code == Some(64) && (out.clone() + &errors).contains(cause), "{out}{errors}");
+        is_refused(history, cause);
     }
     // Nothing was judged, which is no pass.
     assert_eq!(audit("", "").0, Some(2));

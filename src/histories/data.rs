@@ -21,6 +21,15 @@ impl Data {
         entries.iter().find(|(name, _)| name == key).map(|(_, value)| value)
     }
 
+    /// The entry of a map, unless it is `nil`.
+    pub(super) fn given(&self, key: &str) -> Option<&Data> {
+        self.get(key).filter(|value| **value != Data::Nothing)
+    }
+
+    pub(super) fn is_collection(&self) -> bool {
+        matches!(self, Data::List(_) | Data::Set(_))
+    }
+
     pub(super) fn text(&self) -> String {
         let all = |parts: &[Data]| parts.iter().map(Data::text).collect::<Vec<_>>().join(" ");
         match self {

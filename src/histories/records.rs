@@ -33,6 +33,7 @@ fn is_between(c: char) -> bool {
 
 impl Records {
     pub(super) fn new(text: String) -> Result<Records> {
+        let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
         let first = text.trim_start_matches(is_between);
         let format = match first.strip_prefix('{').map(str::trim_start) {
             Some(inner) if inner.starts_with(['"', '}']) => Format::Json,
@@ -59,6 +60,16 @@ impl Records {
             Format::Json => self.next_json()?,
             Format::Edn => self.next_edn()?,
         };
+        // A record that is not closed would swallow all that follow it.
+        let rest = &self.text[self.read..];
+        let processes = || rest.matches(":process").chain(rest.matches("\"process\""));
+        let has_next = || rest.contains("\n{") || processes().count() > 1;
+        if record.is_none() && has_next() {
+            return Err(at(
+                self.line,
+                "this record is not closed; add its missing bracket or quote",
+            ));
+        }
         self.is_cut_off = record.is_none();
         Ok(record.map(|record| (self.line, record)))
     }

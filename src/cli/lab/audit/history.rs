@@ -2,7 +2,7 @@
 
 use crate::cli::lab::judged;
 use crate::cli::{say, table};
-use crate::histories::{Assumed, History};
+use crate::histories::{Assumed, Caveat, History};
 use anyhow::{Context, Result, anyhow};
 use clap::ValueEnum;
 use dynamo_judge::clients::{Finding, Judge, Store, Verdict};
@@ -18,7 +18,7 @@ use std::process::ExitCode;
 pub(super) enum Kind {
     /// Each write replaces the value
     Register,
-    /// Each write adds a value
+    /// Each write adds or removes an element
     Set,
     /// Each write adds a number
     Counter,
@@ -32,6 +32,7 @@ pub(super) fn run(
     initial: Option<String>,
     json: bool,
 ) -> Result<ExitCode> {
+    let is_set = matches!(store, Some(Kind::Set));
     let store = store.map(|kind| match kind {
         Kind::Register => Store::Register,
         Kind::Counter => Store::Counter,
@@ -39,10 +40,10 @@ pub(super) fn run(
     });
     let assumed = Assumed { store, initial };
     let history = match file.to_str() {
-        Some("-") => History::of(stdin().lock(), &assumed),
+        Some("-") => History::read(stdin().lock(), &assumed, is_set),
         _ => File::open(file)
             .map_err(Into::into)
-            .and_then(|input| History::of(BufReader::new(input), &assumed)),
+            .and_then(|input| History::read(BufReader::new(input), &assumed, is_set)),
     };
     let name = || file.display().to_string();
     let mut history = history.with_context(name)?;
@@ -61,6 +62,7 @@ pub(super) fn run(
             "judged-as": history.kind(),
             "initial": history.initial(),
             "notes": history.notes(),
+            "caveats": history.caveats().map(caveat_as_json).collect::<Vec<_>>(),
             "properties": findings,
         });
         say(format_args!("{all}\n"))?;
@@ -74,6 +76,7 @@ pub(super) fn run(
             initial.unwrap_or_default()
         );
         history.notes().iter().for_each(|note| head += &format!("{note}\n"));
+        history.caveats().for_each(|caveat| head += &format!("{caveat}\n"));
         say(head + &text(&findings))?;
     }
     if operations == 0 {
@@ -82,6 +85,15 @@ pub(super) fn run(
     }
     let has = |verdict| findings.iter().any(|finding| finding.verdict == verdict);
     Ok(judged(has(Verdict::Refuted), !has(Verdict::Inconclusive)))
+}
+
+fn caveat_as_json(caveat: &Caveat) -> serde_json::Value {
+    json!({
+        "what": caveat.cause.name(),
+        "count": caveat.count,
+        "first-line": caveat.first_line,
+        "text": caveat.to_string(),
+    })
 }
 
 fn judge(history: &mut History) -> Result<Judge> {

@@ -1,0 +1,157 @@
+//! One call or answer of a client, as the file has it.
+
+use super::data::Data;
+use anyhow::{Context as _, Result, bail, ensure};
+
+/// The key `f`. Several names may mean the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Function {
+    Read,
+    Write,
+    Put,
+    Delete,
+    Remove,
+    Cas,
+    Append,
+    Add,
+    Increment,
+    Decrement,
+}
+
+impl Function {
+    fn named(name: &str) -> Result<Function> {
+        Ok(match name {
+            "read" | "get" | "final-read" => Function::Read,
+            "write" => Function::Write,
+            "put" => Function::Put,
+            "delete" => Function::Delete,
+            "remove" => Function::Remove,
+            "cas" => Function::Cas,
+            "append" => Function::Append,
+            "add" => Function::Add,
+            "inc" | "incr" | "increment" => Function::Increment,
+            "dec" | "decr" | "decrement" => Function::Decrement,
+            _ => bail!(
+                "`f` is {name}; use get, put, delete, read, write, cas, append, add, remove, increment or decrement"
+            ),
+        })
+    }
+}
+
+/// The key `type`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Type {
+    Invoke,
+    Ok,
+    Fail,
+    Info,
+}
+
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) line: u64,
+    /// Its place among the records of the file, from 1. A whole history may stand on one line.
+    pub(super) number: u64,
+    pub(super) process: String,
+    pub(super) r#type: Type,
+    pub(super) f: Function,
+    /// `f` as the file spells it.
+    pub(super) f_name: String,
+    pub(super) is_final: bool,
+    pub(super) time: Option<f64>,
+    pub(super) key: Option<Data>,
+    /// `None` if the record lacks it, which differs from `nil`.
+    pub(super) value: Option<Data>,
+    pub(super) values: Option<Data>,
+    pub(super) request: Option<String>,
+    pub(super) context: Option<String>,
+}
+
+impl Entry {
+    /// `None` if the record is of Jepsen's nemesis, which injects the faults.
+    pub(super) fn of(line: u64, number: u64, record: &Data) -> Result<Option<Entry>> {
+        ensure!(
+            matches!(record, Data::Map(_)),
+            "an event is a map with `type`, `f`, `process`, `value`"
+        );
+        let text = |name: &str| record.given(name).map(Data::text);
+        let field = |name: &str| text(name).with_context(|| format!("the event has no `{name}`"));
+        let process = field("process")?;
+        if process == "nemesis" {
+            return Ok(None);
+        }
+        let r#type = match field("type")?.as_str() {
+            "invoke" => Type::Invoke,
+            "ok" => Type::Ok,
+            "fail" => Type::Fail,
+            "info" => Type::Info,
+            other => bail!("`type` is {other:?}; use invoke, ok, fail or info"),
+        };
+        let f_name = field("f")?;
+        let is_final = match text("final").or_else(|| text("final?")).as_deref() {
+            Some("true") => true,
+            None | Some("false") => f_name == "final-read",
+            Some(other) => bail!("`final` is {other}; use true or false"),
+        };
+        Ok(Some(Entry {
+            line,
+            number,
+            process,
+            r#type,
+            f: Function::named(&f_name)?,
+            f_name,
+            is_final,
+            time: text("time").and_then(|it| it.parse().ok()).filter(|it: &f64| it.is_finite()),
+            key: record.given("key").cloned(),
+            value: record.get("value").cloned(),
+            values: record.get("values").cloned(),
+            request: text("request"),
+            context: text("context"),
+        }))
+    }
+
+    pub(super) fn value(&self) -> &Data {
+        self.value.as_ref().unwrap_or(&Data::Nothing)
+    }
+
+    pub(super) fn is_write(&self) -> bool {
+        self.f != Function::Read
+    }
+
+    pub(super) fn is_delete(&self) -> bool {
+        matches!(self.f, Function::Delete | Function::Remove)
+    }
+
+    /// What a read returned; `None` if this is not its answer.
+    pub(super) fn returned(&self) -> Option<&Data> {
+        let is_answer = !self.is_write() && self.r#type == Type::Ok;
+        is_answer.then(|| self.values.as_ref().unwrap_or(self.value()))
+    }
+
+    /// Whether the value of a write is `[key value]`, as in Jepsen's tests of several keys.
+    pub(super) fn has_pair(&self) -> bool {
+        let Data::List(parts) = self.value() else { return false };
+        self.key.is_none()
+            && parts.len() == 2
+            && (self.f != Function::Cas || matches!(parts[1], Data::List(_)))
+    }
+
+    /// Moves the key out of a value `[key value]`.
+    pub(super) fn split_pair(&mut self) {
+        if let (None, Some(Data::List(pair))) = (&self.key, &mut self.value)
+            && pair.len() == 2
+        {
+            let value = pair.pop();
+            self.key = pair.pop();
+            self.value = value;
+        }
+    }
+
+    /// `line 3`, or `line 1 (event 3)` if `other` is on the same line.
+    pub(super) fn place_beside(&self, other: &Entry) -> String {
+        match self.line == other.line {
+            true => format!("line {} (event {})", self.line, self.number),
+            false => format!("line {}", self.line),
+        }
+    }
+}
