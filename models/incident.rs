@@ -18,7 +18,7 @@ const MAX_OPERATIONS: usize = 4;
 /// What is known of a broken promise.
 #[derive(Clone, Debug)]
 pub struct Incident {
-    /// The settings of the cluster, as small as they can be checked: see [`crate::promises::smallest`].
+    /// The settings of the cluster, as small as they can be checked: see [`crate::promises::without_bystanders`].
     pub cluster: Cluster,
     /// The property that is false.
     pub property: Property,

@@ -1,7 +1,7 @@
 //! A moment in the life of a real cluster, as a scenario: what its nodes held of one key. It begins with a past, and the
 //! checker says what could follow.
 
-use crate::promises::smallest;
+use crate::promises::without_bystanders;
 use crate::scenario::{
     Cluster, Expectation, FaultCounts, Faults, MAX_CLIENTS, MAX_NODES, MAX_NOTE_CHARS, MAX_STEPS,
     Op, PastWrite, Property, Scenario, Step,
@@ -262,7 +262,7 @@ impl Moment {
         let list: Vec<NodeId> = ring.preference_list(&self.key).all().collect();
         let (settings, policy) = (*config.settings(), Policy::default());
         let nodes = list.len().min(MAX_NODES.into()) as u8;
-        let mut cluster = smallest(Cluster { nodes, settings, policy });
+        let mut cluster = without_bystanders(Cluster { nodes, settings, policy });
         let (owners, others) = list.split_at(settings.n.into());
         let has_hints =
             |node| self.copies.get(node).is_some_and(|it| it.keys().any(Option::is_some));

@@ -102,3 +102,85 @@ fn searched_answers_are_not_said_to_follow_from_rules() {
     assert!(bounds("").contains("follow from rules"));
     assert!(!bounds("--search").contains("follow from rules"));
 }
+
+fn json(arguments: &str) -> Value {
+    serde_json::from_str(&said(&format!("{arguments} --json"))).expect("JSON")
+}
+
+/// What `dynamo check` prints.
+fn checked(arguments: &str) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    let output = command.arg("check").args(arguments.split_whitespace()).output().expect("it runs");
+    assert_eq!(output.status.code(), Some(0), "{arguments}: {output:?}");
+    String::from_utf8(output.stdout).expect("text")
+}
+
+#[test]
+fn reads_go_back_if_some_node_is_no_owner() {
+    for n in 2..=7 {
+        let answer = |nodes: u8| {
+            let flags = format!("--n {n} --r 1 --w {n} --quorum strict --read-repair blocking");
+            json(&format!("{flags} --nodes {nodes}"))["promises"][5].clone()
+        };
+        let (owners, more) = (answer(n), answer(n + 1));
+        assert_eq!(owners["name"], "monotonic-reads");
+        assert_eq!(
+            owners["condition"],
+            format!("This holds while the cluster has only {n} nodes.")
+        );
+        assert_eq!(more["broken-by"], serde_json::json!([{ "disk-loss": 1 }]), "{n}");
+    }
+}
+
+#[test]
+fn a_preset_has_the_defaults_of_its_store_and_says_how_that_differs() {
+    for (like, quorum, difference) in [
+        ("cassandra-quorum", 3, "commitlog_sync"),
+        ("cassandra-one", 1, "commitlog_sync"),
+        ("riak", 3, "sync_strategy"),
+    ] {
+        let cluster = &json(&format!("--like {like} --n 5"))["cluster"];
+        assert!(cluster["r"] == quorum && cluster["w"] == quorum, "{like}: {cluster}");
+        assert_eq!(cluster["durability"], "buffered", "{like}");
+        assert!(said(&format!("--like {like} --n 5")).contains(difference), "{like}");
+    }
+}
+
+#[test]
+fn the_assumed_quorum_is_named_in_the_first_lines() {
+    let head = |text: String| text.lines().take(2).collect::<String>();
+    let (promised, flags) = (head(said("--n 2")), "--n 2 --property regular");
+    assert!(promised.contains("assumes sloppy") && promised.contains("--quorum strict"));
+    let found = head(checked(flags));
+    assert!(found.contains("assumes strict") && found.contains("--quorum sloppy"), "{found}");
+    assert!(!said("--n 2 --quorum sloppy").contains("assumes"));
+    assert!(!checked(&format!("{flags} --quorum strict")).contains("assumes"));
+}
+
+#[test]
+fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
+    let folder = tempfile::tempdir().unwrap();
+    for (settings, zones, expected) in [
+        ("n = 4\nr = 2\nw = 3\nquorum = 'strict'", "ababa", ["refuted"; 3]),
+        ("n = 3\nr = 1\nw = 3\nquorum = 'strict'", "aabb", ["holds", "refuted", "holds"]),
+        ("n = 3\nr = 2\nw = 2\nquorum = 'strict'", "aaaabbbbcccc", ["holds"; 3]),
+        ("n = 2\nr = 2\nw = 2\nquorum = 'sloppy'", "aaaaabbbbb", ["holds"; 3]),
+    ] {
+        let mut text = format!("node = 'm0'\ndata = 'data'\n[cluster]\n{settings}\n");
+        for (id, zone) in zones.chars().enumerate() {
+            let address = format!("127.0.0.1:{}", 7400 + id);
+            text += &format!(
+                "[[nodes]]\nname = 'm{id}'\nid = {id}\naddress = '{address}'\nzone = '{zone}'\n"
+            );
+        }
+        let file = folder.path().join("node.toml");
+        std::fs::write(&file, text).unwrap();
+        let flags = format!("--config {} --anti-entropy off --read-repair off", file.display());
+        let verdicts = |list: &Value| [0, 1, 2].map(|place| list[place]["verdict"].clone());
+        assert_eq!(verdicts(&json(&flags)["zones"]), expected, "{zones}");
+        let asked = "--property durable-f --property available-writes --property available-reads";
+        let found: Value =
+            serde_json::from_str(&checked(&format!("{flags} {asked} --json"))).expect("JSON");
+        assert_eq!(verdicts(&found["properties"]), expected, "{zones}");
+    }
+}

@@ -92,7 +92,8 @@ fn a_merge_keeps_what_is_wrong_or_open() {
 
 #[test]
 fn a_yes_keeps_its_condition_in_a_table() {
-    let (code, text) = run(Path::new("."), "promises --like cassandra-quorum --every r");
+    let (code, text) =
+        run(Path::new("."), "promises --like cassandra-quorum --durability durable --every r");
     let row = text.lines().find(|line| line.contains("322-strict")).expect("a row");
     assert!(code == Some(0) && row.matches("Yes (1)").count() == 3, "{text}");
     assert!(text.contains("\n(1) This holds while one client at a time writes the key"), "{text}");

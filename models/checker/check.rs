@@ -6,13 +6,17 @@
 mod decide;
 mod engine;
 mod header;
+mod part;
 mod pass;
+mod placed;
 pub mod repair;
 mod shorten;
 
 pub use decide::Method;
 #[doc(hidden)]
 pub use decide::{Decision, Strategy, decide};
+#[doc(hidden)]
+pub use part::refute_in_part;
 #[doc(hidden)]
 pub use shorten::refutes;
 
@@ -63,6 +67,7 @@ pub struct Report {
     pub methods: Vec<(Property, Method)>,
     /// Why the abstraction could not decide a scenario that was large enough to need it.
     pub no_abstraction: Option<String>,
+    placed: placed::Placed,
 }
 
 #[derive(Clone, Debug)]
@@ -133,7 +138,14 @@ pub fn check_watched(
     found: &mut dyn FnMut(&Judgement, Method),
 ) -> Result<Report, CheckError> {
     let engine = how.checkpoints.as_deref().map_or(Engine::Memory(overflow), Engine::Kept);
-    check_in_stages(scenario, how, engine, report, found)
+    placed::in_each(scenario, how, &mut |scenario, how, is_only| {
+        let mut found = |one: &Judgement, method| {
+            if is_only || one.verdict != Verdict::Holds {
+                found(one, method);
+            }
+        };
+        check_in_stages(scenario, how, engine, report, &mut found)
+    })
 }
 
 /// Checks a scenario with the visited states in `folder`, and continues what it finds there. With a `team`, this is one of
@@ -146,7 +158,9 @@ pub fn check_spilled(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
     let Some(team) = team else {
-        return check_in_stages(scenario, how, Engine::Spilled(folder), report, &mut |_, _| ());
+        return placed::in_each(scenario, how, &mut |scenario, how, _| {
+            check_in_stages(scenario, how, Engine::Spilled(folder), report, &mut |_, _| ())
+        });
     };
     let pass = |model: &ClusterModel, asked: &[Property], limits| {
         let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
@@ -241,6 +255,15 @@ pub(crate) fn check_by(
     can_judge: impl Fn(Property) -> bool,
     mut pass: impl FnMut(&ClusterModel, &[Property], Limits) -> Result<Exploration<Action>, CheckError>,
 ) -> Result<Report, CheckError> {
+    placed::in_each(scenario, how, &mut |it, how, _| passes_by(it, how, &can_judge, &mut pass))
+}
+
+fn passes_by(
+    scenario: &Scenario,
+    how: &How,
+    can_judge: impl Fn(Property) -> bool,
+    mut pass: impl FnMut(&ClusterModel, &[Property], Limits) -> Result<Exploration<Action>, CheckError>,
+) -> Result<Report, CheckError> {
     let (began, models) = (Instant::now(), models(scenario, how)?);
     let asked =
         models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
@@ -305,6 +328,7 @@ impl Report {
             omits_repair,
             methods,
             no_abstraction,
+            placed: placed::Placed::default(),
         }
     }
 
@@ -406,9 +430,9 @@ impl Report {
 pub const NEVER_COVERED: &str = "requests and answers lost or repeated between client and node (a scenario can ask for `repeated-puts`); clocks that disagree, except in the stamps of versions (`skewed-clocks`)";
 
 impl Report {
-    /// The model on which a property was judged: `linearizable` has its own pass.
+    /// The model on which a property was judged: `linearizable` has its own pass, and a counterexample its placement.
     pub fn model_of(&self, property: Property) -> ClusterModel {
-        let model = self.model.clone();
+        let model = self.placed_model(property).clone();
         if property == Property::Linearizable { model.with_history() } else { model }
     }
 }

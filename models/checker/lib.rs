@@ -17,6 +17,7 @@ pub mod check;
 pub mod clock;
 pub mod explore;
 pub mod numbers;
+mod placements;
 pub mod scenario;
 pub mod seal;
 pub mod situation;

@@ -55,8 +55,7 @@ pub fn remedies(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Vec<Remedy> {
-    let holds =
-        |cluster: &Cluster, promise| Some(settled(&smallest(*cluster), promise)?.by.is_empty());
+    let holds = |cluster: &Cluster, promise| Some(settled(cluster, promise)?.by.is_empty());
     // Last-writer-wins is offered for a single copy, at the cost of concurrent writes.
     let is_cost = |other| promise == Promise::Linearizable && other == Promise::ConcurrentWrites;
     let kept = Promise::ALL.iter().copied();
@@ -95,6 +94,7 @@ fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
         Promise::Converges => vary(&mut all, [true], |it| &mut it.anti_entropy),
         Promise::NoLostWrite | Promise::DurableF => {
             vary(&mut all, [Durability::Durable], |it| &mut it.durability);
+            vary(&mut all, [Versioning::Dotted], |it| &mut it.versioning);
             vary(&mut all, cluster.w..=cluster.n, |it| &mut it.w);
         }
         Promise::ReadYourWrites
@@ -104,9 +104,11 @@ fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
             vary(&mut all, [Durability::Durable], |it| &mut it.durability);
             vary(&mut all, [Quorum::Strict], |it| &mut it.quorum);
             vary(&mut all, [ReadRepair::Blocking], |it| &mut it.read_repair);
-            if promise == Promise::Linearizable {
-                vary(&mut all, [Versioning::LastWriterWins], |it| &mut it.versioning);
-            }
+            let versioning = match promise {
+                Promise::Linearizable => Versioning::LastWriterWins,
+                _ => Versioning::Dotted,
+            };
+            vary(&mut all, [versioning], |it| &mut it.versioning);
             vary(&mut all, cluster.r..=cluster.n, |it| &mut it.r);
             vary(&mut all, cluster.w..=cluster.n, |it| &mut it.w);
         }
@@ -144,14 +146,13 @@ fn broken_by(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Option<(Vec<FaultCounts>, bool)> {
-    let other = smallest(*other);
-    if let Some(settled) = settled(&other, promise) {
+    if let Some(settled) = settled(other, promise) {
         return Some((settled.by, settled.is_example));
     }
     let limits = Limits { states: Some(MAX_STATES), ..limits };
     if promise.is_about_reads() {
         return None;
     }
-    let found = explored(&other, promise, 1, limits, report).ok()?;
+    let found = explored(&smallest(*other), promise, 1, limits, report).ok()?;
     Some((found.broken_by?, found.is_example))
 }

@@ -6,8 +6,8 @@ use super::LARGEST_SEARCHED;
 pub fn bounds(most: u8) -> String {
     format!(
         "{} Answers for N above {LARGEST_SEARCHED} follow from rules, and so do those about two writes at the same time, \
-         about anti-entropy, and about a single copy with last-writer-wins. The rules were compared with searches up \
-         to N = {LARGEST_SEARCHED}. {WITH_ANTI_ENTROPY}",
+         anti-entropy, buffered writes, strict quorums on more than N nodes, and versions other than dotted ones. The \
+         rules were compared with searches up to N = {LARGEST_SEARCHED}. {WITH_ANTI_ENTROPY}",
         explored_within(most)
     )
 }

@@ -3,17 +3,15 @@
 
 pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 
-use super::rules::is_single_copy;
+use super::terms::listed;
 use super::{
-    Explored, LARGEST_SEARCHED, Promise, Remedy, Source, changes, enough_nodes, explored,
-    may_be_down, may_be_down_by_rule, remedies, settled, smallest,
+    Condition, Explored, LARGEST_SEARCHED, Promise, Remedy, Source, Terms, changes, enough_nodes,
+    explored, may_be_down, may_be_down_by_rule, remedies, settled, smallest,
 };
 use crate::check::CheckError;
 use crate::explore::{Limits, Progress};
 use crate::numbers::counted;
-use crate::scenario::{
-    Cluster, Durability, Fault, FaultCounts, Property, Quorum, Settings, Versioning,
-};
+use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Property, Quorum, Settings};
 use crate::world::ModelError;
 use serde_json::{Value, json};
 
@@ -32,8 +30,9 @@ pub struct Answer {
     pub states: u64,
     /// The changes of settings that would make it hold, if it does not.
     pub remedies: Vec<Remedy>,
-    /// The end of the sentence if the promise is given to some clients only.
-    condition: &'static str,
+    /// The runs in which it holds, if it does.
+    pub terms: Terms,
+    cluster: Cluster,
 }
 
 /// The largest number of faults in one run for which answers are searched.
@@ -52,14 +51,14 @@ impl Answer {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Answer, ModelError> {
-        let smallest = smallest(*cluster);
         // What is settled is about one fault. What breaks a promise with one breaks it with two.
-        let settled = settled(&smallest, promise).filter(|it| most <= 1 || !it.by.is_empty());
+        let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
             Some(super::Settled { by, is_example, source, states }) => {
-                let broken_by = Some(by.into_iter().filter(|way| way.total() <= most).collect());
-                let (remedies, condition) = (Vec::new(), condition(promise, &smallest));
-                Answer { promise, most, broken_by, is_example, source, states, remedies, condition }
+                let by: Vec<_> = by.into_iter().filter(|way| way.total() <= most).collect();
+                let is_example = is_example && !by.is_empty();
+                let found = Explored { broken_by: Some(by), is_example, states };
+                Answer::of(cluster, promise, most, found, source)
             }
             None => Answer::searched(cluster, promise, most, limits, report)?,
         };
@@ -86,11 +85,14 @@ impl Answer {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Answer, ModelError> {
-        let smallest = smallest(*cluster);
-        let Explored { broken_by, is_example, states } =
-            explored(&smallest, promise, most, limits, report)?;
-        let (source, remedies, condition) = (Source::Search, vec![], condition(promise, &smallest));
-        Ok(Answer { promise, most, broken_by, is_example, source, states, remedies, condition })
+        let found = explored(&smallest(*cluster), promise, most, limits, report)?;
+        Ok(Answer::of(cluster, promise, most, found, Source::Search))
+    }
+
+    fn of(cluster: &Cluster, promise: Promise, most: u8, found: Explored, source: Source) -> Self {
+        let Explored { broken_by, is_example, states } = found;
+        let (terms, cluster, remedies) = (Terms::of(cluster, promise, most), *cluster, Vec::new());
+        Answer { promise, most, broken_by, is_example, source, states, remedies, terms, cluster }
     }
 
     /// `Some(true)` if the promise holds within the bounds, `None` if a limit ended the search.
@@ -100,10 +102,10 @@ impl Answer {
 
     /// The answer as a sentence, without "yes" or "no".
     pub fn sentence(&self) -> String {
-        let (kept, _) = sentences(self.promise, self.most);
+        let kept = kept(self.promise, &self.terms);
         match &self.broken_by {
             None => format!("A limit came before an answer: {}", lower(&kept)),
-            Some(ways) if ways.is_empty() => kept + self.condition,
+            Some(ways) if ways.is_empty() => with_conditions(kept, &self.terms),
             Some(ways) if self.is_example => {
                 broken(self.promise, ways).replacen(" if ", ", for example if ", 1)
             }
@@ -116,16 +118,19 @@ impl Answer {
     pub fn advice(&self, remedy: &Remedy) -> String {
         let changes = remedy.changes.iter().map(|(key, value)| format!("{key} = {value}"));
         let changes = changes.collect::<Vec<_>>().join(", ");
-        match remedy.broken_by.is_empty() {
-            true => changes,
-            false => {
-                let still = conditions(self.promise, &remedy.broken_by);
-                match remedy.is_example {
-                    true => format!("{changes}. Then it takes a fault, for example{still}."),
-                    false => format!("{changes}. Then it happens only{still}."),
-                }
-            }
-        }
+        let given = |key: &str| remedy.changes.iter().find(|it| it.0 == key).map(|it| it.1.clone());
+        let settings = self.cluster.settings.with(None, given).unwrap_or(self.cluster.settings);
+        let mut terms = Terms::of(&Cluster { settings, ..self.cluster }, self.promise, self.most);
+        let still = conditions(self.promise, &remedy.broken_by);
+        let text = match (remedy.broken_by.is_empty(), remedy.is_example) {
+            (true, _) if terms.conditions.is_empty() => return changes,
+            (true, _) => return with_conditions(changes + ".", &terms),
+            (false, true) => format!("{changes}. Then it takes a fault, for example{still}."),
+            (false, false) => format!("{changes}. Then it happens only{still}."),
+        };
+        // The terms know only whether a larger cluster keeps the whole promise.
+        terms.conditions.retain(|condition| *condition != Condition::FewNodes);
+        with_conditions(text, &terms)
     }
 
     /// The answer for `--json`.
@@ -156,7 +161,7 @@ impl Answer {
             "sentence": self.sentence(),
             "broken-by": self.broken_by.as_deref().map(faults),
             "others-may-break-it": self.is_example,
-            "condition": Some(self.condition.trim()).filter(|it| verdict == "holds" && !it.is_empty()),
+            "condition": self.terms.sentence().filter(|_| verdict == "holds"),
             "states": self.states,
             "by-rule": self.source == Source::Rule,
             "show": (verdict == "refuted").then_some(show),
@@ -165,89 +170,69 @@ impl Answer {
     }
 }
 
-/// The condition under which versions other than dotted ones keep a promise.
-fn condition(promise: Promise, cluster: &Cluster) -> &'static str {
-    match (promise, cluster.versioning) {
-        (_, Versioning::Dotted) | (Promise::ConcurrentWrites | Promise::Converges, _) => "",
-        (Promise::Linearizable, _) => " This needs clocks that agree.",
-        (_, Versioning::LastWriterWins) if promise.is_about_reads() && is_single_copy(cluster) => {
-            " This needs clocks that agree."
-        }
-        (_, Versioning::LastWriterWins) => {
-            " This holds while one client at a time writes the key, and clocks agree."
-        }
-        (_, Versioning::VectorClock { .. }) => {
-            " This holds while one client at a time writes the key, and gets it just before."
-        }
-    }
+/// The text, followed by the conditions if there are any.
+fn with_conditions(text: String, terms: &Terms) -> String {
+    terms.sentence().iter().fold(text, |text, conditions| format!("{text} {conditions}"))
 }
 
 /// The sentence for a promise that these sets of faults break.
 pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
-    let (_, broken) = sentences(promise, 0);
+    let broken = match promise {
+        Promise::NoLostWrite | Promise::DurableF => "An acknowledged write can be lost",
+        Promise::ConcurrentWrites => {
+            "If two clients write a key at the same time, one value can disappear although both writes were \
+             acknowledged"
+        }
+        Promise::ReadYourWrites => "A client can miss its own acknowledged write",
+        Promise::Regular => "A read can miss a write that was acknowledged before it",
+        Promise::MonotonicReads => {
+            "Reads can go back: a client reads the new value, and then the old one"
+        }
+        Promise::Linearizable => {
+            "Clients can tell the replicas from a single copy (no linearizability)"
+        }
+        Promise::Converges => "Replicas can stay different for ever",
+    };
     format!("{broken}{}.", conditions(promise, ways))
 }
 
-/// Two texts for a promise: the sentence if it holds under `most` faults, and the start of the sentence if it
-/// is broken.
-fn sentences(promise: Promise, most: u8) -> (String, &'static str) {
-    let (kept, broken) = match promise {
-        Promise::NoLostWrite => (
-            match most {
-                0 => "An acknowledged write is kept, as long as nothing fails.",
-                1 => {
-                    "An acknowledged write survives any single fault: a lost disk, a crash, a partition, a \
-                     lost message."
-                }
-                _ => {
-                    "An acknowledged write survives any two faults: lost disks, crashes, partitions, lost \
-                     messages."
-                }
-            },
-            "An acknowledged write can be lost",
-        ),
-        Promise::DurableF => (
-            match most {
-                0 => "An acknowledged write survives the loss of one disk.",
-                1 => "An acknowledged write survives the loss of two disks.",
-                _ => "An acknowledged write survives the loss of three disks.",
-            },
-            "An acknowledged write can be lost",
-        ),
-        Promise::ConcurrentWrites => (
-            "If two clients write a key at the same time and nothing fails, both values are kept.",
-            "If two clients write a key at the same time, one value can disappear although both writes were \
-             acknowledged",
-        ),
-        Promise::ReadYourWrites => (
-            "A client reads its own acknowledged writes, whichever node it asks.",
-            "A client can miss its own acknowledged write",
-        ),
-        Promise::Regular => (
-            "A read returns every write that was acknowledged before it, whoever wrote.",
-            "A read can miss a write that was acknowledged before it",
-        ),
-        Promise::MonotonicReads => (
-            "Reads do not go back: a client that has read a value does not read an older one later.",
-            "Reads can go back: a client reads the new value, and then the old one",
-        ),
-        Promise::Linearizable => (
-            "Clients cannot tell the replicas from a single copy (linearizability).",
-            "Clients can tell the replicas from a single copy (no linearizability)",
-        ),
-        Promise::Converges => (
-            "Replicas that differ after a crash, a lost message or a partition become equal again.",
-            "Replicas can stay different for ever",
-        ),
-    };
-    let kept = match (most, promise) {
-        (0, Promise::Converges) => "Replicas become equal, as long as nothing fails.".into(),
-        (0, Promise::NoLostWrite | Promise::DurableF | Promise::ConcurrentWrites) | (1.., _) => {
-            kept.to_string()
+/// The sentence for a promise that holds under the faults of its terms.
+fn kept(promise: Promise, terms: &Terms) -> String {
+    let most = terms.faults.left(FaultCounts::default()).iter().map(|(_, times)| times).max();
+    let kept = match (promise, most.unwrap_or(0)) {
+        (Promise::NoLostWrite, 0) => "An acknowledged write is kept",
+        (Promise::NoLostWrite, 1) => {
+            "An acknowledged write survives any single fault: a lost disk, a crash, a partition, a lost message"
         }
-        (0, _) => format!("{}, as long as nothing fails.", kept.trim_end_matches('.')),
+        (Promise::NoLostWrite, _) => {
+            "An acknowledged write survives any two faults: lost disks, crashes, partitions, lost messages"
+        }
+        (Promise::DurableF, 0) => {
+            return "An acknowledged write survives the loss of one disk.".into();
+        }
+        (Promise::DurableF, 1) => "An acknowledged write survives the loss of two disks",
+        (Promise::DurableF, _) => "An acknowledged write survives the loss of three disks",
+        (Promise::ConcurrentWrites, _) => {
+            "If two clients write a key at the same time, both values are kept"
+        }
+        (Promise::ReadYourWrites, _) => {
+            "A client reads its own acknowledged writes, whichever node it asks"
+        }
+        (Promise::Regular, _) => {
+            "A read returns every write that was acknowledged before it, whoever wrote"
+        }
+        (Promise::MonotonicReads, _) => {
+            "Reads do not go back: a client that has read a value does not read an older one later"
+        }
+        (Promise::Linearizable, _) => {
+            "Clients cannot tell the replicas from a single copy (linearizability)"
+        }
+        (Promise::Converges, 0) => "Replicas become equal",
+        (Promise::Converges, _) => {
+            &format!("Replicas that differ after {} become equal again", terms.kinds())
+        }
     };
-    (kept, broken)
+    format!("{kept}{}.", if most.is_none() { ", as long as nothing fails" } else { "" })
 }
 
 /// The end of the sentence for a broken promise, such as ` if a disk is lost or the network splits`.
@@ -274,18 +259,14 @@ fn conditions(promise: Promise, ways: &[FaultCounts]) -> String {
 
 /// Sets of faults as clauses, such as `a disk is lost or the network splits`.
 fn any_of(ways: &[FaultCounts]) -> String {
-    let mut clauses: Vec<String> = ways
+    let clauses: Vec<String> = ways
         .iter()
         .map(|way| {
             let faults: Vec<&str> = way.iter().map(|(fault, times)| clause(fault, times)).collect();
             faults.join(" and ")
         })
         .collect();
-    let last = clauses.pop().unwrap_or_default();
-    match clauses.is_empty() {
-        true => last,
-        false => format!("{} or {last}", clauses.join(", ")),
-    }
+    listed(clauses, " or ")
 }
 
 fn clause(fault: Fault, times: u8) -> &'static str {

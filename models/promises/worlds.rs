@@ -3,15 +3,16 @@
 //! An answer is read as general, so each world leaves free what could matter:
 //!
 //! - **Puts begin at n0.** All owners of a key have the same part in a put, so another coordinator only renames them.
-//! - **Gets ask any node**: the coordinator of the put, another owner or a fallback.
+//! - **Gets ask any node**: the coordinator of the put, another owner, or a node that is no owner.
 //! - **One put is enough for promises of a stored write**, because dotted versions never let a put replace what its client
-//!   has not read. Other versions do: their answers are given for one writer at a time (`words::condition`).
+//!   has not read. Other versions do: their answers have conditions (`terms.rs`), and worlds with two puts of one client.
 //! - **Two writers tell the replicas from a single copy.** A read returns the later put without the earlier one; or two
 //!   reads, each at the coordinator of a put, see the puts in different orders.
 //!
-//! `tests/promises.rs` compares the answers with freer worlds, `models/checker/tests/oracle.rs` with a search of its own.
+//! These arguments are not trusted: `tests/falsifier/` checks each "Yes" in random scenarios, and
+//! `models/checker/tests/oracle.rs` compares the answers with a search of its own.
 
-use super::Promise;
+use super::{Promise, rules};
 use crate::scenario::{
     Cluster, Fault, FaultCounts, Faults, MAX_NODES, Op, Quorum, Scenario, Settings, Step,
     Versioning,
@@ -57,6 +58,39 @@ impl Promise {
 
     /// The smallest worlds in which the promise can break, with these faults.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
+        let mut worlds = self.searched_worlds(cluster, faults);
+        // This world only shows a run. It decides nothing, because its client also puts after a get that has failed.
+        if rules::needs_fresh_gets(cluster, self) {
+            let (put, get) = (|| Step::at(Op::Put, Some(0)), || Step::at(Op::Get, None));
+            let mut clients = vec![vec![put(), get(), put()]];
+            if self == Promise::MonotonicReads {
+                clients.push(vec![Step::at(Op::Get, Some(0)); 2]);
+            }
+            let of_gets = Promise::Regular.worlds_of_one_put(cluster, faults)[0].cluster;
+            worlds.push(Scenario { cluster: of_gets, clients, ..worlds[0].clone() });
+        }
+        worlds
+    }
+
+    /// The worlds whose search decides the promise.
+    pub(super) fn searched_worlds(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
+        let mut worlds = self.worlds_of_one_put(cluster, faults);
+        if rules::has_late_puts(cluster, self) && !faults.budgets.is_none() {
+            let get = |is_needed: bool| is_needed.then(|| Step::at(Op::Get, Some(0)));
+            let mut script = vec![Step::at(Op::Put, Some(cluster.n))];
+            script.extend(get(cluster.versioning != Versioning::LastWriterWins));
+            script.push(Step::at(Op::Put, Some(0)));
+            script.extend(get(self.is_about_reads()));
+            script.extend(get(self == Promise::MonotonicReads));
+            let mut late = Scenario { clients: vec![script], ..worlds[0].clone() };
+            late.cluster.nodes = cluster.n + 1;
+            worlds.push(late);
+        }
+        worlds
+    }
+
+    /// The worlds in which each client puts at most once.
+    fn worlds_of_one_put(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let step = |&(op, owner): &(Op, Option<u8>)| {
             Step::at(op, owner.map(|owner| owner % cluster.nodes))
         };
@@ -95,8 +129,8 @@ impl Promise {
     }
 }
 
-/// The nodes of a cluster that breaks what larger ones break. A sloppy read and a write can have no node in common if
-/// there are R + W nodes.
+/// The nodes that requests can act on in one run, and the default size of a cluster. A sloppy read and a write can have no
+/// node in common if there are R + W nodes.
 pub fn enough_nodes(settings: &Settings) -> u8 {
     match settings.quorum {
         Quorum::Strict => settings.n,
@@ -106,9 +140,24 @@ pub fn enough_nodes(settings: &Settings) -> u8 {
     }
 }
 
+/// The nodes of a cluster that breaks what larger ones break. It has a node that is no owner also with strict quorums: such a
+/// node coordinates gets and forwards puts.
+pub(super) fn ample_nodes(settings: &Settings) -> u8 {
+    enough_nodes(settings).max(settings.n.saturating_add(1).min(MAX_NODES))
+}
+
 /// The smallest cluster that breaks what this one breaks.
-pub fn smallest(mut cluster: Cluster) -> Cluster {
-    cluster.nodes = cluster.nodes.min(enough_nodes(&cluster));
+pub fn smallest(cluster: Cluster) -> Cluster {
+    at_most(ample_nodes(&cluster), cluster)
+}
+
+/// The cluster without the nodes that never store the key. It can keep a promise that the whole cluster breaks.
+pub fn without_bystanders(cluster: Cluster) -> Cluster {
+    at_most(enough_nodes(&cluster), cluster)
+}
+
+fn at_most(nodes: u8, mut cluster: Cluster) -> Cluster {
+    cluster.nodes = cluster.nodes.min(nodes);
     if cluster.nodes == cluster.n {
         cluster.quorum = Quorum::Strict;
     }

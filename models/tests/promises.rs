@@ -8,8 +8,8 @@ use dynamo_models::promises::{
     smallest, table,
 };
 use dynamo_models::scenario::{
-    Cluster, FaultCounts, Faults, Op, Property, Quorum, Scenario, Schedule, Step, Switch,
-    Versioning,
+    Cluster, Durability, FaultCounts, Faults, Op, Property, Quorum, Scenario, Schedule, Step,
+    Switch, Versioning,
 };
 use dynamo_models::theorems::{Broken, Configuration, Effort, Gets, PROPERTIES};
 use dynamo_models::trace::{Found, model_for};
@@ -107,6 +107,44 @@ fn the_last_writer_gives_a_single_copy_where_reads_are_right() {
         (holds, breaks) = (holds + u8::from(!said), breaks + u8::from(said));
     }
     assert!(holds >= 1 && breaks >= 2, "{holds} hold, {breaks} break");
+}
+
+/// The table has no rows for these settings. Their rules say what a search finds, and each "No" has a run.
+#[test]
+fn rules_beyond_the_table_say_what_a_search_finds() {
+    let variants: [fn(&mut Cluster); 6] = [
+        |it| it.nodes += 1,
+        |it| it.durability = Durability::Buffered,
+        |it| it.versioning = Versioning::LastWriterWins,
+        |it| (it.nodes, it.versioning) = (it.nodes + 1, Versioning::LastWriterWins),
+        |it| it.versioning = Versioning::VectorClock { limit: None },
+        |it| (it.nodes, it.versioning) = (it.nodes + 1, Versioning::VectorClock { limit: None }),
+    ];
+    let rows = table::rows().iter().map(|row| row.configuration).filter(|it| it.n == 2);
+    let clusters = rows.flat_map(|row| variants.map(|vary| (row.scenario(0).cluster, vary)));
+    let (mut holds, mut breaks) = (0, 0);
+    for (mut cluster, vary) in sampled(clusters, 11) {
+        vary(&mut cluster);
+        let cluster = smallest(cluster);
+        for promise in
+            [Promise::NoLostWrite, Promise::DurableF, Promise::Regular, Promise::MonotonicReads]
+        {
+            let about = format!("{promise}, {}", cluster.line(&cluster.nodes.to_string()));
+            let (ruled, _) = by_rule(&cluster, promise).expect("a rule");
+            for &faults in &ruled {
+                let run =
+                    counterexample(&cluster, promise, faults, Limits::default(), &mut |_| true);
+                assert!(matches!(run, Ok(Found::Trace(_))), "{about}: no run with {faults}");
+                breaks += 1;
+            }
+            if ruled.is_empty() {
+                let found = explored(&cluster, promise, 1, Limits::default(), &mut |_| true);
+                assert_eq!(found.unwrap().broken_by, Some(Vec::new()), "{about}");
+                holds += 1;
+            }
+        }
+    }
+    assert!(holds >= 3 && breaks >= 30, "{holds} hold, {breaks} break");
 }
 
 #[test]
@@ -214,6 +252,8 @@ fn advice_comes_from_the_neighbours() {
     );
     assert_eq!(advice("322-strict-async", Promise::DurableF), [("w=3".into(), whole)]);
     assert_eq!(advice("322-sloppy-async", Promise::Regular), [("quorum=strict".into(), whole)]);
+    // This cluster has a node that is no owner, so strict quorums are not enough.
+    assert_eq!(advice("313-sloppy-blocking", Promise::MonotonicReads), []);
 }
 
 #[test]

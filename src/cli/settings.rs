@@ -27,12 +27,23 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         Ok(settings.with(nodes, |key| self.0.get(key).cloned())?)
     }
 
-    /// The settings of a new cluster. It has `n` replicas of each key, unless a flag gives another N.
-    pub(crate) fn new_cluster(&self, n: u8, nodes: Option<u32>) -> anyhow::Result<Settings> {
-        let n = match self.0.get("n") {
+    /// The flags that were given, each with a space before it.
+    #[cfg(feature = "lab")]
+    pub(crate) fn words(&self) -> String {
+        self.0.iter().map(|(key, value)| format!(" --{key} {value}")).collect()
+    }
+
+    /// The N of the flags; `n` if they give none, or one that is too large.
+    pub(crate) fn n_or(&self, n: u8) -> u8 {
+        match self.0.get("n") {
             Some(Given::Number(given)) => u8::try_from(*given).unwrap_or(n),
             _ => n,
-        };
+        }
+    }
+
+    /// The settings of a new cluster. It has `n` replicas of each key, unless a flag gives another N.
+    pub(crate) fn new_cluster(&self, n: u8, nodes: Option<u32>) -> anyhow::Result<Settings> {
+        let n = self.n_or(n);
         let majority = n / 2 + 1;
         self.over(Settings { n, r: majority, w: majority, ..Self::DEFAULT }, nodes)
     }

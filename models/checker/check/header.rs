@@ -25,13 +25,14 @@ impl Report {
             past => format!(", after {} of the past", counted(past, "write")),
         };
         format!(
-            "{}, {}, {} with {}{final_read}, {}{}{}{setup}{past}",
+            "{}, {}, {} with {}{final_read}, {}{}{}{}{setup}{past}",
             counted(scenario.cluster.nodes.into(), "node"),
             counted(self.model.plan().keys().len(), "key"),
             counted(scenario.clients.len(), "client"),
             counted(operations, "operation"),
             self.possible_faults(),
             scenario.membership.as_ref().map_or_else(String::new, possible_changes),
+            self.placements(),
             self.model.leaves_out(),
         )
     }

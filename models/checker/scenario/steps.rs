@@ -22,7 +22,8 @@ named! {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Step {
     pub op: Op,
-    /// The key: 1 to [`MAX_KEY_CHARS`] letters, digits, `.`, `_`, `/`, `:` and `-`.
+    /// The key: 1 to [`MAX_KEY_CHARS`] letters, digits, `.`, `_`, `/`, `:` and `-`. With `~7` after it, it is a key
+    /// at another place of the same ring.
     pub key: String,
     /// The node that the client asks, from 0. If `None`, the checker tries every node.
     pub contact: Option<u8>,
@@ -89,7 +90,8 @@ impl FromStr for Step {
         }
         let key = key.unwrap_or(target);
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._/:-".contains(c);
-        if !(1..=MAX_KEY_CHARS).contains(&key.len()) || !key.chars().all(is_plain) {
+        let stem = crate::placements::stem(key);
+        if !(1..=MAX_KEY_CHARS).contains(&stem.len()) || !stem.chars().all(is_plain) {
             let signs = "letters, digits, `.`, `_`, `/`, `:` and `-`";
             let help = match key.contains('=') {
                 true => format!("write `{op} KEY`: the values are made up"),

@@ -25,6 +25,8 @@ struct World {
     r: u8,
     w: u8,
     waits: bool,
+    /// Whether a node that is no owner coordinates gets, too. It does not fail.
+    has_bystander: bool,
     fault: Option<Fault>,
     /// The number of clients that put once, and the gets of each other client.
     puts: usize,
@@ -126,13 +128,17 @@ impl World {
                 step(&|next| self.begin_put(next, put, node));
             }
             for reader in 0..self.gets.len() {
-                let Reader { returned, open, is_lost } = &state.readers[reader];
-                if open.is_none() && !is_lost && returned.len() < self.gets[reader].into() {
+                if self.may_get(state, reader) {
                     step(&|next| self.begin_get(next, reader, node));
                 }
             }
             if !state.is_faulty && self.fault.is_some() {
                 step(&|next| self.fail(next, node));
+            }
+        }
+        for reader in (0..self.gets.len()).filter(|_| self.has_bystander) {
+            if self.may_get(state, reader) {
+                step(&|next| self.begin_get(next, reader, self.n.into()));
             }
         }
         for (put, node) in (0..self.puts).flat_map(|put| (0..self.n).map(move |node| (put, node))) {
@@ -154,6 +160,11 @@ impl World {
             }
         }
         all
+    }
+
+    fn may_get(&self, state: &State, reader: usize) -> bool {
+        let Reader { returned, open, is_lost } = &state.readers[reader];
+        open.is_none() && !is_lost && returned.len() < self.gets[reader].into()
     }
 
     fn begin_put(&self, state: &mut State, put: usize, by: usize) {
@@ -186,7 +197,9 @@ impl World {
         let told = vec![0; self.n.into()];
         let get = Get { by, answered: 0, merged: 0, holders: None, told, acknowledged, after };
         state.readers[reader].open = Some(get);
-        self.hear(state, reader, by);
+        if by < self.n.into() {
+            self.hear(state, reader, by);
+        }
     }
 
     /// The coordinator of a get hears from an owner: its copy, or that it holds what was merged.
@@ -312,8 +325,8 @@ fn question(promise: Promise) -> (&'static [Clients], Violation) {
     }
 }
 
-/// Compares all answers for one N, R and W. Returns their number, and how many of them are refuted.
-fn compare((n, r, w): (u8, u8, u8)) -> (u32, u32) {
+/// Compares all answers for one N, R and W, on N nodes or one more. Returns their number, and how many of them are refuted.
+fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
     let (mut compared, mut broken, mut known) = (0, 0, HashMap::new());
     for &read_repair in ReadRepair::ALL {
         let settings = Settings {
@@ -322,8 +335,13 @@ fn compare((n, r, w): (u8, u8, u8)) -> (u32, u32) {
             anti_entropy: false,
             ..Settings::new(n, r, w)
         };
-        let cluster = Cluster { nodes: n, settings, policy: Policy::default() };
-        for &promise in Promise::ALL.iter().filter(|it| **it != Promise::Converges) {
+        let nodes = n + u8::from(has_bystander);
+        let cluster = Cluster { nodes, settings, policy: Policy::default() };
+        let is_asked = |promise: &&Promise| match has_bystander {
+            true => matches!(promise, Promise::Regular | Promise::MonotonicReads),
+            false => **promise != Promise::Converges,
+        };
+        for &promise in Promise::ALL.iter().filter(is_asked) {
             let answer = Answer::find(&cluster, promise, 1, Limits::default(), &mut |_| true);
             let answer = answer.expect("a cluster");
             let ways = answer.broken_by.expect("there is no limit");
@@ -338,12 +356,15 @@ fn compare((n, r, w): (u8, u8, u8)) -> (u32, u32) {
                 let asked = (waits, promise.name(), fault.map(Fault::name));
                 let breaks = *known.entry(asked).or_insert_with(|| {
                     worlds.iter().any(|&(puts, gets)| {
-                        World { n, r, w, waits, fault, puts, gets }.breaks(is_broken)
+                        World { n, r, w, waits, has_bystander, fault, puts, gets }.breaks(is_broken)
                     })
                 });
                 let may: FaultCounts = fault.into_iter().map(|fault| (fault, 1)).collect();
                 let said = ways.iter().any(|way| way.is_within(may));
-                assert_eq!(said, breaks, "({n},{r},{w}) {read_repair}, {promise}, {fault:?}");
+                assert_eq!(
+                    said, breaks,
+                    "({n},{r},{w}) of {nodes}, {read_repair}, {promise}, {fault:?}"
+                );
                 (compared, broken) = (compared + 1, broken + u32::from(breaks));
             }
         }
@@ -354,6 +375,7 @@ fn compare((n, r, w): (u8, u8, u8)) -> (u32, u32) {
 #[test]
 fn a_search_that_shares_no_code_gives_the_same_answers() {
     let sizes = (1..=3).flat_map(|n| (1..=n).flat_map(move |r| (1..=n).map(move |w| (n, r, w))));
+    let sizes = sizes.flat_map(|size| [(size, false), (size, true)]);
     let all = Crew::new(None).share(sizes.collect(), compare).into_iter();
     let (compared, broken) = all.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
     println!("{compared} answers compared, {broken} of them refuted");

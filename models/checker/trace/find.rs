@@ -3,6 +3,7 @@
 use super::{Trace, model_for};
 use crate::check::{Method, decide};
 use crate::explore::{Exploration, Limits, Progress};
+use crate::placements::Placements;
 use crate::scenario::{Expectation, Fault, Property, Scenario};
 use crate::world::{Action, ClusterModel, ModelError};
 
@@ -82,8 +83,31 @@ pub fn continuation(
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }
 
-/// Decides all of `properties`.
+/// Decides all of `properties`, in each placement of the keys.
 fn look(
+    scenario: &Scenario,
+    properties: &[Property],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Found, ModelError> {
+    let mut asked = scenario.clone();
+    let is_new = |property: &&Property| scenario.expect.iter().all(|(it, _)| it != *property);
+    asked.expect.extend(properties.iter().filter(is_new).map(|&property| (property, None)));
+    for placed in Placements::of(&asked)?.scenarios {
+        let mut open = properties.to_vec();
+        open.retain(|property| placed.expect.iter().any(|(asked, _)| asked == property));
+        if open.is_empty() {
+            continue;
+        }
+        match look_in(&placed, &open, limits, report)? {
+            Found::Holds => {}
+            found => return Ok(found),
+        }
+    }
+    Ok(Found::Holds)
+}
+
+fn look_in(
     scenario: &Scenario,
     properties: &[Property],
     limits: Limits,

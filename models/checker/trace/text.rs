@@ -11,6 +11,9 @@ pub fn text(trace: &Trace) -> String {
     let _ = writeln!(text, "{}", scenario.title);
     let nodes = counted(scenario.cluster.nodes.into(), "node");
     let _ = writeln!(text, "cluster   {}", scenario.cluster.line(&nodes));
+    if let Some(placement) = trace.model.placement() {
+        let _ = writeln!(text, "key       {placement}");
+    }
     if let Some(property) = trace.property {
         let _ = writeln!(text, "promise   {property}: {}", property.meaning());
     }

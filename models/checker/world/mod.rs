@@ -113,7 +113,10 @@ impl ClusterModel {
         let plan = Plan::new(scenario);
         let mut model = ClusterModel {
             scenario: Arc::new(scenario.clone()),
-            config: Arc::new(config(scenario, &plan.keys()[0])?),
+            config: Arc::new(config(
+                scenario,
+                &crate::placements::stem(scenario.keys()[0]).into(),
+            )?),
             plan: Arc::new(plan),
             with_history: false,
             begins_after: Vec::new(),

@@ -4,7 +4,7 @@ use super::{interruptible, is_interrupted, say};
 use anyhow::{Context as _, Result};
 use dynamo_models::explore::Limits;
 use dynamo_models::incident::{Incident, MAX_SIZE, minimise as search};
-use dynamo_models::promises::smallest;
+use dynamo_models::promises::without_bystanders;
 use dynamo_models::scenario::{Cluster, Fault, MAX_NODES, Op, Property};
 use dynamo_models::trace::{Found, TraceFile, text};
 use dynamo_protocol::policy::Policy;
@@ -22,10 +22,10 @@ const MAX_FAULTS: u64 = 8;
 /// The most states of each small world. The search goes on with the next one.
 const MAX_STATES: u64 = 300_000;
 
-/// The smallest cluster that breaks what a real one of `nodes` nodes breaks.
+/// A real cluster of `nodes` nodes, cut down to the nodes that can store one key.
 pub(super) fn small(nodes: u32, settings: Settings) -> Cluster {
     let nodes = nodes.min(MAX_NODES.into()) as u8;
-    smallest(Cluster { nodes, settings, policy: Policy::default() })
+    without_bystanders(Cluster { nodes, settings, policy: Policy::default() })
 }
 
 /// An incident in a cluster of `nodes` nodes. `operations` says which kinds there were, and `faults` how often each kind

@@ -8,6 +8,7 @@ mod explore;
 mod findings;
 mod incident;
 mod measure;
+mod members;
 mod museum;
 mod pbs;
 mod promises;

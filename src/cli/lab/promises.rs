@@ -1,6 +1,8 @@
 //! `dynamo promises`: what a cluster promises its clients.
 
 mod every;
+mod like;
+mod zones;
 
 pub(super) use every::table;
 
@@ -22,14 +24,15 @@ use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_models::trace::Found;
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::policy::Policy;
-use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
-use dynamo_protocol::versions::Versioning;
+use dynamo_protocol::settings::Settings;
 use dynamo_sim::Shard;
 use every::Every;
+use like::Like;
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use zones::Zones;
 
 /// Say what a configuration promises, and what breaks each promise.
 ///
@@ -52,7 +55,7 @@ pub(crate) struct PromisesArgs {
     like: Option<Like>,
     #[command(flatten)]
     settings: SettingFlags,
-    /// Nodes of the cluster [default: more than N]
+    /// Nodes of the cluster [default: N with strict quorums, else more]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
     /// Most faults in one run: 0, 1 or 2
@@ -84,36 +87,6 @@ pub(crate) struct PromisesArgs {
     /// Print a JSON object instead of sentences, or one for each row
     #[arg(long)]
     json: bool,
-}
-
-/// A store whose settings have a counterpart here.
-#[derive(Clone, Copy, ValueEnum)]
-enum Like {
-    /// Cassandra with QUORUM for reads and writes
-    CassandraQuorum,
-    /// Cassandra with ONE for reads and writes
-    CassandraOne,
-    /// Riak KV with siblings
-    Riak,
-}
-
-impl Like {
-    fn settings(self) -> Settings {
-        let cassandra = Settings {
-            quorum: Quorum::Strict,
-            versioning: Versioning::LastWriterWins,
-            read_repair: ReadRepair::Blocking,
-            anti_entropy: false,
-            ..Settings::new(3, 2, 2)
-        };
-        match self {
-            Like::CassandraQuorum => cassandra,
-            Like::CassandraOne => {
-                Settings { r: 1, w: 1, read_repair: ReadRepair::Off, ..cassandra }
-            }
-            Like::Riak => Settings::new(3, 2, 2),
-        }
-    }
 }
 
 pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
@@ -168,8 +141,9 @@ impl PromisesArgs {
     /// All answers about a cluster as JSON, and whether none is open. Prints the sentences, if they are wanted.
     fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, bool)> {
         let has_sentences = !self.json && self.every.is_empty();
+        let zones = Zones::of(self.config.as_deref(), cluster)?;
         if has_sentences {
-            say(format_args!("{}\n", title(cluster)))?;
+            say(self.head(cluster))?;
         }
         let is_known = |it: &&Promise| !self.search && is_settled(cluster, **it, self.faults);
         let (known, mut open): (Vec<Promise>, Vec<Promise>) =
@@ -198,9 +172,30 @@ impl PromisesArgs {
         drop(meters);
         answers.sort_by_key(|answer| answer.promise);
         if has_sentences {
-            say(end(cluster, self.faults, &self.bounds(), &down))?;
+            say_findings(&zones.text(&self.settings.words()))?;
+            say(end(cluster, self.faults, &self.bounds(), &down) + &self.differences())?;
         }
-        Ok((self.json(cluster, &answers, &down), answers.iter().all(|it| it.broken_by.is_some())))
+        let mut json = self.json(cluster, &answers, &down);
+        zones.add_to(&mut json);
+        Ok((json, answers.iter().all(|it| it.broken_by.is_some())))
+    }
+
+    /// The first lines: the cluster, and the quorum if nothing but the default has chosen it.
+    fn head(&self, cluster: &Cluster) -> String {
+        let is_chosen = self.settings.keys().any(|key| key == "quorum")
+            || self.config.is_some()
+            || self.like.is_some();
+        let assumed = "This assumes sloppy quorums, as on a node. `dynamo check --n` assumes --quorum strict.\n";
+        format!("{}\n{}", title(cluster), if is_chosen { "" } else { assumed })
+    }
+
+    /// How the store of `--like` differs; empty without one.
+    fn differences(&self) -> String {
+        let Some((store, differences)) = self.like.map(Like::differences) else {
+            return String::new();
+        };
+        let items: String = differences.iter().map(|it| paragraph("  - ", it) + "\n").collect();
+        format!("\nThese answers are about our implementation. {store} differs:\n{items}")
     }
 
     /// The settings that the flags describe, and the number of nodes if a flag or a file gives it.
@@ -213,7 +208,9 @@ impl PromisesArgs {
                 let members = u8::try_from(members).unwrap_or(u8::MAX);
                 (self.settings.over(config.cluster.settings, given)?, self.nodes.or(Some(members)))
             }
-            (None, Some(like)) => (self.settings.over(like.settings(), given)?, self.nodes),
+            (None, Some(like)) => {
+                (self.settings.over(like.settings(self.settings.n_or(3)), given)?, self.nodes)
+            }
             (None, None) => {
                 ensure!(
                     self.settings.keys().any(|key| key == "n"),
@@ -271,7 +268,7 @@ impl PromisesArgs {
             say("A limit came before a run was found. Give it more time: --timeout 10m\n")?;
             return Ok(2.into());
         };
-        let mut text = format!("{}\n{}\n\n", title(cluster), paragraph("", &answer.sentence()));
+        let mut text = format!("{}{}\n\n", self.head(cluster), paragraph("", &answer.sentence()));
         for (number, sentence) in (1..).zip(run.story()) {
             text += &format!("{}\n", paragraph(&format!("{number:>3}. "), &sentence));
         }
@@ -354,6 +351,7 @@ impl PromisesArgs {
             "notes": notes(cluster),
             "bounds": self.bounds(),
             "not-covered": not_covered(self.faults),
+            "store-differs": self.like.map(|like| like.differences().1),
         })
     }
 }

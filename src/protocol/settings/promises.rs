@@ -16,7 +16,18 @@ impl Settings {
                 "Of two concurrent writes one can be lost, although both were acknowledged. "
             }
         };
-        format!("{lost}{} {}", self.about_writes(), self.about_reads(nodes))
+        let replaced = match self.versioning {
+            Versioning::Dotted => "",
+            // A node that does not own the key forwards the put, and the owner stamps it when it arrives.
+            _ if nodes > self.n.into() => {
+                "A put that has timed out can arrive later and replace a newer write. "
+            }
+            Versioning::VectorClock { .. } => {
+                "A put after a stale get can replace a write that its client has not seen. "
+            }
+            Versioning::LastWriterWins => "",
+        };
+        format!("{lost}{replaced}{} {}", self.about_writes(), self.about_reads(nodes))
     }
 
     /// The faults that an acknowledged write survives.
@@ -103,6 +114,14 @@ mod tests {
                 format!(
                     "Of two concurrent writes one can be lost, although both were acknowledged. \
                      {two} {read}."
+                ),
+            ),
+            (
+                last,
+                4,
+                format!(
+                    "Of two concurrent writes one can be lost, although both were acknowledged. \
+                     A put that has timed out can arrive later and replace a newer write. {two} {read}."
                 ),
             ),
             (

@@ -120,6 +120,12 @@ impl World {
         let Origin::Promise { promise, faults, .. } = self.from else {
             let found =
                 trace::counterexample(&self.scenario, self.property, work.limits, work.report)?;
+            // The run may be in another placement of the key, whose link needs the text.
+            if let Found::Trace(run) = &found
+                && run.model.scenario().clients != self.scenario.clients
+            {
+                return Ok((World::of_text(run.model.scenario().clone(), run.property), found));
+            }
             return Ok((self, found));
         };
         let cluster = smallest(self.link.cluster()?);

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 /// The run that refutes a property, as a file for `dynamo replay`.
 fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Value {
-    let model = model_for(report.model.scenario(), Some(property));
+    let model = model_for(report.model_of(property).scenario(), Some(property));
     let trace = model.map(|model| TraceFile::of(&Trace::new(&model, Some(property), actions)));
     trace.ok().and_then(|file| serde_json::to_value(file).ok()).unwrap_or_default()
 }
@@ -29,6 +29,9 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
         if let Verdict::Refuted(trace) = &judgement.verdict {
             object["steps"] = trace.len().into();
             object["counterexample"] = counterexample(report, judgement.property, trace);
+            if let Some(placement) = report.model_of(judgement.property).placement() {
+                object["placement"] = placement.into();
+            }
             object["shortest"] = engine.is_shortest(report, judgement.property).into();
         }
         object

@@ -1,10 +1,16 @@
 //! Builds the scenario that the flags of the command line describe.
 
+use crate::cli::lab::members;
 use crate::cli::settings::SettingFlags;
+use crate::cli::visible;
 use clap::Args;
-use dynamo_models::scenario::{Cluster, Fault, Faults, Property, Scenario};
+use dynamo_models::promises::zones::representatives;
+use dynamo_models::scenario::{
+    Cluster, Fault, Faults, MAX_KEY_CHARS, MAX_NODES, Property, Scenario,
+};
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::policy::Policy;
+use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::{SETTINGS, Settings};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -47,7 +53,8 @@ impl Question {
             );
             return Ok(None);
         };
-        let nodes = self.nodes.unwrap_or(nodes);
+        let zoned = self.zoned(&settings)?;
+        let nodes = zoned.as_ref().map_or(self.nodes.unwrap_or(nodes), |it| it.len() as u8);
         let cluster = Cluster { nodes, settings, policy: Policy::default() };
         let faults = self.faults.unwrap_or_default();
         cluster.check().and_then(|()| faults.check(&cluster))?;
@@ -64,21 +71,62 @@ impl Question {
                 format!(" One write cannot break {}: ask them with --property.", names.join(", "));
             scenario.note.get_or_insert_default().push_str(&text);
         }
+        scenario.placement.zones = zoned.as_deref().map(zones).unwrap_or_default();
         let is_given = |setting| self.settings.keys().any(|key| key == setting);
-        let note = match &self.config {
-            Some(file) => format!(
+        let note = match (&self.config, zoned) {
+            (Some(file), Some(members)) => format!(
+                " The settings and zones are those of {}. n0, n1, ... stand for {}. These include the owners \
+                 of a key with the most copies in one zone.",
+                file.display(),
+                Vec::from_iter(members.iter().map(|it| visible(&it.name))).join(", ")
+            ),
+            (Some(file), None) => format!(
                 " The settings are those of {}. One key is asked for, so it does not matter how the \
                  ring is partitioned, nor what nodes weigh.",
                 file.display()
             ),
-            None if is_given("quorum") || is_given("anti-entropy") => String::new(),
-            None => " Quorums are strict and anti-entropy is off. A node has \
-                     --quorum sloppy --anti-entropy on."
+            (None, _) if is_given("quorum") || is_given("anti-entropy") => String::new(),
+            (None, _) => " Quorums are strict and anti-entropy is off. A node has \
+                          --quorum sloppy --anti-entropy on."
                 .into(),
         };
         scenario.note.get_or_insert_default().push_str(&note);
         self.narrow(&mut scenario);
         Ok(Some(scenario))
+    }
+
+    /// The line that names the quorum, if nothing but the default has chosen it.
+    pub(super) fn assumption(&self) -> &'static str {
+        let is_given = |setting| self.settings.keys().any(|key| key == setting);
+        match self.config.is_none() && is_given("n") && !is_given("quorum") {
+            true => {
+                "\nThis assumes strict quorums. Nodes and `dynamo promises` assume --quorum sloppy."
+            }
+            false => "",
+        }
+    }
+
+    /// The members of `--config` that the scenario's nodes stand for; `None` if there are no zones.
+    fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
+        let Some(file) = &self.config else { return Ok(None) };
+        let members = members::of(&NodeConfig::read(file)?);
+        if members.iter().all(|member| member.zone.is_none()) {
+            return Ok(None);
+        }
+        let (file, count) = (file.display(), members.len());
+        anyhow::ensure!(
+            usize::from(self.nodes.unwrap_or(0).max(settings.n)) <= count,
+            "{file} has the zones of only {count} nodes: ask for fewer, or write a scenario with `zones`"
+        );
+        let chosen = representatives(settings, &settings.layout(members)?);
+        let Some((mut chosen, needed)) = chosen else { return Ok(None) };
+        let nodes = self.nodes.map_or(needed, usize::from);
+        anyhow::ensure!(
+            nodes <= chosen.len(),
+            "nodes is {nodes}: set nodes to at most {MAX_NODES}"
+        );
+        chosen.truncate(nodes);
+        Ok(Some(chosen))
     }
 
     fn cluster(&self) -> anyhow::Result<Option<(u8, Settings)>> {
@@ -110,6 +158,19 @@ impl Question {
         let asked = Property::ALL.iter().filter(|property| self.property.contains(property));
         scenario.expect = asked.map(|&property| (property, expected(property))).collect();
     }
+}
+
+/// The zone of each member. If a member has none, or a name does not fit into a scenario, all zones get numbers.
+fn zones(members: &[Member]) -> Vec<String> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    let fits =
+        |zone: &String| (1..=MAX_KEY_CHARS).contains(&zone.len()) && zone.chars().all(is_plain);
+    let number = |(place, member): (usize, &Member)| {
+        let first = members.iter().position(|it| it.zone.is_some() && it.zone == member.zone);
+        format!("zone{}", first.unwrap_or(place))
+    };
+    let names: Option<_> = members.iter().map(|it| it.zone.clone().filter(fits)).collect();
+    names.unwrap_or_else(|| members.iter().enumerate().map(number).collect())
 }
 
 fn faults_help() -> String {

@@ -16,7 +16,8 @@ use std::time::Duration;
 pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> String {
     let (named, report) = checked;
     let scenario = report.model.scenario();
-    let mut parts = vec![format!("{}\n{}", scenario.title, headline(report))];
+    let mut parts =
+        vec![format!("{}{}\n{}", scenario.title, args.question.assumption(), headline(report))];
     parts.extend(unreached(report));
     let refuted = match args.engine {
         Engine::Dynamo => "Refuted, each after the shortest run that breaks it:",
@@ -133,6 +134,10 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
             paragraph("    ", property.meaning()),
         ],
     };
+    if matches!(verdict, Verdict::Refuted(_)) {
+        let placement = report.model_of(*property).placement();
+        lines.extend(placement.map(|placement| paragraph("    Placement: ", &placement)));
+    }
     let is_shown_here = report.judgements.len() == 1;
     if matches!(verdict, Verdict::Refuted(_)) && !is_shown_here {
         lines.push(format!("    {}", commands::steps(args, named, *property)));
@@ -185,9 +190,11 @@ fn question(args: &CheckArgs, report: &Report) -> String {
         lines.push(paragraph(&format!("  {label:10}"), text));
     }
     if is_f_asked(report) {
-        let f = report.model.scenario().f;
+        let Scenario { f, placement, .. } = report.model.scenario();
+        let (disks, nodes) =
+            if placement.zones.is_empty() { ("disks", "nodes") } else { ("zones", "zones") };
         lines.push(format!(
-            "  f         {f}: disks lost under durable-f, nodes down under available-*"
+            "  f         {f}: {disks} lost under durable-f, {nodes} down under available-*"
         ));
     }
     if args.coverage {

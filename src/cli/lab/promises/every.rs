@@ -49,7 +49,10 @@ pub(in crate::cli::lab) fn table(answers: &[Value]) -> String {
         Promise::ConcurrentWrites => "two\nwrites".into(),
         _ => promise.property().heading().replace(' ', "\n"),
     });
-    let headings: Vec<String> = ["configuration".into()].into_iter().chain(headings).collect();
+    let mut headings: Vec<String> = ["configuration".into()].into_iter().chain(headings).collect();
+    if answers.iter().any(|answer| answer["zones"].is_array()) {
+        headings.extend(["zone\nlost", "zone:\nwrites", "zone:\nreads"].map(String::from));
+    }
     let mut conditions = Vec::new();
     let row = |answer: &Value| {
         let word = |key: &str| answer["cluster"][key].to_string().replace('"', "");
@@ -61,14 +64,22 @@ pub(in crate::cli::lab) fn table(answers: &[Value]) -> String {
                 .find(|it| it["name"] == promise.name())
                 .map_or("-".into(), |it| cell(it, &mut conditions))
         });
-        [format!("{n}{r}{w}-{quorum}-{repair}")].into_iter().chain(cells).collect()
+        let zones = answer["zones"].as_array().into_iter().flatten();
+        let zones = zones.map(|it| if it["verdict"] == "holds" { "Yes*" } else { "No*" }.into());
+        [format!("{n}{r}{w}-{quorum}-{repair}")].into_iter().chain(cells).chain(zones).collect()
     };
     let headings: Vec<&str> = headings.iter().map(String::as_str).collect();
     let table = columns::print(presets::NOTHING, &headings, 0..0, answers.iter().map(row));
     let text = |key: &str| answers.first().and_then(|it| it[key].as_str()).unwrap_or_default();
     let bounds = format!("{} Not covered: {}.", text("bounds"), text("not-covered"));
     let note = |(number, text): (u32, &String)| paragraph(&format!("({number}) "), text) + "\n";
-    let notes: String = (1..).zip(&conditions).map(note).collect();
+    let mut notes: String = (1..).zip(&conditions).map(note).collect();
+    let differences = answers.first().and_then(|it| it["store-differs"].as_array());
+    let differences = differences.into_iter().flatten().filter_map(Value::as_str);
+    notes.extend(differences.map(|it| paragraph("The real store: ", it) + "\n"));
+    if answers.iter().any(|answer| answer["zones"].is_array()) {
+        notes += "zone: whether a write survives the loss of a zone, and writes and reads are answered without it.\n";
+    }
     format!("{table}\n{notes}\n{}\n\n{}\n", paragraph("", LEGEND), paragraph("", &bounds))
 }
 

@@ -1,0 +1,113 @@
+//! Checks a scenario in each placement of its keys (`placements.rs`), and sums up the reports. A property holds if it
+//! holds in all placements.
+
+use super::{CheckError, How, Judgement, Method, Report, Verdict};
+use crate::clock::Instant;
+use crate::explore::{Exploration, Limits};
+use crate::numbers::counted;
+use crate::placements::Placements;
+use crate::scenario::{Placement, Property, Scenario};
+use crate::world::{Action, ClusterModel};
+
+/// The placements of a report.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Placed {
+    /// The number of placements within the bounds.
+    count: usize,
+    /// The number of placements in which no key was found.
+    missed: usize,
+    /// The model of each counterexample that is not from the first placement.
+    refuting: Vec<(Property, ClusterModel)>,
+}
+
+/// Checks one placement. Its last argument says whether that is the only one.
+type Check<'a> = dyn FnMut(&Scenario, &How, bool) -> Result<Report, CheckError> + 'a;
+
+/// The limits count for all placements together.
+pub(super) fn in_each(
+    scenario: &Scenario,
+    how: &How,
+    check: &mut Check<'_>,
+) -> Result<Report, CheckError> {
+    let began = Instant::now();
+    let Placements { scenarios, missed } = Placements::of(scenario)?;
+    let mut all = check(scenario, how, scenarios.len() == 1)?;
+    all.placed = Placed { count: scenarios.len(), missed, refuting: Vec::new() };
+    for mut other in scenarios.into_iter().skip(1) {
+        other.expect.retain(|(property, _)| all.holds(*property));
+        if other.expect.is_empty() {
+            continue;
+        }
+        let states = how.limits.states.map(|states| states.saturating_sub(all.unique()));
+        // A search that is saved must get further with each command, so each placement has the whole time.
+        let spent = if how.checkpoints.is_some() { Default::default() } else { began.elapsed() };
+        let time = how.limits.time.map(|time| time.saturating_sub(spent));
+        let how = How { limits: Limits { states, time, ..how.limits }, ..how.clone() };
+        all.add(check(&other, &how, false)?);
+    }
+    Ok(all)
+}
+
+impl Report {
+    fn holds(&self, property: Property) -> bool {
+        self.judgements.iter().any(|it| it.property == property && it.verdict == Verdict::Holds)
+    }
+
+    /// Adds the report on another placement, which was asked only what holds so far.
+    fn add(&mut self, other: Report) {
+        for Judgement { property, verdict, .. } in &other.judgements {
+            let method = other.method(*property);
+            if *verdict != Verdict::Holds || method == Some(Method::Abstraction) {
+                self.methods.retain(|(decided, _)| decided != property);
+                self.methods.extend(method.map(|method| (*property, method)));
+            }
+            if let Verdict::Refuted(_) = verdict {
+                self.placed.refuting.push((*property, other.model.clone()));
+            }
+            let mine = self.judgements.iter_mut().filter(|it| it.property == *property);
+            mine.for_each(|it| it.verdict = verdict.clone());
+        }
+        self.omits_repair |= other.omits_repair;
+        self.no_abstraction = self.no_abstraction.take().or(other.no_abstraction);
+        for (mine, theirs) in [(&mut self.main, other.main), (&mut self.history, other.history)] {
+            if let (Some(mine), Some(theirs)) = (mine, theirs) {
+                add_effort(mine, theirs);
+            }
+        }
+    }
+
+    /// The model of the placement that refutes a property; else that of the first placement.
+    pub(super) fn placed_model(&self, property: Property) -> &ClusterModel {
+        let refuting = self.placed.refuting.iter().find(|(refuted, _)| *refuted == property);
+        refuting.map_or(&self.model, |(_, model)| model)
+    }
+
+    /// The part of the bounds that counts the placements; empty without zones and weights.
+    pub(super) fn placements(&self) -> String {
+        let Placed { count, missed, .. } = self.placed;
+        let scenario = self.model.scenario();
+        let placements = counted(count, "placement");
+        let keys = if scenario.keys().len() > 1 { "one key at a time" } else { "the key" };
+        match missed {
+            _ if scenario.placement == Placement::default() => String::new(),
+            0 => format!(", {placements} of {keys} on the ring"),
+            _ => format!(", {placements} of {keys} on the ring, without {missed} very rare ones"),
+        }
+    }
+}
+
+/// Counterexamples are not added: they are runs of another model.
+fn add_effort(sum: &mut Exploration<Action>, other: Exploration<Action>) {
+    if other.hit_limit() {
+        sum.stopped = other.stopped;
+    }
+    let before = sum.progress;
+    sum.progress = before.and(&other.progress);
+    sum.progress.agreed += before.agreed;
+    sum.progress.agreed_on_something += before.agreed_on_something;
+    sum.progress.exchanged_bytes += before.exchanged_bytes;
+    sum.elapsed += other.elapsed;
+    sum.marks = sum.marks.with(other.marks);
+    sum.coverage = sum.coverage.with(other.coverage);
+    sum.unkept = sum.unkept.take().or(other.unkept);
+}

@@ -1,0 +1,96 @@
+//! The terms of a "Yes": the faults that it covers and its conditions, as data.
+//!
+//! The sentence of an answer is made from them, and so are the random scenarios with which `tests/falsifier/` tries to
+//! refute it. A restriction that is missing here is missing in both, and the falsifier finds that.
+
+use super::{Promise, ample_nodes, settled};
+use crate::numbers::counted;
+use crate::scenario::{Cluster, Faults, Versioning};
+
+/// What clients or operators must do to get a guarantee.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Condition {
+    /// No two puts of the key overlap.
+    OneWriter,
+    /// The writer gets the key before each put, and that get is answered.
+    GetsFirst,
+    /// Every put is acknowledged.
+    PutsSucceed,
+    ClocksAgree,
+    /// The cluster does not grow beyond [`Terms::most_nodes`]: a larger one is known to break the guarantee.
+    FewNodes,
+}
+
+/// The runs that a "Yes" speaks of. Clients may do all that the conditions leave open, at any node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Terms {
+    pub faults: Faults,
+    pub conditions: Vec<Condition>,
+    /// The size of the largest cluster that the answer covers; `None` for any size.
+    pub most_nodes: Option<u8>,
+}
+
+impl Terms {
+    /// The terms on which the cluster keeps the promise, if it does. At most `most` faults happen in a run.
+    pub(super) fn of(cluster: &Cluster, promise: Promise, most: u8) -> Terms {
+        let mut conditions = of_versions(cluster.versioning, promise, most);
+        let larger = Cluster { nodes: ample_nodes(cluster).max(cluster.n + 1), ..*cluster };
+        let is_ample = cluster.nodes >= larger.nodes;
+        let is_within = |it: super::Settled| it.by.iter().any(|way| way.total() <= most);
+        let larger_breaks = settled(&larger, promise).filter(|_| !is_ample).map(is_within);
+        conditions.extend((larger_breaks == Some(true)).then_some(Condition::FewNodes));
+        let covers_all = is_ample || (larger_breaks == Some(false) && most <= 1);
+        let most_nodes = (!covers_all).then_some(cluster.nodes);
+        Terms { faults: promise.faults(cluster, most), conditions, most_nodes }
+    }
+
+    pub fn has(&self, condition: Condition) -> bool {
+        self.conditions.contains(&condition)
+    }
+
+    /// The conditions as a sentence; `None` if there are none.
+    pub(super) fn sentence(&self) -> Option<String> {
+        let clause = |condition: &Condition| match condition {
+            Condition::OneWriter => "one client at a time writes the key".into(),
+            Condition::GetsFirst => "each put follows a get that was answered".into(),
+            Condition::PutsSucceed => "no put fails".into(),
+            Condition::ClocksAgree => "clocks agree".into(),
+            Condition::FewNodes => {
+                let nodes = self.most_nodes.unwrap_or_default();
+                format!("the cluster has only {}", counted(nodes.into(), "node"))
+            }
+        };
+        let clauses: Vec<String> = self.conditions.iter().map(clause).collect();
+        (!clauses.is_empty()).then(|| format!("This holds while {}.", listed(clauses, ", and ")))
+    }
+
+    /// The kinds of fault, such as `a crash, a lost message or a partition`.
+    pub(super) fn kinds(&self) -> String {
+        let kinds = self.faults.budgets.iter().map(|(it, _)| format!("a {}", it.words().one));
+        listed(kinds.collect(), " or ")
+    }
+}
+
+/// Versions other than dotted ones let a put replace a value that its client has not read.
+fn of_versions(versioning: Versioning, promise: Promise, most: u8) -> Vec<Condition> {
+    use Condition::{ClocksAgree, GetsFirst, OneWriter, PutsSucceed};
+    let mut conditions = match (promise, versioning) {
+        (_, Versioning::Dotted) | (Promise::ConcurrentWrites | Promise::Converges, _) => {
+            return Vec::new();
+        }
+        (Promise::Linearizable, _) => vec![ClocksAgree],
+        (_, Versioning::LastWriterWins) => vec![OneWriter, ClocksAgree],
+        (_, Versioning::VectorClock { .. }) => vec![OneWriter, GetsFirst],
+    };
+    // A reader can see the value of a failed put. The next put replaces that value without knowing it.
+    conditions.extend((promise == Promise::MonotonicReads && most > 0).then_some(PutsSucceed));
+    conditions
+}
+
+/// The items with commas between them, and `last` before the last one.
+pub(super) fn listed(mut items: Vec<String>, last: &str) -> String {
+    let end = items.pop().unwrap_or_default();
+    if items.is_empty() { end } else { format!("{}{last}{end}", items.join(", ")) }
+}

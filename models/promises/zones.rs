@@ -1,0 +1,154 @@
+//! What the loss of one zone does to a cluster, from the preference lists of its own ring.
+//!
+//! The answers follow from counting the copies in each zone. `tests/falsifier/` compares them with checks of random
+//! clusters.
+
+use super::answers_needed;
+use crate::scenario::{Property, Quorum, Settings};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::ring::{Layout, Member, PreferenceList, Ring};
+use serde_json::{Value, json};
+
+/// Whether a property holds for all keys when any one zone is lost and nothing else fails.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ZoneAnswer {
+    /// `durable-f`, `available-writes` or `available-reads`.
+    pub property: Property,
+    /// The zone whose loss breaks it for the most keys, and their share of the ring. `None` if it holds.
+    pub broken_by: Option<(String, f64)>,
+}
+
+/// The members by zone. A member without a zone is a zone of its own.
+struct Zones(Vec<(String, Vec<NodeId>)>);
+
+impl Zones {
+    fn of(layout: &Layout) -> Zones {
+        let mut zones: Vec<(String, Vec<NodeId>)> = Vec::new();
+        for Member { id, name, zone, .. } in layout.members() {
+            let name = zone.as_ref().map_or(format!("node {name}"), |zone| format!("zone {zone}"));
+            match zones.iter_mut().find(|(known, _)| *known == name) {
+                Some((_, members)) => members.push(*id),
+                None => zones.push((name, vec![*id])),
+            }
+        }
+        Zones(zones)
+    }
+
+    fn number(&self, node: NodeId) -> usize {
+        self.0.iter().position(|(_, members)| members.contains(&node)).unwrap_or(0)
+    }
+
+    /// The number of `nodes` that share a zone with `node`.
+    fn beside(&self, node: NodeId, nodes: &[NodeId]) -> usize {
+        shared(&self.0[self.number(node)].1, nodes)
+    }
+
+    /// The largest number of `nodes` in one zone.
+    fn most_together(&self, nodes: &[NodeId]) -> usize {
+        self.0.iter().map(|(_, zone)| shared(zone, nodes)).max().unwrap_or(0)
+    }
+}
+
+fn shared(zone: &[NodeId], nodes: &[NodeId]) -> usize {
+    nodes.iter().filter(|node| zone.contains(node)).count()
+}
+
+fn has_zones(layout: &Layout) -> bool {
+    layout.members().iter().any(|member| member.zone.is_some())
+}
+
+/// The answers for a layout; none if no member has a zone.
+pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
+    if !has_zones(layout) {
+        return Vec::new();
+    }
+    let (ring, zones) = (Ring::new(layout), Zones::of(layout));
+    let answer = |property: Property| {
+        let breaks = |zone: &[NodeId], list: PreferenceList<'_>| {
+            let copies = shared(zone, list.primaries());
+            let left = match settings.quorum {
+                Quorum::Strict => usize::from(settings.n) - copies,
+                Quorum::Sloppy => ring.members() - zone.len(),
+            };
+            match property {
+                Property::DurableF => copies >= settings.w.into(),
+                requests => left < answers_needed(settings, requests).into(),
+            }
+        };
+        let share = |(name, zone): &(String, Vec<NodeId>)| {
+            let broken = ring.ranges().filter(|(_, list)| breaks(zone, *list));
+            (name.clone(), broken.map(|(size, _)| size as f64 / u128::MAX as f64).sum::<f64>())
+        };
+        let shares = zones.0.iter().rev().map(share).filter(|(_, share)| *share > 0.0);
+        ZoneAnswer { property, broken_by: shares.max_by(|one, other| one.1.total_cmp(&other.1)) }
+    };
+    [Property::DurableF, Property::AvailableWrites, Property::AvailableReads].map(answer).into()
+}
+
+/// The members in the order in which a small cluster takes them to stand for the whole one, and how many it needs.
+/// `None` if no member has a zone.
+///
+/// First come the owners of a key with the most copies in one zone, that zone first. Then come the other members, each
+/// from the zone that has the fewest so far. Sloppy quorums need them until the loss of a zone leaves a quorum.
+pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Member>, usize)> {
+    if !has_zones(layout) {
+        return None;
+    }
+    let (ring, zones) = (Ring::new(layout), Zones::of(layout));
+    let lists = ring.ranges().filter(|(size, _)| *size > 0).map(|(_, list)| list);
+    let worst = lists.max_by_key(|list| zones.most_together(list.primaries()))?;
+    let mut chosen = worst.primaries().to_vec();
+    chosen.sort_by_key(|&node| (std::cmp::Reverse(zones.beside(node, worst.primaries())), node));
+    let mut others: Vec<NodeId> = worst.fallbacks().collect();
+    while chosen.len() < crate::scenario::MAX_NODES.into()
+        && let Some(next) = (0..others.len()).min_by_key(|&it| zones.beside(others[it], &chosen))
+    {
+        chosen.push(others.remove(next));
+    }
+    let quorum = settings.w.max(answers_needed(settings, Property::AvailableReads));
+    let is_enough = |count: &usize| {
+        let left = count - zones.most_together(&chosen[..*count]);
+        settings.quorum == Quorum::Strict || left >= quorum.into()
+    };
+    let mut counts = usize::from(settings.least_nodes())..chosen.len();
+    let needed = counts.find(is_enough).unwrap_or(chosen.len());
+    let member = |id: &NodeId| layout.members().iter().find(|member| member.id == *id).cloned();
+    Some((chosen.iter().filter_map(member).collect(), needed))
+}
+
+impl ZoneAnswer {
+    /// The answer as a sentence, without "yes" or "no".
+    pub fn sentence(&self) -> String {
+        let requests = if self.property == Property::AvailableWrites { "Writes" } else { "Reads" };
+        let keys = |share: f64| match share * 100.0 {
+            _ if share > 1.0 - 1e-9 => "every key".to_string(),
+            percent if percent < 1.0 => "less than 1 % of the keys".into(),
+            percent => format!("{:.0} % of the keys", percent.min(99.0)),
+        };
+        match (self.property, &self.broken_by) {
+            (Property::DurableF, None) => {
+                "An acknowledged write is stored in two zones or more, as long as nothing fails. Then it \
+                 survives the loss of any one zone."
+                    .into()
+            }
+            (Property::DurableF, Some((zone, share))) => {
+                format!("The loss of {zone} can lose an acknowledged write, for {}.", keys(*share))
+            }
+            (_, None) => format!("{requests} are answered while any one zone is down."),
+            (_, Some((zone, share))) => {
+                format!("{requests} fail while {zone} is down, for {}.", keys(*share))
+            }
+        }
+    }
+
+    /// The answer for `--json`.
+    pub fn json(&self) -> Value {
+        json!({
+            "name": self.property.name(),
+            "verdict": if self.broken_by.is_none() { "holds" } else { "refuted" },
+            "sentence": self.sentence(),
+            "share-of-keys": self.broken_by.as_ref().map(|(_, share)| share),
+        })
+    }
+}

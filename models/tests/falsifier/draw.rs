@@ -1,0 +1,172 @@
+//! Draws claims from the answers of `dynamo promises`, and scenarios from the terms of a claim. All that the terms
+//! leave open is random.
+
+use dynamo_models::explore::Limits;
+use dynamo_models::promises::words::Answer;
+use dynamo_models::promises::{Condition, Promise, Terms, is_settled, may_be_down_by_rule};
+use dynamo_models::scenario::{
+    Cluster, Durability, Fault, FaultCounts, Faults, MAX_NODES, Op, Property, Quorum, ReadRepair,
+    Scenario, Schedule, Settings, Step, Subject, Versioning,
+};
+use dynamo_protocol::policy::Policy;
+use rand::RngExt as _;
+use rand::seq::IndexedRandom as _;
+pub(super) use rand_xoshiro::Xoshiro256PlusPlus as Rng;
+
+/// The most states of each search for an answer that neither the table nor a rule has.
+const MAX_ANSWER_STATES: u64 = 10_000;
+
+/// The most answers that are searched for one claim.
+const MAX_SEARCHES: u8 = 2;
+
+/// A property that is said to hold.
+#[derive(Clone, Debug)]
+pub(super) struct Claim {
+    pub(super) cluster: Cluster,
+    pub(super) property: Property,
+    pub(super) terms: Terms,
+    /// As in a scenario.
+    pub(super) f: u8,
+}
+
+pub(super) fn one_of<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    *choices.choose(rng).expect("some choices")
+}
+
+pub(super) fn cluster(rng: &mut Rng) -> Cluster {
+    use Durability::{Buffered, Durable, OneDurable};
+    use Versioning::{Dotted, LastWriterWins, VectorClock};
+    let n = one_of(rng, &[1, 2, 2, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3, 4, 5]);
+    let limit = one_of(rng, &[None, None, Some(1), Some(2)]);
+    let settings = Settings {
+        quorum: one_of(rng, &[Quorum::Strict, Quorum::Strict, Quorum::Sloppy]),
+        read_repair: one_of(rng, &[ReadRepair::ALL, &[ReadRepair::Blocking]].concat()),
+        versioning: one_of(rng, &[Dotted, Dotted, LastWriterWins, VectorClock { limit }]),
+        durability: one_of(rng, &[Durable, Durable, Durable, Durable, Buffered, OneDurable]),
+        anti_entropy: rng.random_bool(0.2),
+        handoff: rng.random_bool(0.9),
+        ..Settings::new(n, rng.random_range(1..=n), rng.random_range(1..=n))
+    };
+    let nodes = (n + one_of(rng, &[0, 0, 1, 1, 1, 2, 3])).min(MAX_NODES);
+    Cluster { nodes, settings, policy: Policy::default() }
+}
+
+/// A claim about a random cluster. The kind of claim is drawn first, so that a rare "Yes" is tried as often as others.
+pub(super) fn claim(rng: &mut Rng) -> Claim {
+    if rng.random_bool(0.05) {
+        let cluster = cluster(rng);
+        let property = one_of(rng, &[Property::AvailableWrites, Property::AvailableReads]);
+        let mut terms = Terms::default();
+        terms.most_nodes = Some(cluster.nodes);
+        return Claim { cluster, property, terms, f: may_be_down_by_rule(&cluster, property) };
+    }
+    let promise = one_of(rng, Promise::ALL);
+    let mut most = one_of(rng, &[0, 1, 1, 1, 1, 1, 1, 2]);
+    let mut searches = if most == 2 || rng.random_bool(0.15) { MAX_SEARCHES } else { 0 };
+    loop {
+        // Only a search gives a "Yes" for two faults.
+        most = if searches == 0 { most.min(1) } else { most };
+        let cluster = cluster(rng);
+        let is_settled = is_settled(&cluster, promise, most);
+        let is_searched = !is_settled && searches > 0 && cluster.n <= 3;
+        searches -= u8::from(is_searched);
+        if (is_settled || is_searched)
+            && let Some(terms) = kept(&cluster, promise, most)
+        {
+            return Claim { cluster, property: promise.property(), terms, f: 1 };
+        }
+    }
+}
+
+/// The terms of a "Yes". A "No" that names all faults which break the promise is a "Yes" for the other faults.
+fn kept(cluster: &Cluster, promise: Promise, most: u8) -> Option<Terms> {
+    let limits = super::limits(MAX_ANSWER_STATES);
+    // Remedies are not needed, and their searches end at once.
+    let answer = match is_settled(cluster, promise, most) {
+        true => {
+            Answer::find(cluster, promise, most, Limits { states: Some(0), ..limits }, &mut |_| {
+                true
+            })
+        }
+        false => Answer::searched(cluster, promise, most, limits, &mut |_| true),
+    };
+    let Answer { broken_by, is_example, mut terms, .. } = answer.expect("a cluster");
+    for way in broken_by? {
+        let (fault, _) = way.iter().next().filter(|_| most == 1 && !is_example)?;
+        terms.faults.budgets[fault] = 0;
+        terms.most_nodes = Some(cluster.nodes);
+    }
+    Some(terms)
+}
+
+/// A scenario within the terms of the claim.
+pub(super) fn scenario(claim: &Claim, rng: &mut Rng) -> Scenario {
+    let Claim { mut cluster, property, ref terms, f } = *claim;
+    let more = cluster.nodes + one_of(rng, &[0, 0, 1]);
+    cluster.nodes = more.min(terms.most_nodes.unwrap_or(MAX_NODES));
+    let (mut clients, schedule) = scripts(claim, rng);
+    let key = match rng.random_bool(0.3) {
+        true => format!("k~{}", rng.random_range(1..1000)),
+        false => "k".into(),
+    };
+    for step in clients.iter_mut().flatten() {
+        step.key = key.clone();
+        step.contact = rng.random_bool(0.8).then(|| rng.random_range(0..cluster.nodes));
+    }
+    let mut scenario = Scenario::of("Drawn".into(), cluster, clients, faults(terms, rng));
+    (scenario.schedule, scenario.f, scenario.expect) = (schedule, f, vec![(property, None)]);
+    if key != "k" {
+        scenario.placement.weights = (0..cluster.nodes).map(|_| rng.random_range(1..=3)).collect();
+        // With zones, `f` would count zones.
+        if property.subject() == Subject::Answer || property == Property::NoLostWrite {
+            scenario.placement.zones = zones(cluster.nodes, rng);
+        }
+    }
+    scenario
+}
+
+pub(super) fn zones(nodes: u8, rng: &mut Rng) -> Vec<String> {
+    (0..nodes).map(|_| one_of(rng, &["a", "b", "c"]).into()).collect()
+}
+
+/// One to three puts by one or two writers, and as many gets as the property needs to break.
+fn scripts(claim: &Claim, rng: &mut Rng) -> (Vec<Vec<Step>>, Schedule) {
+    let has = |condition| claim.terms.has(condition);
+    let step = |op| Step::at(op, None);
+    let mut clients = vec![Vec::new(); rng.random_range(1..=2)];
+    for put in 0..one_of(rng, &[1, 1, 1, 1, 2, 2, 2, 3]) {
+        let writer = put % clients.len();
+        // Before the first put there is nothing to get.
+        let gets_first = put > 0 && (has(Condition::GetsFirst) || rng.random_bool(0.2));
+        clients[writer].extend(gets_first.then(|| step(Op::Get)));
+        clients[writer].push(step(Op::Put));
+    }
+    clients.retain(|script| !script.is_empty());
+    let takes_turns = clients.len() > 1 && (has(Condition::OneWriter) || rng.random_bool(0.2));
+    let gets = match claim.property {
+        Property::ReadYourWrites | Property::Regular => 1,
+        Property::MonotonicReads => 2,
+        Property::Linearizable => rng.random_range(1..=2),
+        _ => one_of(rng, &[0, 0, 0, 1]),
+    };
+    if gets > 0 && claim.property != Property::ReadYourWrites && rng.random_bool(0.7) {
+        clients.push(Vec::new());
+    }
+    clients.last_mut().expect("a writer").extend(vec![step(Op::Get); gets]);
+    (clients, if takes_turns { Schedule::Sequential } else { Schedule::Concurrent })
+}
+
+/// All faults of the terms, or some kinds of them, which makes a smaller space.
+fn faults(terms: &Terms, rng: &mut Rng) -> Faults {
+    let mut faults = terms.faults;
+    let kinds: Vec<(Fault, u8)> = faults.budgets.iter().collect();
+    if !kinds.is_empty() && rng.random_bool(0.8) {
+        faults.budgets = FaultCounts::default();
+        for _ in 0..rng.random_range(1..=2) {
+            let (fault, times) = one_of(rng, &kinds);
+            faults.budgets[fault] = times;
+        }
+    }
+    faults.skewed_clocks = !terms.has(Condition::ClocksAgree) && rng.random_bool(0.2);
+    faults
+}

@@ -1,0 +1,169 @@
+//! Tries to refute each "Yes" of `dynamo promises` in random scenarios within its terms. A refutation fails the test,
+//! and prints a scenario for `dynamo check`.
+//!
+//! `cargo test` takes a sample. `FALSIFY=0..10000 cargo test --test models falsifier::no_yes -- --nocapture` takes those seeds.
+
+mod draw;
+mod zones;
+
+use draw::{Claim, Rng};
+use dynamo_models::check::{Strategy, Verdict, decide, refute_in_part};
+use dynamo_models::explore::Limits;
+use dynamo_models::promises::{Condition, Terms};
+use dynamo_models::scenario::{
+    Cluster, Expectation, Faults, Property, Quorum, ReadRepair, Scenario, Settings, Subject,
+    Versioning,
+};
+use dynamo_models::trace::model_for;
+use dynamo_models::world::{Abstraction, Action, ClusterModel, client_of};
+use dynamo_protocol::door::Effect;
+use dynamo_protocol::message::Answer;
+use dynamo_protocol::policy::Policy;
+use rand::SeedableRng as _;
+use std::collections::BTreeMap;
+use std::num::NonZero;
+use std::ops::Range;
+
+/// The seeds of the sample.
+const SAMPLE: Range<u64> = 0..80;
+
+/// The most states of one scenario, in the searches that can decide it.
+const MAX_STATES: u64 = 10_000;
+
+/// The most states of the search for a counterexample in a scenario that is not decided.
+const MAX_STATES_IN_PART: u64 = 40_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Outcome {
+    Holds,
+    /// The limit of states came first.
+    Inconclusive,
+    /// The counterexample breaks a condition of the claim. Other runs are not decided.
+    OutsideTheTerms,
+    Refuted,
+}
+
+fn limits(states: u64) -> Limits {
+    Limits { states: Some(states), threads: NonZero::new(1), ..Limits::default() }
+}
+
+fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
+    let model = model_for(scenario, Some(claim.property)).expect("a cluster");
+    // Without an abstraction, the stages after the first would take seconds.
+    let has_abstraction = Abstraction::refusal(scenario).is_none();
+    let first_states = if has_abstraction { MAX_STATES / 10 } else { MAX_STATES };
+    let strategy = Strategy { first_states, ..limits(MAX_STATES).into() };
+    let mut verdict =
+        decide(&model, &[claim.property], strategy, &mut |_| true).verdict(claim.property);
+    let is_safety = matches!(claim.property.subject(), Subject::Answer | Subject::Stores);
+    if verdict == Verdict::Inconclusive && is_safety {
+        // A run with a lost disk is too long for these searches, but not for one that tries fewer orders.
+        let run = refute_in_part(&model, claim.property, limits(MAX_STATES_IN_PART));
+        verdict = run.map_or(verdict, Verdict::Refuted);
+    }
+    match verdict {
+        Verdict::Holds => Outcome::Holds,
+        Verdict::Inconclusive => Outcome::Inconclusive,
+        Verdict::Refuted(run) if is_within(&claim.terms, &model, &run) => Outcome::Refuted,
+        Verdict::Refuted(_) => Outcome::OutsideTheTerms,
+    }
+}
+
+/// Whether the run meets the conditions that a script cannot enforce: that some requests do not fail.
+fn is_within(terms: &Terms, model: &ClusterModel, run: &[Action]) -> bool {
+    let (mut state, mut failed) = (model.initial(), Vec::new());
+    for action in run {
+        if let Action::GiveUp { client, .. } = action {
+            failed.push((*client, usize::from(state.run.clients[*client].done)));
+        }
+        state = model.explain(&state, action, &mut |_, effects| {
+            failed.extend(effects.0.iter().filter_map(|effect| match effect {
+                Effect::Reply { answer: Answer::Stored { .. } | Answer::Found { .. }, .. }
+                | Effect::Reply { answer: Answer::NotFound { .. }, .. } => None,
+                Effect::Reply { id, .. } => Some((client_of(id.client), id.sequence as usize - 1)),
+                _ => None,
+            }));
+        });
+    }
+    let is_put = |client, step| model.plan().put(client, step).is_some();
+    !failed.into_iter().any(|(client, step)| match is_put(client, step) {
+        true => terms.has(Condition::PutsSucceed),
+        false => terms.has(Condition::GetsFirst) && is_put(client, step + 1),
+    })
+}
+
+fn seeds() -> Range<u64> {
+    let Ok(seeds) = std::env::var("FALSIFY") else { return SAMPLE };
+    let (from, to) = seeds.split_once("..").expect("FALSIFY is a range of seeds, as in 0..10000");
+    from.parse().expect("a seed")..to.parse().expect("a seed")
+}
+
+#[test]
+fn no_yes_is_refuted() {
+    let mut counts: BTreeMap<(Outcome, Property), usize> = BTreeMap::new();
+    for seed in seeds() {
+        let rng = &mut Rng::seed_from_u64(seed);
+        let claim = draw::claim(rng);
+        let mut scenario = draw::scenario(&claim, rng);
+        let outcome = outcome(&claim, &scenario);
+        *counts.entry((outcome, claim.property)).or_default() += 1;
+        if outcome == Outcome::Refuted {
+            scenario.expect = vec![(claim.property, Some(Expectation::Holds))];
+            let (nodes, conditions) = (claim.cluster.nodes, &claim.terms.conditions);
+            println!("# Seed {seed} refutes the answer for {nodes} nodes, with {conditions:?}:");
+            println!("{}", scenario.to_bare_toml());
+        }
+    }
+    for ((outcome, property), count) in &counts {
+        println!("{count:6} {outcome:?}: {property}");
+    }
+    let all = |outcome| counts.iter().filter(|it| it.0.0 == outcome).map(|it| it.1).sum::<usize>();
+    assert_eq!(all(Outcome::Refuted), 0, "a \"Yes\" is false; its scenario is above");
+    assert!(2 * all(Outcome::Holds) > seeds().count(), "most scenarios are decided");
+}
+
+/// Answers that were once given, with the conditions that they had.
+fn false_claims() -> Vec<Claim> {
+    use Condition::{ClocksAgree, GetsFirst, OneWriter};
+    use Property::{Linearizable, MonotonicReads, NoLostWrite, ReadYourWrites, Regular};
+    let strict = |n, r, w, versioning| Settings {
+        quorum: Quorum::Strict,
+        read_repair: ReadRepair::Blocking,
+        anti_entropy: false,
+        versioning,
+        ..Settings::new(n, r, w)
+    };
+    let (last, clocks) = (Versioning::LastWriterWins, Versioning::VectorClock { limit: None });
+    let sloppy = Settings { versioning: clocks, ..Settings::new(3, 2, 2) };
+    let claims: [(u8, Settings, Property, &[Condition]); 6] = [
+        // A node that is no owner coordinates the get, and a disk is lost.
+        (3, strict(2, 1, 2, Versioning::Dotted), MonotonicReads, &[]),
+        (3, strict(2, 1, 2, last), Linearizable, &[ClocksAgree]),
+        // A forwarded put arrives late.
+        (4, strict(3, 2, 2, last), NoLostWrite, &[OneWriter, ClocksAgree]),
+        (4, strict(3, 2, 2, last), ReadYourWrites, &[OneWriter, ClocksAgree]),
+        (4, strict(3, 2, 2, last), Regular, &[OneWriter, ClocksAgree]),
+        // The get before the put is stale.
+        (4, sloppy, NoLostWrite, &[OneWriter, GetsFirst]),
+    ];
+    let claim =
+        |(nodes, settings, property, conditions): (u8, Settings, Property, &[Condition])| {
+            let (cluster, mut terms) =
+                (Cluster { nodes, settings, policy: Policy::default() }, Terms::default());
+            (terms.faults, terms.conditions) = (Faults::any(1, &cluster), conditions.into());
+            Claim { cluster, property, terms, f: 1 }
+        };
+    claims.map(claim).into()
+}
+
+#[test]
+fn answers_that_were_false_are_refuted() {
+    for claim in false_claims() {
+        let refutes = |seed: &u64| {
+            let scenario = draw::scenario(&claim, &mut Rng::seed_from_u64(*seed));
+            outcome(&claim, &scenario) == Outcome::Refuted
+        };
+        let seed = (0..100).find(refutes).unwrap_or_else(|| panic!("not refuted: {claim:?}"));
+        println!("seed {seed} refutes {} of {}", claim.property, claim.cluster.line("a cluster"));
+    }
+}

@@ -1,0 +1,104 @@
+//! A scenario with zones or weights is checked in every placement of its key.
+
+use crate::verdicts::scenario;
+use dynamo_models::check::{How, Outcome, Report, Verdict, check, check_depth_first};
+use dynamo_models::explore::Limits;
+use dynamo_models::promises::zones::answers;
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::trace::{Found, Trace, TraceFile, counterexample, replay_on_core};
+use dynamo_models::world::ClusterModel;
+use std::collections::BTreeMap;
+
+fn checked(scenario: &Scenario) -> Report {
+    check(scenario, &How::default(), &mut |_| true).expect("a cluster")
+}
+
+/// Four copies on five nodes in two zones. Some keys have three copies in zone a.
+fn two_zones(zones: &str, expect: &str) -> Scenario {
+    let zones = Vec::from_iter(zones.chars().map(|zone| format!("'{zone}'"))).join(",");
+    let cluster = format!("nodes=5 n=4 r=2 w=3 read-repair='off' zones=[{zones}]");
+    scenario("", &cluster, "put k@0", &format!("[expect] {expect}"))
+}
+
+#[test]
+fn the_order_of_the_nodes_does_not_hide_a_bad_placement() {
+    for zones in ["aaabb", "ababa"] {
+        let scenario = two_zones(zones, "durable-f='refuted' available-reads='refuted'");
+        let depth_first = check_depth_first(&scenario, &How::default(), &mut |_| true).unwrap();
+        for report in [checked(&scenario), depth_first] {
+            assert_eq!(report.outcome(), Outcome::AsExpected, "{zones}");
+            for judgement in &report.judgements {
+                let (property, model) = (judgement.property, report.model_of(judgement.property));
+                let placement = model.placement().expect("zones");
+                let (owners, _) = placement.split_once(", then").expect("a node that is no owner");
+                assert_eq!(owners.matches("(a)").count(), 3, "{placement}");
+                let Verdict::Refuted(run) = &judgement.verdict else { panic!("{property}") };
+                let file = TraceFile::of(&Trace::new(&model, Some(property), run));
+                replay_on_core(&file).expect("the trace replays");
+                let found =
+                    counterexample(&scenario, Some(property), Limits::default(), &mut |_| true);
+                let Ok(Found::Trace(run)) = found else { panic!("{zones}: no run for {property}") };
+                replay_on_core(&TraceFile::of(&run)).expect("the trace replays");
+            }
+            let layout = report.model.config().founding().expect("a layout").current();
+            assert!(answers(&scenario.cluster, layout).iter().all(|it| it.broken_by.is_some()));
+        }
+    }
+}
+
+#[test]
+fn a_limit_before_the_last_placement_leaves_the_verdict_open() {
+    let scenario = two_zones("ababa", "no-lost-write='holds'");
+    let whole = checked(&scenario);
+    assert_eq!(whole.outcome(), Outcome::AsExpected);
+    let first = checked(&with_key(&scenario, &lists(&scenario)[0])).unique();
+    assert!(first < whole.unique(), "{}", whole.bounds());
+    let limits = Limits { states: Some(first + 1), ..Limits::default() };
+    let limited = check(&scenario, &limits.into(), &mut |_| true).expect("a cluster");
+    assert_eq!(limited.outcome(), Outcome::Inconclusive);
+}
+
+fn with_key(scenario: &Scenario, key: &str) -> Scenario {
+    let mut scenario = scenario.clone();
+    scenario.clients.iter_mut().flatten().for_each(|step| step.key = key.into());
+    scenario
+}
+
+/// A key for each preference list of the ring, without any symmetry.
+fn lists(scenario: &Scenario) -> Vec<String> {
+    let model = ClusterModel::new(scenario).expect("a cluster");
+    let list = |key: &str| Vec::from_iter(model.config().ring().preference_list(&key.into()).all());
+    let keys = (1..3_000).map(|number| format!("k~{number}"));
+    BTreeMap::from_iter(keys.map(|key| (list(&key), key))).into_values().collect()
+}
+
+#[test]
+fn placements_that_are_left_out_change_no_verdict() {
+    let asked =
+        [Property::NoLostWrite, Property::Regular, Property::DurableF, Property::AvailableWrites];
+    let mut depend = 0;
+    for (cluster, scripts, faults) in [
+        ("nodes=4 n=3 r=2 w=2 zones=['a','b','b','a']", "put k@0", ""),
+        ("nodes=4 n=2 r=1 w=2 zones=['a','a','b','c'] quorum='sloppy'", "put k@2", "timeouts=1"),
+        ("nodes=5 n=4 r=2 w=3 zones=['a','b','a','b','a'] strategy=1", "put k@1", ""),
+        ("nodes=3 n=2 r=1 w=1 weights=[1,2,1]", "put k@0,get k@0", ""),
+        (
+            "nodes=3 n=2 r=2 w=2 weights=[2,1,1] versioning='last-writer-wins'",
+            "put k@0,put k@1",
+            "timeouts=1",
+        ),
+    ] {
+        let cluster = format!("{cluster} read-repair='off'");
+        let mut scenario = scenario("", &cluster, scripts, &format!("[faults] {faults}"));
+        scenario.expect = asked.map(|property| (property, None)).into();
+        let each = lists(&scenario).into_iter().map(|key| checked(&with_key(&scenario, &key)));
+        let each: Vec<Report> = each.collect();
+        for (place, judgement) in checked(&scenario).judgements.iter().enumerate() {
+            let holds = |report: &Report| report.judgements[place].verdict == Verdict::Holds;
+            let about = format!("{cluster}: {}", judgement.property);
+            assert_eq!(judgement.verdict == Verdict::Holds, each.iter().all(holds), "{about}");
+            depend += u8::from(each.iter().any(holds) && !each.iter().all(holds));
+        }
+    }
+    assert!(depend >= 4, "{depend} verdicts depend on the placement");
+}

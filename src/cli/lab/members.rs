@@ -1,0 +1,15 @@
+//! The members that a node's file names, for the questions of `--config`.
+
+use dynamo_node::config::NodeConfig;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::ring::Member;
+
+/// The founders, then the joiner.
+pub(super) fn of(config: &NodeConfig) -> Vec<Member> {
+    let mut members: Vec<Member> = config.nodes.iter().map(|it| it.member(NodeId(it.id))).collect();
+    if let Some(joiner) = &config.joiner {
+        let free = (0..).find(|id| config.nodes.iter().all(|node| node.id != *id));
+        members.push(joiner.member(NodeId(joiner.id.or(free).unwrap_or_default())));
+    }
+    members
+}

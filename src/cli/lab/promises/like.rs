@@ -1,0 +1,67 @@
+//! `dynamo promises --like`: the settings of other stores, and how those stores differ from ours.
+
+use clap::ValueEnum;
+use dynamo_protocol::settings::{DurabilityMode, Quorum, ReadRepair, Settings};
+use dynamo_protocol::versions::Versioning;
+
+/// A store whose settings have a counterpart here.
+#[derive(Clone, Copy, ValueEnum)]
+pub(super) enum Like {
+    /// Cassandra with QUORUM for reads and writes
+    CassandraQuorum,
+    /// Cassandra with ONE for reads and writes
+    CassandraOne,
+    /// Riak KV with siblings
+    Riak,
+}
+
+const CASSANDRA: &[&str] = &[
+    "By default it acknowledges a write before it syncs (commitlog_sync: periodic), so this preset has --durability \
+     buffered. A crash here is a power cut or a crash of the machine. For commitlog_sync: batch, add --durability durable.",
+    "Its client or first coordinator stamps a write. Ours stamps a forwarded put when it arrives, so only ours lets a \
+     late put replace a newer write.",
+    "Its coordinators keep hints for owners that are down, so replicas stay different less often than shown here.",
+    "A node that has lost its disk copies each range from one replica, which may be stale. Ours copies from all, so a \
+     lost disk can break there what holds here.",
+];
+
+const RIAK: &[&str] = &[
+    "By default it acknowledges a write before it syncs (Bitcask's sync_strategy = none), so this preset has \
+     --durability buffered. A crash here is a power cut or a crash of the machine. For o_sync, add --durability durable.",
+    "A node that has lost its disk answers reads at once, and its \"not found\" counts towards R (notfound_ok). Ours \
+     first copies from all other owners, so a lost disk can break there what holds here.",
+    "It removes tombstones after 3 seconds (delete_mode), so a deleted value can come back.",
+];
+
+impl Like {
+    /// The store's defaults with `n` replicas of each key.
+    pub(super) fn settings(self, n: u8) -> Settings {
+        let majority = n / 2 + 1;
+        let riak = Settings {
+            durability: DurabilityMode::Buffered,
+            ..Settings::new(n, majority, majority)
+        };
+        let cassandra = Settings {
+            quorum: Quorum::Strict,
+            versioning: Versioning::LastWriterWins,
+            read_repair: ReadRepair::Blocking,
+            anti_entropy: false,
+            ..riak
+        };
+        match self {
+            Like::CassandraQuorum => cassandra,
+            Like::CassandraOne => {
+                Settings { r: 1, w: 1, read_repair: ReadRepair::Off, ..cassandra }
+            }
+            Like::Riak => riak,
+        }
+    }
+
+    /// The store's name, and how it differs from our implementation with these settings.
+    pub(super) fn differences(self) -> (&'static str, &'static [&'static str]) {
+        match self {
+            Like::CassandraQuorum | Like::CassandraOne => ("Cassandra", CASSANDRA),
+            Like::Riak => ("Riak", RIAK),
+        }
+    }
+}

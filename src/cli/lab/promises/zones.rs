@@ -1,0 +1,65 @@
+//! `dynamo promises --config`: the answers about the loss of a zone.
+
+use crate::cli::lab::check::commands::quoted;
+use crate::cli::lab::columns::paragraph;
+use crate::cli::lab::members;
+use crate::cli::visible;
+use dynamo_models::promises::zones::{ZoneAnswer, answers};
+use dynamo_models::scenario::Cluster;
+use dynamo_node::config::NodeConfig;
+use serde_json::Value;
+use std::path::Path;
+
+/// Empty without a file, or if its nodes have no zones.
+#[derive(Default)]
+pub(super) struct Zones {
+    file: String,
+    answers: Vec<ZoneAnswer>,
+    /// Says so if the question is about other nodes than those of the file.
+    note: Option<String>,
+}
+
+impl Zones {
+    pub(super) fn of(file: Option<&Path>, cluster: &Cluster) -> anyhow::Result<Zones> {
+        let Some(file) = file else { return Ok(Zones::default()) };
+        let members = members::of(&NodeConfig::read(file)?);
+        if members.iter().all(|member| member.zone.is_none()) {
+            return Ok(Zones::default());
+        }
+        let (file, count) = (file.display().to_string(), members.len());
+        if count < cluster.n.into() {
+            let note = format!("There is no answer about zones: {file} has only {count} nodes.");
+            return Ok(Zones { file, answers: Vec::new(), note: Some(note) });
+        }
+        let note = (count.min(u8::MAX.into()) != usize::from(cluster.nodes))
+            .then(|| format!("The answers about zones are for the {count} nodes of {file}."));
+        Ok(Zones { file, answers: answers(cluster, &cluster.layout(members)?), note })
+    }
+
+    /// `flags` are the settings that differ from the file.
+    pub(super) fn text(&self, flags: &str) -> String {
+        let answer = |answer: &ZoneAnswer| {
+            let sentence = visible(&answer.sentence());
+            match answer.broken_by {
+                None => format!("\n{}\n", paragraph("Yes  ", &sentence)),
+                Some(_) => format!(
+                    "\n{}\n     See how:    dynamo check --config {}{flags} --property {}\n",
+                    paragraph("No   ", &sentence),
+                    quoted(&self.file),
+                    answer.property
+                ),
+            }
+        };
+        let note = self.note.iter().map(|note| format!("\n{}\n", paragraph("", note)));
+        self.answers.iter().map(answer).chain(note).collect()
+    }
+
+    pub(super) fn add_to(&self, object: &mut Value) {
+        if !self.answers.is_empty() {
+            object["zones"] = self.answers.iter().map(ZoneAnswer::json).collect();
+        }
+        if let Some(notes) = object["notes"].as_array_mut() {
+            notes.extend(self.note.clone().map(Value::from));
+        }
+    }
+}
