@@ -130,6 +130,9 @@ fn reads_go_back_if_some_node_is_no_owner() {
         );
         assert_eq!(more["broken-by"], serde_json::json!([{ "disk-loss": 1 }]), "{n}");
     }
+    let flags = "--n 2 --r 1 --w 2 --read-repair blocking --faults disk-losses=1 --nodes 3";
+    let found = checked(&format!("{flags} --property monotonic-reads"));
+    assert!(found.contains("monotonic-reads is refuted"), "{found}");
 }
 
 #[test]

@@ -5,7 +5,7 @@
 
 use super::{Promise, ample_nodes, settled};
 use crate::numbers::counted;
-use crate::scenario::{Cluster, Faults, Versioning};
+use crate::scenario::{Cluster, Faults, Quorum, Versioning};
 
 /// What clients or operators must do to get a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub enum Condition {
     /// Every put is acknowledged.
     PutsSucceed,
     ClocksAgree,
+    /// At most this many nodes coordinate the puts of the key, so that no vector clock is truncated.
+    FewCoordinators(u8),
     /// The cluster does not grow beyond [`Terms::most_nodes`]: a larger one is known to break the guarantee.
     FewNodes,
 }
@@ -36,7 +38,13 @@ impl Terms {
     /// The terms on which the cluster keeps the promise, if it does. At most `most` faults happen in a run.
     pub(super) fn of(cluster: &Cluster, promise: Promise, most: u8) -> Terms {
         let mut conditions = of_versions(cluster.versioning, promise, most);
-        let larger = Cluster { nodes: ample_nodes(cluster).max(cluster.n + 1), ..*cluster };
+        let coordinators = if cluster.quorum == Quorum::Strict { cluster.n } else { u8::MAX };
+        let limit = cluster.versioning.clock_limit().filter(|limit| *limit < coordinators);
+        if !conditions.is_empty() {
+            conditions.extend(limit.map(Condition::FewCoordinators));
+        }
+        let larger =
+            Cluster { nodes: ample_nodes(cluster).max(cluster.n.saturating_add(1)), ..*cluster };
         let is_ample = cluster.nodes >= larger.nodes;
         let is_within = |it: super::Settled| it.by.iter().any(|way| way.total() <= most);
         let larger_breaks = settled(&larger, promise).filter(|_| !is_ample).map(is_within);
@@ -57,6 +65,12 @@ impl Terms {
             Condition::GetsFirst => "each put follows a get that was answered".into(),
             Condition::PutsSucceed => "no put fails".into(),
             Condition::ClocksAgree => "clocks agree".into(),
+            Condition::FewCoordinators(limit) => {
+                format!(
+                    "the key's puts go through at most {}",
+                    counted((*limit).into(), "coordinator")
+                )
+            }
             Condition::FewNodes => {
                 let nodes = self.most_nodes.unwrap_or_default();
                 format!("the cluster has only {}", counted(nodes.into(), "node"))

@@ -6,7 +6,7 @@ pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 use super::terms::listed;
 use super::{
     Condition, Explored, LARGEST_SEARCHED, Promise, Remedy, Source, Terms, changes, enough_nodes,
-    explored, may_be_down, may_be_down_by_rule, remedies, settled, smallest,
+    explored, may_be_down, may_be_down_by_rule, needs_fault, remedies, settled, smallest,
 };
 use crate::check::CheckError;
 use crate::explore::{Limits, Progress};
@@ -91,6 +91,10 @@ impl Answer {
 
     fn of(cluster: &Cluster, promise: Promise, most: u8, found: Explored, source: Source) -> Self {
         let Explored { broken_by, is_example, states } = found;
+        // The standard world ends with a read, which can repair what another fault has done.
+        let is_partial =
+            promise == Promise::Converges && broken_by.as_deref().is_some_and(needs_fault);
+        let is_example = is_example || is_partial;
         let (terms, cluster, remedies) = (Terms::of(cluster, promise, most), *cluster, Vec::new());
         Answer { promise, most, broken_by, is_example, source, states, remedies, terms, cluster }
     }

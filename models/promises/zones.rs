@@ -90,7 +90,8 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
 /// `None` if no member has a zone.
 ///
 /// First come the owners of a key with the most copies in one zone, that zone first. Then come the other members, each
-/// from the zone that has the fewest so far. Sloppy quorums need them until the loss of a zone leaves a quorum.
+/// from the zone that has the fewest so far. One of them is needed, and with sloppy quorums
+/// more, until the loss of a zone leaves a quorum.
 pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Member>, usize)> {
     if !has_zones(layout) {
         return None;
@@ -111,7 +112,7 @@ pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Memb
         let left = count - zones.most_together(&chosen[..*count]);
         settings.quorum == Quorum::Strict || left >= quorum.into()
     };
-    let mut counts = usize::from(settings.least_nodes())..chosen.len();
+    let mut counts = usize::from(settings.n) + 1..chosen.len();
     let needed = counts.find(is_enough).unwrap_or(chosen.len());
     let member = |id: &NodeId| layout.members().iter().find(|member| member.id == *id).cloned();
     Some((chosen.iter().filter_map(member).collect(), needed))

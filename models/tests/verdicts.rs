@@ -129,6 +129,14 @@ fn vector_clocks_are_promised_only_to_writers_that_get_first() {
 }
 
 #[test]
+fn truncated_clocks_are_promised_only_to_few_coordinators() {
+    let cluster = "nodes=2 n=2 r=1 w=2 versioning='vector-clock' clock-limit=1";
+    let two = scenario("", cluster, "put k@0,get k@1,put k@1", "[expect] regular='refuted'");
+    let [(answer, _)] = &answers(&two)[..] else { panic!("one answer") };
+    assert!(answer.sentence().contains("at most 1 coordinator"), "{}", answer.sentence());
+}
+
+#[test]
 fn three_of_five_nodes_may_be_down() {
     let down_to = |f: &str, verdict: &str| {
         let expect = format!("[expect] available-writes='{verdict}' available-reads='{verdict}'");

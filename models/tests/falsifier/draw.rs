@@ -134,7 +134,9 @@ fn scripts(claim: &Claim, rng: &mut Rng) -> (Vec<Vec<Step>>, Schedule) {
     let has = |condition| claim.terms.has(condition);
     let step = |op| Step::at(op, None);
     let mut clients = vec![Vec::new(); rng.random_range(1..=2)];
-    for put in 0..one_of(rng, &[1, 1, 1, 1, 2, 2, 2, 3]) {
+    // Each put may have another coordinator.
+    let most = (1..3).find(|&most| has(Condition::FewCoordinators(most))).unwrap_or(3);
+    for put in 0..usize::from(one_of(rng, &[1, 1, 1, 1, 2, 2, 2, 3]).min(most)) {
         let writer = put % clients.len();
         // Before the first put there is nothing to get.
         let gets_first = put > 0 && (has(Condition::GetsFirst) || rng.random_bool(0.2));

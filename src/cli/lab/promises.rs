@@ -289,11 +289,11 @@ impl PromisesArgs {
 
     /// The command that shows a run.
     fn show(&self, cluster: &Cluster, promise: Promise) -> String {
-        let is_changed =
-            self.settings.keys().next().is_some() || self.nodes.is_some() || !self.every.is_empty();
-        let like = self.like.filter(|_| !is_changed).and_then(|like| like.to_possible_value());
+        let like =
+            self.like.filter(|_| self.every.is_empty()).and_then(|it| it.to_possible_value());
+        let nodes = self.nodes.map_or(String::new(), |nodes| format!(" --nodes {nodes}"));
         let cluster = match like {
-            Some(like) => format!("--like {}", like.get_name()),
+            Some(like) => format!("--like {}{}{nodes}", like.get_name(), self.settings.words()),
             None => flags(cluster),
         };
         let faults =

@@ -11,7 +11,7 @@ use dynamo_models::scenario::{
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Member;
-use dynamo_protocol::settings::{SETTINGS, Settings};
+use dynamo_protocol::settings::{Quorum, SETTINGS, Settings};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ pub(crate) struct Question {
     config: Option<PathBuf>,
     #[command(flatten)]
     settings: SettingFlags<true>,
-    /// Nodes of the cluster [default: N; with --config one more if quorums are sloppy]
+    /// Nodes of the cluster [default: N; one more if quorums are sloppy, or if --config has more]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
     #[arg(long, value_name = "KIND=COUNT,...", help = faults_help())]
@@ -62,7 +62,7 @@ impl Question {
             |property: &Property| Scenario::needs_writes(*property, settings.versioning);
         let mut scenario = match self.property.iter().any(needs_writes) {
             true => Scenario::of_writers(cluster, faults),
-            false => Scenario::standard(cluster, faults),
+            false => standard(cluster, faults),
         };
         if self.property.is_empty() {
             let left_out = Property::ALL.iter().filter(|property| needs_writes(property));
@@ -134,10 +134,13 @@ impl Question {
         if let Some(file) = &self.config {
             let config = NodeConfig::read(file)?;
             let settings = self.settings.over(config.cluster.settings, nodes)?;
-            // If every node owns every key, no node can stand in for another one.
+            // A node that is no owner coordinates requests in another way, and can stand in for an owner.
             let members = config.nodes.len() + usize::from(config.joiner.is_some());
             let members = u8::try_from(members).unwrap_or(u8::MAX);
-            return Ok(Some((settings.least_nodes().min(members.max(settings.n)), settings)));
+            return Ok(Some((
+                settings.n.saturating_add(1).min(MAX_NODES).min(members).max(settings.n),
+                settings,
+            )));
         }
         if !self.settings.keys().any(|key| key == "n") {
             return Ok(None);
@@ -158,6 +161,19 @@ impl Question {
         let asked = Property::ALL.iter().filter(|property| self.property.contains(property));
         scenario.expect = asked.map(|&property| (property, expected(property))).collect();
     }
+}
+
+/// The standard scenario. With strict quorums a first get at a node that is no owner can break what the others keep, so
+/// the reader begins at any node if there is one.
+fn standard(cluster: Cluster, faults: Faults) -> Scenario {
+    let mut scenario = Scenario::standard(cluster, faults);
+    if cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n {
+        scenario.clients[1][0].contact = None;
+        let note = "The reader asks any nodes. There is one writer, and it asks owners of the key: other writers may \
+                    break what this one does not.";
+        scenario.note = Some(note.into());
+    }
+    scenario
 }
 
 /// The zone of each member. If a member has none, or a name does not fit into a scenario, all zones get numbers.
