@@ -86,6 +86,12 @@ impl Promise {
             late.cluster.nodes = cluster.n + 1;
             worlds.push(late);
         }
+        // A put at the only owner leaves no hint. A fallback keeps one once a get has made it suspect the owner.
+        let small = worlds[0].cluster;
+        if self == Promise::Converges && small.n == 1 && small.nodes > 1 && !small.handoff {
+            let script = [Op::Get, Op::Put].map(|op| Step::at(op, Some(1)));
+            worlds.push(Scenario { clients: vec![script.into()], ..worlds[0].clone() });
+        }
         worlds
     }
 

@@ -36,7 +36,7 @@ fn answers(scenario: &Scenario) -> Vec<(Answer, Expectation)> {
 }
 
 /// The cluster, the scripts, the fault, and the properties that are refuted.
-const REFUTED: [(&str, &str, &str, &str); 10] = [
+const REFUTED: [(&str, &str, &str, &str); 11] = [
     (
         "nodes=2 n=2 r=1 w=2 read-repair='off'",
         "put k@0|get k@0,get k@1",
@@ -82,6 +82,13 @@ const REFUTED: [(&str, &str, &str, &str); 10] = [
         "put k@2,get k@0,put k@0",
         "timeouts=1",
         "no-lost-write",
+    ),
+    // The fallback of a single owner keeps its hint.
+    (
+        "nodes=2 n=1 r=1 w=1 quorum='sloppy' handoff='off'",
+        "get k@1,put k@1",
+        "crashes=1",
+        "converges",
     ),
     // The get before the second put is stale.
     (
