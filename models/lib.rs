@@ -21,6 +21,8 @@ pub mod shrink;
 pub mod theorems;
 pub mod ways;
 
+#[doc(hidden)]
+pub use dynamo_checker::families;
 #[cfg(feature = "stateright")]
 pub use dynamo_checker::stateright;
 pub use dynamo_checker::{check, clock, explore, numbers, scenario, seal, situation, trace, world};

@@ -92,9 +92,14 @@ impl Tried {
 }
 
 impl Shown {
-    /// The length of the counterexample: client operations, faults and background exchanges.
+    /// The length of the counterexample: client operations, faults and background exchanges. A lasso counts up to its point
+    /// of no return.
     pub fn length(&self) -> Option<usize> {
-        let length = self.counterexample.as_ref()?.length();
+        let mut trace = self.counterexample.clone()?;
+        if let Some(step) = trace.lasso().and_then(|_| trace.point_of_no_return()) {
+            trace.steps.truncate(step);
+        }
+        let length = trace.length();
         Some(length.operations + length.faults + length.background)
     }
 

@@ -26,7 +26,7 @@ fn clause(fault: Fault) -> &'static str {
         Fault::Timeout => "a node answers too late",
         Fault::DiskLoss => "disk",
         Fault::Partition => "the network splits",
-        Fault::FullDisk | Fault::RepeatedPut => panic!("promises are not asked with a {fault}"),
+        _ => panic!("promises are not asked with a {fault}"),
     }
 }
 

@@ -9,6 +9,7 @@ mod header;
 mod part;
 mod pass;
 mod placed;
+mod premise;
 pub mod repair;
 mod shorten;
 
@@ -210,8 +211,7 @@ fn check_in_stages(
         }
         passes[pass].iter_mut().try_for_each(|pass| pass.run(stage, report))?;
     }
-    models[0].forget_steps();
-    Ok(report_of(&passes))
+    Ok(report_of(&passes).with_premise(how.limits, report))
 }
 
 /// The models of the two passes.
@@ -237,7 +237,7 @@ pub fn check_depth_first(
 /// Whether the depth-first search can judge a property. `converges` needs the graph of all steps, which that
 /// search does not keep.
 pub fn can_judge_depth_first(property: Property) -> bool {
-    property != Property::Converges
+    !property.is_about_convergence()
 }
 
 /// The key of a checkpoint: everything that the results of an exploration depend on. If something is missing
@@ -275,8 +275,7 @@ fn passes_by(
         let found = pass(&models[place], &asked[place], Limits { time, ..how.limits })?;
         decisions[place] = Some(Decision::of(found, &asked[place]));
     }
-    models[0].forget_steps();
-    Ok(Report::of(&models[0], decisions, can_judge))
+    Ok(Report::of(&models[0], decisions, can_judge).with_premise(how.limits, &mut |_| true))
 }
 
 impl Verdict {
@@ -330,6 +329,16 @@ impl Report {
             no_abstraction,
             placed: placed::Placed::default(),
         }
+    }
+
+    /// The report on a run that refutes one property.
+    pub(crate) fn of_run(model: &ClusterModel, property: Property, run: Vec<Action>) -> Report {
+        let refuted = vec![(property, shorten::shortened(model, property, run, &|| true))];
+        let stopped = Some(Stopped::AllRefuted);
+        let exploration = Exploration { refuted, stopped, ..Exploration::empty() };
+        let methods = vec![(property, Method::Narrowed)];
+        let decision = Decision { exploration, methods, no_abstraction: None };
+        Report::of(model, [Some(decision), None], |judged| judged == property)
     }
 
     /// The search that decided a property; `None` if it is inconclusive.
@@ -426,13 +435,17 @@ impl Report {
     }
 }
 
-/// What the model cannot express yet, so that no verdict covers it.
-pub const NEVER_COVERED: &str = "requests and answers lost or repeated between client and node (a scenario can ask for `repeated-puts`); clocks that disagree, except in the stamps of versions (`skewed-clocks`)";
+/// What the model cannot express, so that no verdict covers it. `docs/check.md` has the whole list.
+pub const NEVER_COVERED: &str = "requests that are lost or late on the way to a node, real time, limits of size, and all that lies outside the protocol core (docs/check.md has the whole list)";
 
 impl Report {
     /// The model on which a property was judged: `linearizable` has its own pass, and a counterexample its placement.
     pub fn model_of(&self, property: Property) -> ClusterModel {
         let model = self.placed_model(property).clone();
-        if property == Property::Linearizable { model.with_history() } else { model }
+        match property {
+            Property::Linearizable => model.with_history(),
+            Property::OnlyMerges => model_for(model.scenario(), Some(property)).unwrap_or(model),
+            _ => model,
+        }
     }
 }

@@ -8,16 +8,19 @@
 //! [`Exploration::omission_odds`] gives the probability, and tests compare the counts with an explorer that
 //! keeps whole states.
 //!
-//! Most properties are judged at each state. `converges` and `available-*` speak of continuations.
-//! `converges` is decided on the graph of all steps, once the space is exhausted. `available-writes` and
-//! `available-reads` are decided by a search from each state, which the space itself provides.
+//! Most properties are judged at each state. `converges`, `can-converge` and `available-*` speak of continuations.
+//! The first two are decided on a graph of steps, once the space is exhausted (`fairness.rs`, `continuations.rs`).
+//! `available-*` is decided by a search from each state, which the space itself provides.
 
 mod checkpoint;
 mod continuations;
 mod coverage;
 mod crew;
 mod depth;
+mod expand;
+mod fairness;
 mod known;
+mod lasso;
 mod ledger;
 mod limits;
 mod memory;
@@ -34,7 +37,11 @@ pub(crate) use continuations::cut_off_within;
 pub use coverage::{Coverage, KINDS, Taken};
 pub use crew::Crew;
 pub use depth::explore_depth_first;
+pub use fairness::Duty;
 pub use known::Known;
+#[doc(hidden)]
+pub use lasso::stem;
+pub(crate) use lasso::{fair_run, fair_steps};
 pub use limits::{Limits, ProcessMemory};
 pub use space::{Agreement, Marks, Space};
 pub use spill::{MOST_WORKERS, Spill, SpillError, Team, explore_in_team, explore_spilled};
@@ -59,6 +66,8 @@ pub enum Stopped {
     Interrupted,
     /// Every property asked is refuted, so nothing is left to decide. Not a limit.
     AllRefuted,
+    /// A step has broken a premise of the space, which may then have no end.
+    BrokenPremise,
 }
 
 impl Stopped {
@@ -70,6 +79,7 @@ impl Stopped {
             Stopped::Time => "the limit of time",
             Stopped::Interrupted => "an interruption",
             Stopped::AllRefuted => "every property asked is refuted",
+            Stopped::BrokenPremise => "a violation of only-merges",
         }
     }
 }
@@ -87,7 +97,7 @@ pub struct Progress {
     pub memory_bytes: u64,
     /// The part of `memory_bytes` that holds the visited states: fingerprints and parents.
     pub visited_bytes: u64,
-    /// Unique states at which the replicas agree; counted only for `converges`.
+    /// Unique states at which the replicas agree; counted only for `converges` and `can-converge`.
     pub agreed: u64,
     /// The states among `agreed` at which something was written.
     pub agreed_on_something: u64,
@@ -106,7 +116,7 @@ pub struct Exploration<A> {
     pub elapsed: Duration,
     /// For each refuted property, the actions that lead to a state that violates it. [`explore`] finds a
     /// shortest sequence. [`explore_frontier`] finds one sequence for each minimal set of faults, shortest
-    /// first.
+    /// first. For `converges` the sequence is a lasso: a shortest stem, and one round of the cycle.
     pub refuted: Vec<(Property, Vec<A>)>,
     pub marks: Marks,
     pub coverage: Coverage,

@@ -7,6 +7,7 @@
 //! | [`world`] | the cluster model: the protocol's own nodes, network, clients, faults, judged properties |
 //! | [`explore`] | the exploration engine: breadth-first, shortest counterexamples |
 //! | [`check`] | decides each property of a scenario by the cheapest search that can |
+//! | `families` | generated scenarios, tried by seeded runs |
 //! | [`seal`] | values that cache their hash |
 //! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
 //! | [`situation`] | what a node was given and did, to compare real runs with a state space |
@@ -16,6 +17,8 @@
 pub mod check;
 pub mod clock;
 pub mod explore;
+#[doc(hidden)]
+pub mod families;
 pub mod numbers;
 mod placements;
 pub mod scenario;

@@ -1,4 +1,4 @@
-//! The properties of the continuations (`converges`, `available-writes` and `available-reads`): what refutes
+//! The properties of the continuations (`can-converge`, `available-writes` and `available-reads`): what refutes
 //! each of them, and a comparison with independent naive searches.
 
 use dynamo_models::check::{How, Outcome, Verdict, check};
@@ -16,7 +16,7 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::atomic::AtomicBool;
 
 fn converge(space: &ClusterModel) -> Exploration<Action> {
-    explore(space, &[Property::Converges], Limits::default(), &mut |_| true)
+    explore(space, &[Property::CanConverge], Limits::default(), &mut |_| true)
 }
 
 fn scenario(cluster: &str, scripts: &[&str], f: u8, faults: &str) -> Scenario {
@@ -62,7 +62,7 @@ fn replicas_converge_until_a_copy_gets_lost() {
     ];
     for (cluster, scripts, faults, expected) in cases {
         let scenario = scenario(cluster, scripts, 1, faults);
-        let found = judged(&scenario, Property::Converges);
+        let found = judged(&scenario, Property::CanConverge);
         assert_eq!(found, *expected, "{cluster} {scripts:?} {faults}");
         let done = converge(&ClusterModel::new(&scenario).expect("a model"));
         let Exploration { progress, .. } = done;
@@ -98,7 +98,7 @@ fn the_first_state_that_is_cut_off_is_found() {
             layer = steps.filter(|state| seen.insert(state.clone())).collect();
         }
         let found = converge(&model);
-        let trace = found.trace(Property::Converges);
+        let trace = found.trace(Property::CanConverge);
         assert_eq!(trace.map(<[_]>::len), first, "{cluster}");
         refuted += usize::from(first.is_some());
     }
@@ -147,7 +147,7 @@ fn as_many_nodes_may_be_down_as_the_quorums_spare() {
 fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
     let mut scenario =
         scenario("nodes=3 n=3 r=1 w=3", &["put k@0|get k@1", "get k@2"], 1, "drops=1");
-    let asked = [Property::Converges, Property::AvailableWrites, Property::AvailableReads];
+    let asked = [Property::CanConverge, Property::AvailableWrites, Property::AvailableReads];
     scenario.expect = asked.map(|property| (property, None)).to_vec();
     for limits in [
         Limits { states: Some(500), ..Limits::default() },
@@ -253,7 +253,7 @@ fn traces_of_continuations_are_told_and_replayed() {
     let cluster = "nodes=2 n=2 r=1 w=2 read-repair=\"off\"";
     let drop = scenario(cluster, &["put k@0"], 1, "drops=1");
     for (property, because) in [
-        (Property::Converges, "because without further faults only"),
+        (Property::CanConverge, "because without further faults only"),
         (Property::AvailableWrites, "because with n0 down, whatever else happens"),
     ] {
         let found = counterexample(&drop, Some(property), Limits::default(), &mut |_| true);

@@ -1,4 +1,4 @@
-//! Tests `converges` on random graphs, against a naive fixpoint, and on some graphs with known answers.
+//! Tests `can-converge` on random graphs, against a naive fixpoint, and on some graphs with known answers.
 
 use dynamo_models::explore::{
     Agreement, Exploration, Limits, Marks, Space, Stopped, cut_off, explore,
@@ -78,7 +78,7 @@ impl Graph {
 }
 
 fn converge<S: Space>(space: &S) -> Exploration<S::Action> {
-    explore(space, &[Property::Converges], Limits::default(), &mut |_| true)
+    explore(space, &[Property::CanConverge], Limits::default(), &mut |_| true)
 }
 
 fn graphs() -> impl Strategy<Value = Graph> {
@@ -102,7 +102,7 @@ proptest! {
         let written = agreed.filter(|state| **state != 0).count() as u64;
         prop_assert_eq!(found.progress.agreed_on_something, written);
         let first = layers.iter().filter(|(state, _)| !can[**state]).map(|(_, layer)| *layer).min();
-        let trace = found.trace(Property::Converges);
+        let trace = found.trace(Property::CanConverge);
         prop_assert_eq!(trace.map(<[_]>::len), first);
         if let Some(trace) = trace {
             prop_assert!(!can[trace.last().map_or(0, |step| step.0)]);
@@ -146,7 +146,7 @@ fn known_graphs() {
     ];
     for (states, expected) in cases {
         let found = converge(&graph(states));
-        assert_eq!(found.trace(Property::Converges).map(<[_]>::len), *expected, "{states:?}");
+        assert_eq!(found.trace(Property::CanConverge).map(<[_]>::len), *expected, "{states:?}");
         assert_eq!(found.stopped, None, "{states:?}");
     }
 }
@@ -158,16 +158,16 @@ fn the_marks_of_all_steps_come_together() {
     assert_eq!(converge(&graph(&["*"])).marks, Marks::default());
 }
 
-/// A limit leaves `converges` open, even if no state seen so far can reach agreement.
+/// A limit leaves `can-converge` open, even if no state seen so far can reach agreement.
 #[test]
 fn before_the_end_nothing_is_said() {
     let mut line: Vec<String> = (1..5_000).map(|next| next.to_string()).collect();
     line.push(String::new());
     let line: Vec<&str> = line.iter().map(String::as_str).collect();
     let line = graph(&line);
-    assert_eq!(converge(&line).trace(Property::Converges).map(<[_]>::len), Some(0));
+    assert_eq!(converge(&line).trace(Property::CanConverge).map(<[_]>::len), Some(0));
     let none = Limits::default();
-    let asked = [Property::Converges, Property::DurableF];
+    let asked = [Property::CanConverge, Property::DurableF];
     for (limits, stopped) in [
         (Limits { states: Some(3_000), ..none }, Stopped::States),
         (Limits { memory_bytes: Some(60_000), ..none }, Stopped::Memory),

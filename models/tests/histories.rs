@@ -31,6 +31,8 @@ fn shows_as(property: Property) -> Option<Property> {
         Property::UniqueDots
         | Property::DurableF
         | Property::Converges
+        | Property::CanConverge
+        | Property::OnlyMerges
         | Property::AvailableWrites
         | Property::AvailableReads
         | Property::NoFalseFailure => None,

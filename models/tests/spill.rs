@@ -46,7 +46,7 @@ fn scenarios_have_the_same_result_on_disk() {
 struct Graph(Vec<(Vec<usize>, u32)>);
 
 const SAFETY: [Property; 2] = [Property::NoLostWrite, Property::Regular];
-const ALL: [Property; 3] = [Property::NoLostWrite, Property::Regular, Property::Converges];
+const ALL: [Property; 3] = [Property::NoLostWrite, Property::Regular, Property::CanConverge];
 
 impl Graph {
     fn of(seed: u64, states: usize) -> Graph {
@@ -124,7 +124,8 @@ fn graphs_have_the_same_result_by_any_number_of_workers() {
     let mut results = Vec::new();
     for seed in 0..24 {
         let (graph, folder) = (Graph::of(seed, 150), tempfile::tempdir().unwrap());
-        let asked = if seed % 3 == 0 { &ALL[..] } else { &SAFETY };
+        let all = [&ALL[..], &[Property::Converges]].concat();
+        let asked = if seed % 3 == 0 { &all[..] } else { &SAFETY };
         let expected = graph.expected(asked);
         let found = graph.spilled(asked, 1 + seed as usize % 5, folder.path());
         assert_eq!(found.unwrap(), expected, "seed {seed}");
@@ -132,7 +133,12 @@ fn graphs_have_the_same_result_by_any_number_of_workers() {
         results.push(expected);
     }
     let count = |text: &str| results.iter().filter(|result| result.contains(text)).count();
-    assert!(count("AllRefuted") >= 8 && (1..8).contains(&count("Converges")), "{results:#?}");
+    assert!(
+        count("AllRefuted") >= 8
+            && (1..8).contains(&count("CanConverge"))
+            && count("(Converges") > 0,
+        "{results:#?}"
+    );
 }
 
 #[test]

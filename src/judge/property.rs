@@ -27,7 +27,7 @@ named! {
         DurableF = "durable-f",
         /// What was deleted or replaced, and is gone from all replicas and hints, never comes back.
         NoResurrection = "no-resurrection",
-        /// Without further faults, all replicas can always become equal.
+        /// Once faults and clients have stopped, the owners become equal and stay so, on every fair run.
         Converges = "converges",
         /// While any f nodes are down, a new put can be stored.
         AvailableWrites = "available-writes",
@@ -35,6 +35,10 @@ named! {
         AvailableReads = "available-reads",
         /// Every request to a member succeeds, unless a fault has happened since the exploration began.
         NoFalseFailure = "no-false-failure",
+        /// Without further faults, some run always leads to equal owners, although a fair one need not.
+        CanConverge = "can-converge",
+        /// No step takes a version from a copy, unless it is replaced, reaped, or handed to other nodes.
+        OnlyMerges = "only-merges",
     }
 }
 
@@ -82,7 +86,19 @@ impl Property {
             Property::AvailableWrites => ("puts answered", Subject::Continuations),
             Property::AvailableReads => ("gets answered", Subject::Continuations),
             Property::NoFalseFailure => ("no failures", Subject::Answer),
+            Property::CanConverge => ("can agree", Subject::Continuations),
+            Property::OnlyMerges => ("copies grow", Subject::Step),
         }
+    }
+
+    /// Whether a scenario without expectations asks for it. `converges` implies `can-converge`, and the checker watches
+    /// `only-merges` in every search.
+    pub const fn is_usual(self) -> bool {
+        !matches!(self, Property::CanConverge | Property::OnlyMerges)
+    }
+
+    pub const fn is_about_convergence(self) -> bool {
+        matches!(self, Property::Converges | Property::CanConverge)
     }
 
     pub const fn is_about_continuations(self) -> bool {

@@ -17,6 +17,8 @@ pub struct Config {
     /// Whether nodes gossip about the layouts (paper §4.8).
     gossip: bool,
     policy: Policy,
+    /// Whether pages and batches hold one item each.
+    has_small_batches: bool,
     ring: Arc<Ring>,
     founding: Option<Arc<Membership>>,
 }
@@ -30,7 +32,14 @@ impl Config {
             return Err(Problem::new(message, "make the ring from the same settings"));
         }
         let (policy, ring) = (Policy::default(), Arc::new(ring));
-        Ok(Config { settings, gossip: false, policy, ring, founding: None })
+        Ok(Config {
+            settings,
+            gossip: false,
+            policy,
+            has_small_batches: false,
+            ring,
+            founding: None,
+        })
     }
 
     /// A cluster that was founded on `layout`. Its layout may have changed since.
@@ -65,6 +74,18 @@ impl Config {
     #[must_use]
     pub fn with_policy(self, policy: Policy) -> Config {
         Config { policy, ..self }
+    }
+
+    /// The same with one item in each page and batch. So a model with two keys runs the code that continues them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_small_batches(self) -> Config {
+        Config { has_small_batches: true, ..self }
+    }
+
+    /// The size of a page or batch whose usual size is `limit`.
+    pub(crate) fn batch(&self, limit: usize) -> usize {
+        if self.has_small_batches { 1 } else { limit }
     }
 
     pub fn policy(&self) -> &Policy {

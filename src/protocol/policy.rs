@@ -107,6 +107,10 @@ decisions! {
     // A tombstone that could not be removed is tried again later. Wrong: it stays for ever (B7).
     "failed-reap": "tried-again", FailedReapGivenUp = "given-up";
 
+    // An owner does not take back a tombstone that it has just removed. Wrong: it does, so that an exchange can undo each
+    // round (B5).
+    "reaped-tombstone": "refused", ReapedTombstoneTaken = "taken-again";
+
     // A delete leaves a tombstone on each replica. Wrong: nothing, each replica removes the covered versions
     // (B11).
     "deletion": "tombstone", DeletionRemoves = "removal";

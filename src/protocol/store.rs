@@ -165,6 +165,12 @@ pub trait Store: 'static {
         merkle::update(self, range, key, hash, durability);
     }
 
+    /// The most keys in a leaf of a Merkle tree. All nodes of a cluster must agree on it; only a model takes fewer.
+    #[doc(hidden)]
+    fn leaf_keys(&self) -> usize {
+        merkle::LEAF_MAX
+    }
+
     /// The hash of the Merkle tree of `range`. An exchange asks for all ranges at once, so a store may keep them.
     fn root(&self, range: RangeId) -> Hash {
         merkle::root(self, range)

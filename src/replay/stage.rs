@@ -5,6 +5,7 @@
 //! of all nodes must be those of the model.
 
 use anyhow::{Context as _, Result, bail, ensure};
+use dynamo_models::scenario::Batches;
 use dynamo_models::trace::Trace;
 use dynamo_models::world::{Action, State};
 use dynamo_protocol::door::{Ambient, Effect, Effects, Input};
@@ -49,6 +50,10 @@ pub fn follow(
     cluster: &mut dyn Cluster,
     watch: &mut dyn FnMut(usize),
 ) -> Result<()> {
+    ensure!(
+        trace.model.scenario().batches == Batches::Shipped,
+        "only the core can replay a scenario with `batches = \"small\"`: real nodes have other sizes"
+    );
     found(trace, cluster).context("the founding")?;
     let mut sent = Vec::new();
     for (place, step) in trace.steps.iter().enumerate() {
@@ -99,7 +104,7 @@ fn take(
 ) -> Result<()> {
     let (before, step) = (trace.before(place), &trace.steps[place]);
     match &step.action {
-        Action::Crash(node) | Action::LoseDisk(node) => {
+        Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
             return cluster.crash(*node, before, &step.after);
         }
         Action::Flush(node) => cluster.flush(*node)?,

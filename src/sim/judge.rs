@@ -37,6 +37,8 @@ pub const fn judgement(property: Property) -> Judgement {
         | Property::NoFalseConcurrency
         | Property::NoResurrection
         | Property::Converges
+        | Property::CanConverge
+        | Property::OnlyMerges
         | Property::NoFalseFailure => Judgement::Demanded,
         Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => {
             Judgement::Counted

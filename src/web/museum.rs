@@ -79,7 +79,8 @@ pub(crate) fn consequence(property: Property) -> &'static str {
         }
         Property::DurableF => "the loss of one more disk would lose an acknowledged write.",
         Property::NoResurrection => "a value that was deleted or replaced is back.",
-        Property::Converges => "the copies can stay different for ever.",
+        Property::Converges | Property::CanConverge => "the copies can stay different for ever.",
+        Property::OnlyMerges => "a copy loses a version.",
         Property::AvailableWrites => "with a few nodes down, nobody can write.",
         Property::AvailableReads => "with a few nodes down, nobody can read.",
         Property::NoFalseFailure => "a request fails although nothing has gone wrong.",

@@ -122,6 +122,8 @@ fn short(fault: Fault) -> &'static str {
         Fault::Timeout => "a late answer",
         Fault::DiskLoss => "a lost disk",
         Fault::Partition => "a partition",
+        Fault::OneWayPartition => "a one-way partition",
+        Fault::LostAnswer => "a lost answer",
         Fault::FullDisk => "a full disk",
         Fault::RepeatedPut => "a repeated put",
     }

@@ -2,7 +2,7 @@
 
 use super::Report;
 use crate::numbers::counted;
-use crate::scenario::{Fault, Membership};
+use crate::scenario::{Batches, Fault, Membership, Property};
 use crate::world::Kind;
 
 impl Report {
@@ -45,6 +45,9 @@ impl Report {
             (true, false) => ", a crash may take a disk back to an earlier state",
             (true, true) => ", a crash takes a disk back to its backup, and nobody tells the node",
         };
+        if self.model.scenario().batches == Batches::Small {
+            text += ", one item in each page, batch and leaf";
+        }
         if faults.skewed_clocks {
             text += match self.model.scenario().cluster.versioning.has_stamps() {
                 true => ", the clocks that stamp versions disagree",
@@ -68,6 +71,13 @@ impl Report {
             }
             None => format!("at most {left}"),
         }
+    }
+
+    /// The fairness that `converges` assumes; `None` if it is not judged.
+    #[doc(hidden)]
+    pub fn fairness(&self) -> Option<String> {
+        let is_judged = self.judgements.iter().any(|one| one.property == Property::Converges);
+        is_judged.then(|| self.model.fairness())
     }
 
     pub fn excluded(&self) -> Vec<&'static str> {
@@ -106,6 +116,7 @@ impl Report {
         }
         lines.push(format!("bounds    {}", self.bounds()));
         lines.push(format!("excluded  {}", self.excluded().join(", ")));
+        lines.extend(self.fairness().map(|fairness| format!("fairness  {fairness}")));
         if let Some(note) = &scenario.note {
             let unwrapped = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
             let paragraphs: Vec<String> = note.trim().split("\n\n").map(unwrapped).collect();

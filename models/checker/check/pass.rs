@@ -198,8 +198,8 @@ impl<'a> Pass<'a> {
         let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = done;
         self.exhausted = progress;
         (self.found.stopped, self.found.coverage, self.found.unkept) = (stopped, coverage, unkept);
-        self.has_ended |=
-            stopped == Some(Stopped::Memory) || (has_all_time && stopped == Some(Stopped::Time));
+        self.has_ended |= matches!(stopped, Some(Stopped::Memory | Stopped::BrokenPremise))
+            || (has_all_time && stopped == Some(Stopped::Time));
         self.found.marks = self.found.marks.with(marks);
         self.found.elapsed += elapsed;
         for (property, trace) in refuted {

@@ -1,27 +1,36 @@
 //! Shortens a counterexample that no breadth-first search of the whole model has found.
 
 use crate::clock::Instant;
-use crate::explore::{Known, Limits, cut_off_within};
+use crate::explore::{Known, Limits, cut_off_within, fair_run, stem};
 use crate::scenario::Property;
 use crate::world::{Action, ClusterModel, MOST_STATES_AHEAD, State};
 
 /// Removes the actions that a counterexample does not need, one at a time. Faults stay. Ends early if
-/// `goes_on` returns false.
+/// `goes_on` returns false. A counterexample of `converges` then goes on until it is a lasso.
 pub(super) fn shortened(
     model: &ClusterModel,
     property: Property,
     mut trace: Vec<Action>,
     goes_on: &dyn Fn() -> bool,
 ) -> Vec<Action> {
-    let mut place = trace.len();
-    while place > 0 && goes_on() {
+    let (mut place, mut length) = (trace.len(), trace.len());
+    while goes_on() {
+        if place == 0 {
+            // Go through it again: an action may have been needed only by one that is removed now.
+            if std::mem::replace(&mut length, trace.len()) == trace.len() || trace.is_empty() {
+                break;
+            }
+            place = trace.len();
+        }
         place -= 1;
         let mut shorter = trace.clone();
-        let is_fault = shorter.remove(place).is_fault();
-        if !is_fault && refutes(model, property, &shorter) {
-            // Start again: another action may have been needed only by the removed one.
-            (place, trace) = (shorter.len(), shorter);
+        if !shorter.remove(place).is_fault() && refutes(model, property, &shorter) {
+            trace = shorter;
         }
+    }
+    if property == Property::Converges {
+        let last = trace.iter().fold(model.initial(), |state, action| model.step(&state, action));
+        trace.extend(fair_run(model, &last).into_iter().flatten());
     }
     trace
 }
@@ -29,20 +38,29 @@ pub(super) fn shortened(
 /// Whether these actions are possible in this order, and lead into a state that violates the property. False if a
 /// search of what can follow takes too many states.
 pub fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bool {
-    let step = |state: State, action: &Action| {
-        let possible = model.actions(&state).contains(action);
-        possible.then(|| model.step(&state, action))
-    };
-    trace.iter().try_fold(model.initial(), step).is_some_and(|last| match property {
+    let mut states: Vec<State> = vec![model.initial()];
+    for action in trace {
+        let state = &states[states.len() - 1];
+        if !model.actions(state).contains(action) {
+            return false;
+        }
+        states.push(model.step(state, action));
+    }
+    let last = &states[trace.len()];
+    match property {
         Property::Converges => {
+            stem(model, &Vec::from_iter(&states), &Vec::from_iter(trace)).is_some()
+                || fair_run(model, last).is_some()
+        }
+        Property::CanConverge => {
             let packed = model.packed();
-            cut_off_within(&packed, &packed.pack(&last), MOST_STATES_AHEAD).is_some()
+            cut_off_within(&packed, &packed.pack(last), MOST_STATES_AHEAD).is_some()
         }
         Property::AvailableWrites | Property::AvailableReads => {
             let (mut known, states) = (Known::default(), Some(MOST_STATES_AHEAD as u64));
             known.keep_to(Limits { states, ..Limits::default() }, Instant::now());
-            !model.unanswered(&last, &[property], &mut known).is_empty()
+            !model.unanswered(last, &[property], &mut known).is_empty()
         }
         _ => last.violated.has(property),
-    })
+    }
 }

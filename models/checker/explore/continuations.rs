@@ -1,4 +1,4 @@
-//! Decides `converges`: from every reachable state, some continuation without further faults reaches
+//! Decides `can-converge`: from every reachable state, some continuation without further faults reaches
 //! agreement (AG EF).
 //!
 //! The graph of all steps that are no faults is kept as one array of successors. States are numbered in the

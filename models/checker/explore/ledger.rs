@@ -4,6 +4,7 @@
 use super::Progress;
 use super::continuations::Continuations;
 use super::coverage::Coverage;
+use super::fairness::Graph;
 use super::known::Known;
 use super::space::{Agreement, Marks};
 use super::visited::Visited;
@@ -15,16 +16,18 @@ use std::time::Duration;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Ledger {
-    /// Properties that are not refuted yet. `converges` stays in this list: it is decided after the search.
+    /// Properties that are not refuted yet. Those that a graph decides after the search stay in this list.
     pub(super) open: Vec<Property>,
     pub(super) visited: Visited,
-    /// The graph of steps; `None` unless `converges` is asked.
+    /// The graph of steps; `None` unless `can-converge` is asked.
     pub(super) continuations: Option<Continuations>,
+    /// The graph of duties; `None` unless `converges` is asked.
+    pub(super) duties: Option<Graph>,
     pub(super) known: Known,
     pub(super) marks: Marks,
     pub(super) coverage: Coverage,
     pub(super) found: Vec<Found>,
-    /// `Some` if all minimal sets of faults are wanted. If `converges` is asked too, it holds the faults
+    /// `Some` if all minimal sets of faults are wanted. If there is a graph too, it holds the faults
     /// spent at each state, by the state's number. Not part of a checkpoint.
     #[serde(skip)]
     pub(super) frontier: Option<Vec<FaultCounts>>,
@@ -59,7 +62,8 @@ impl Ledger {
         Ledger {
             open: asked.to_vec(),
             visited: Visited::default(),
-            continuations: asked.contains(&Property::Converges).then(Continuations::default),
+            continuations: asked.contains(&Property::CanConverge).then(Continuations::default),
+            duties: asked.contains(&Property::Converges).then(Graph::default),
             known: Known::default(),
             marks: Marks::default(),
             coverage: Coverage::default(),
@@ -73,18 +77,20 @@ impl Ledger {
         }
     }
 
+    pub(super) fn asks_agreement(&self) -> bool {
+        self.continuations.is_some() || self.duties.is_some()
+    }
+
     pub(super) fn record(&mut self, index: u32, judged: &Judged) {
         self.progress.unique += 1;
-        if let Some(continuations) = &mut self.continuations {
-            let agreement = judged.agreement;
-            self.progress.agreed += u64::from(agreement != Agreement::Apart);
-            self.progress.agreed_on_something += u64::from(agreement == Agreement::OnSomething);
-            continuations.found(agreement != Agreement::Apart);
-        }
-        if let Some(spent) = &mut self.frontier
-            && self.continuations.is_some()
-        {
-            spent.push(judged.spent);
+        if self.asks_agreement() {
+            let agreed = judged.agreement != Agreement::Apart;
+            self.progress.agreed += u64::from(agreed);
+            self.progress.agreed_on_something +=
+                u64::from(judged.agreement == Agreement::OnSomething);
+            self.continuations.iter_mut().for_each(|graph| graph.found(agreed));
+            self.duties.iter_mut().for_each(|graph| graph.found(agreed));
+            self.frontier.iter_mut().for_each(|spent| spent.push(judged.spent));
         }
         if judged.violated != Violated::default() {
             for property in self.open.clone() {
@@ -116,39 +122,40 @@ impl Ledger {
     /// it.
     pub(super) fn forget_batch(&mut self, states: u32) {
         self.visited.truncate(states);
-        if let Some(continuations) = &mut self.continuations {
-            continuations.truncate(self.expanded);
-        }
+        self.continuations.iter_mut().for_each(|graph| graph.truncate(self.expanded));
+        self.duties.iter_mut().for_each(|graph| graph.truncate(self.expanded));
     }
 
-    /// Decides `converges`. Call it only when the space is exhausted.
-    pub(super) fn decide_converges(&mut self) {
-        let Some(continuations) = self.continuations.take() else {
-            return;
-        };
-        let property = Property::Converges;
-        let cut_off = continuations.cut_off();
-        match self.frontier.take() {
-            None => cut_off.first().into_iter().for_each(|&index| {
-                self.found.push(Found { property, spent: FaultCounts::default(), index });
-            }),
-            Some(spent) => cut_off.into_iter().for_each(|index| {
-                self.find(Found { property, spent: spent[index as usize], index });
-            }),
+    /// Decides `converges` and `can-converge`. Call it only when the space is exhausted.
+    pub(super) fn decide_convergence(&mut self) {
+        let diverging = self.duties.take().map(|graph| graph.diverging().concat());
+        let cut_off = self.continuations.take().map(Continuations::cut_off);
+        let all_spent = self.frontier.clone();
+        for (property, states) in
+            [(Property::Converges, diverging), (Property::CanConverge, cut_off)]
+        {
+            let mut states = states.unwrap_or_default();
+            states.sort_unstable();
+            for index in states {
+                let spent = all_spent.as_ref().map(|spent| spent[index as usize]);
+                self.find(Found { property, spent: spent.unwrap_or_default(), index });
+            }
         }
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        let graph = self.continuations.as_ref().map_or(0, Continuations::bytes);
+        let graph = self.continuations.as_ref().map_or(0, Continuations::bytes)
+            + self.duties.as_ref().map_or(0, Graph::bytes);
         let spent =
             self.frontier.as_ref().map_or(0, |spent| spent.capacity() * size_of::<FaultCounts>());
         self.visited.bytes() + self.known.bytes() + graph + spent as u64
     }
 
-    /// Bytes that the ledger is about to take: for a hash table that must grow, and for deciding `converges`
+    /// Bytes that the ledger is about to take: for a hash table that must grow, and for the searches of the graphs
     /// at the end.
     pub(super) fn growth_bytes(&self) -> u64 {
-        let reversed = self.continuations.as_ref().map_or(0, Continuations::reversed_bytes);
-        self.visited.growth_bytes() + self.known.growth_bytes() + reversed
+        let deciding = self.continuations.as_ref().map_or(0, Continuations::reversed_bytes)
+            + self.duties.as_ref().map_or(0, Graph::search_bytes);
+        self.visited.growth_bytes() + self.known.growth_bytes() + deciding
     }
 }

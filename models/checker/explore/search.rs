@@ -4,14 +4,15 @@
 
 use super::checkpoint::{Checkpoint, CheckpointError, Keeper};
 use super::crew::Crew;
+use super::expand::{Expanded, Numbered, expand, number};
 use super::known::Known;
+use super::lasso::cycle_at;
 use super::ledger::{Found, Judged, Ledger};
 use super::resume::{Halt, waiting};
 use super::space::{Agreement, Marks, Space};
 use super::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use crate::clock::Instant;
 use crate::scenario::Property;
-use hashbrown::HashTable;
 use std::mem;
 use std::time::Duration;
 
@@ -21,6 +22,9 @@ pub(super) const BATCH: usize = 1024;
 /// The number of states that one thread takes at a time. The result for a piece must not depend on other
 /// pieces of the same batch; otherwise results would depend on the threads.
 pub(super) const PIECE: usize = 32;
+
+/// The states that a search may visit although a premise is broken, so that a small space shows what follows from that.
+const MOST_STATES_IF_BROKEN: u64 = 20_000;
 
 pub(super) struct Search<'a, S: Space> {
     begin: Begin<S>,
@@ -56,36 +60,6 @@ pub(super) struct Waiting<S: Space> {
     pub(super) layer: Layer<S>,
     pub(super) next: Layer<S>,
 }
-
-/// The result of expanding a piece of a batch. Whole states are kept apart from the steps, because not every
-/// step leads to an unseen one.
-struct Expanded<S> {
-    /// For each expanded state its number, the number of its steps, and their marks.
-    states: Vec<(u32, usize, Marks)>,
-    steps: Vec<Step>,
-    /// The states to which the [`To::Unseen`] steps lead, in the same order.
-    unseen: Vec<S>,
-}
-
-struct Step {
-    to: To,
-    is_fault: bool,
-    kind: u8,
-}
-
-enum To {
-    /// To a visited state, with this number.
-    Seen(u32),
-    /// To a state that was not visited when the batch began, with this fingerprint. Another step of the batch
-    /// may lead to the same state.
-    Unseen(u64),
-    /// To the unseen state of an earlier step of the same piece. It is neither judged nor copied again.
-    Again(u64),
-}
-
-/// The result of a batch without the new states, in order: for each expanded state the number of its steps and
-/// their marks, and for each step its kind and whether it led to a new state.
-type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
 
 impl<'a, S: Space> Search<'a, S> {
     pub(super) fn new(
@@ -156,9 +130,9 @@ impl<'a, S: Space> Search<'a, S> {
             Begin::Nowhere(stopped) => Some(stopped),
         };
         if stopped.is_none() {
-            self.ledger.decide_converges();
+            self.ledger.decide_convergence();
         }
-        let rebuild = |found: &Found| (found.property, self.rebuild(found.index));
+        let rebuild = |found: &Found| (found.property, self.rebuild(found.property, found.index));
         let mut refuted: Vec<_> = self.ledger.found.iter().map(rebuild).collect();
         refuted.append(&mut self.beside);
         Exploration {
@@ -220,7 +194,8 @@ impl<'a, S: Space> Search<'a, S> {
     /// was given up. In the second case some states were not judged, so the batch is undone.
     fn explore_batch(&mut self, batch: &[(u32, S::State)], next: &mut Layer<S>) -> Option<Stopped> {
         let (first, visited) = (next.len(), self.ledger.visited.len());
-        let (states, taken) = self.number(self.expand(batch), next);
+        let pieces = self.expand(batch);
+        let (states, taken): Numbered = number(&mut self.ledger, pieces, next);
         let fresh = &next[first..];
         let judged = self.judge(fresh);
         if let Some(stopped) = self.ledger.known.gave_up() {
@@ -248,77 +223,14 @@ impl<'a, S: Space> Search<'a, S> {
     }
 
     fn expand(&self, batch: &[(u32, S::State)]) -> Vec<Expanded<S::State>> {
-        let (space, visited) = (self.space, &self.ledger.visited);
-        self.crew.share(batch.chunks(PIECE).collect(), |piece: &[(u32, S::State)]| {
-            let (states, steps) = (Vec::with_capacity(PIECE), Vec::with_capacity(8 * PIECE));
-            let mut expanded = Expanded { states, steps, unseen: Vec::with_capacity(4 * PIECE) };
-            let mut met = HashTable::with_capacity(4 * PIECE);
-            for (index, state) in piece {
-                let (mut marks, begin) = (Marks::default(), expanded.steps.len());
-                space.successors(state, &mut marks, &mut |action, after| {
-                    let fingerprint = space.fingerprint(after) as u64;
-                    let to = if met.find(fingerprint, |&it| it == fingerprint).is_some() {
-                        To::Again(fingerprint)
-                    } else if let Some(seen) = visited.find(fingerprint) {
-                        To::Seen(seen)
-                    } else {
-                        met.insert_unique(fingerprint, fingerprint, |&it| it);
-                        space.judge(state, after);
-                        expanded.unseen.push(after.clone());
-                        To::Unseen(fingerprint)
-                    };
-                    expanded.steps.push(Step {
-                        to,
-                        is_fault: space.is_fault(action),
-                        kind: space.kind(action),
-                    });
-                });
-                expanded.states.push((*index, expanded.steps.len() - begin, marks));
-            }
-            expanded
-        })
-    }
-
-    fn number(&mut self, pieces: Vec<Expanded<S::State>>, next: &mut Layer<S>) -> Numbered {
-        let ledger = &mut self.ledger;
-        let (mut expanded, mut taken) = (Vec::new(), Vec::new());
-        for Expanded { states, steps, unseen } in pieces {
-            let (mut steps, mut unseen) = (steps.into_iter(), unseen.into_iter());
-            for (index, count, marks) in states {
-                for (place, step) in steps.by_ref().take(count).enumerate() {
-                    let (to, is_new) = match step.to {
-                        To::Seen(to) => (to, false),
-                        To::Again(fingerprint) => ledger.visited.insert(fingerprint, index, place),
-                        To::Unseen(fingerprint) => {
-                            let (to, is_new) = ledger.visited.insert(fingerprint, index, place);
-                            if let Some(state) = unseen.next()
-                                && is_new
-                            {
-                                next.push((to, state));
-                            }
-                            (to, is_new)
-                        }
-                    };
-                    taken.push((step.kind, is_new));
-                    if let Some(continuations) = &mut ledger.continuations
-                        && !step.is_fault
-                    {
-                        continuations.leads_to(to);
-                    }
-                }
-                if let Some(continuations) = &mut ledger.continuations {
-                    continuations.expanded();
-                }
-                expanded.push((count, marks));
-            }
-        }
-        (expanded, taken)
+        let (space, ledger) = (self.space, &self.ledger);
+        self.crew.share(batch.chunks(PIECE).collect(), |piece| expand(space, ledger, piece))
     }
 
     /// Judges new states in parallel. Each piece searches with its own fork of [`Known`].
     fn judge(&mut self, fresh: &[(u32, S::State)]) -> Vec<Judged> {
         let (space, open, known) = (self.space, &self.ledger.open, &self.ledger.known);
-        let asks_agreement = self.ledger.continuations.is_some();
+        let asks_agreement = self.ledger.asks_agreement();
         let judge = |(_, state): &(u32, S::State), known: &mut Known| Judged {
             violated: space.violated(state).with(space.violated_ahead(state, open, known)),
             spent: space.spent(state),
@@ -346,7 +258,7 @@ impl<'a, S: Space> Search<'a, S> {
         let first = |&property: &Property| {
             let mut new = fresh.iter().zip(judged);
             let ((index, _), _) = new.find(|(_, judged)| judged.violated.has(property))?;
-            Some((property, self.rebuild(*index)))
+            Some((property, self.rebuild(property, *index)))
         };
         self.ledger.open.iter().filter_map(first).collect()
     }
@@ -358,6 +270,9 @@ impl<'a, S: Space> Search<'a, S> {
         let Ledger { progress, visited, .. } = &self.ledger;
         if progress.queue == 0 {
             None
+        } else if progress.unique > MOST_STATES_IF_BROKEN && self.space.is_broken(self.ledger.marks)
+        {
+            Some(Stopped::BrokenPremise)
         } else if visited.is_full() {
             Some(Stopped::States)
         } else {
@@ -398,7 +313,8 @@ impl<'a, S: Space> Search<'a, S> {
         }
     }
 
-    fn rebuild(&self, index: u32) -> Vec<S::Action> {
+    /// The counterexample that ends at a state, or whose cycle begins there.
+    fn rebuild(&self, property: Property, index: u32) -> Vec<S::Action> {
         let mut state = self.space.initial();
         let mut trace = Vec::new();
         for wanted in self.ledger.visited.path(index).into_iter().skip(1) {
@@ -412,6 +328,9 @@ impl<'a, S: Space> Search<'a, S> {
             };
             trace.push(action);
             state = next;
+        }
+        if property == Property::Converges {
+            trace.extend(cycle_at(self.space, &state));
         }
         trace
     }

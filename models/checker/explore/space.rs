@@ -1,5 +1,6 @@
 //! The interface between the engine and a model: [`Space`].
 
+use super::fairness::Duty;
 use super::known::Known;
 use crate::scenario::FaultCounts;
 use crate::scenario::Property;
@@ -33,7 +34,7 @@ pub trait Space: Sync {
     }
 
     /// Calls `meet` with each action of a state, in order, and with what [`Space::step_into`] makes of it. `meet` may
-    /// call no method of the space that takes a step or judges, except [`Space::judge`].
+    /// call no method of the space that takes a step or judges, except [`Space::judge`] and [`Space::duty`].
     fn successors(
         &self,
         state: &Self::State,
@@ -78,9 +79,25 @@ pub trait Space: Sync {
         Marks::default()
     }
 
-    /// Whether an action is a fault. `converges` considers only continuations without further faults.
+    /// Whether steps with these marks have broken a premise of the space.
+    fn is_broken(&self, _marks: Marks) -> bool {
+        false
+    }
+
+    /// Whether an action is a fault. `can-converge` considers only continuations without further faults.
     fn is_fault(&self, _action: &Self::Action) -> bool {
         false
+    }
+
+    /// Why a fair run has to take an action. `None` for a fault, and for any other action that need not happen and does
+    /// not happen for ever. By default each kind of action is one duty.
+    fn duty(&self, _state: &Self::State, action: &Self::Action) -> Option<Duty> {
+        (!self.is_fault(action)).then(|| Duty::Recurring(self.kind(action).into()))
+    }
+
+    /// The duties that stay pending at a state, although it offers no action for them.
+    fn held_back(&self, _state: &Self::State) -> Vec<Duty> {
+        Vec::new()
     }
 
     /// The kind of an action, for [`super::Coverage`]. Less than [`super::KINDS`].

@@ -10,7 +10,8 @@
 //!    duplicate detection, `owner.rs`). Of the tickets for a new state it sends back the first.
 //! 3. These tickets give the paths of the next level, which is cut into equal chunks again.
 //!
-//! `converges` takes the same phases, level by level, until no more states are found to reach agreement (`backward.rs`).
+//! For `converges` each worker searches the fair cycles near its states, in memory (`lasso.rs`). `can-converge` takes the same
+//! phases again, level by level, until no more states are found to reach agreement (`backward.rs`).
 //! Between two levels the files are a checkpoint (`folder.rs`).
 
 mod backward;
@@ -159,8 +160,13 @@ fn exploration<S: Space>(
     stopped: Option<Stopped>,
     elapsed: Duration,
 ) -> Exploration<S::Action> {
-    let trace =
-        |(property, path): (Property, paths::Path)| (property, paths::actions(space, &path));
+    let trace = |(property, path): (Property, paths::Path)| {
+        let (mut actions, last) = paths::actions(space, &path);
+        if property == Property::Converges {
+            actions.extend(super::lasso::cycle_at(space, &last));
+        }
+        (property, actions)
+    };
     Exploration {
         progress: ledger.progress(space.bytes()),
         stopped,

@@ -36,6 +36,10 @@ named! {
         FullDisk = "full-disk",
         /// A client's put reaches its node once more, while the client waits for the answer.
         RepeatedPut = "repeated-put",
+        /// The messages of some nodes do not reach the others, but they hear the others. Healing is free.
+        OneWayPartition = "one-way-partition",
+        /// The answer to a request does not reach its client. The request goes on, and so does the client.
+        LostAnswer = "lost-answer",
     }
 }
 
@@ -70,6 +74,10 @@ impl Fault {
             Fault::Partition => ("partitions", 'p', "partition", "partitions"),
             Fault::FullDisk => ("full-disks", 'f', "full disk", "full disks"),
             Fault::RepeatedPut => ("repeated-puts", 'r', "repeated put", "repeated puts"),
+            Fault::OneWayPartition => {
+                ("one-way-partitions", 'o', "one-way partition", "one-way partitions")
+            }
+            Fault::LostAnswer => ("lost-answers", 'a', "lost answer", "lost answers"),
         };
         Words { budget, letter, one, many }
     }
@@ -243,12 +251,7 @@ impl Faults {
     /// Checks that these faults are possible in `cluster`: a partition needs two nodes, for example. The parser
     /// has done this already; only code that builds faults by other means must call it.
     pub fn check(&self, cluster: &Cluster) -> Result<(), Problem> {
-        if self.restored_disks && cluster.reap {
-            let message =
-                "restored-disks and reap are on; an old disk could bring back what was deleted";
-            return Err(Problem::new(message, "set reap to `off`, or remove restored-disks"));
-        }
-        let partitions = self[Fault::Partition];
+        let partitions = self[Fault::Partition] + self[Fault::OneWayPartition];
         if partitions == 0 || cluster.nodes >= 2 {
             return Ok(());
         }

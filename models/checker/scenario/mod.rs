@@ -6,6 +6,7 @@
 //! schedule = "concurrent"      # or "sequential": a client starts when the one before it has finished
 //! tier = "default"             # or "long": checked only with --all
 //! f = 1                        # stores that vanish under durable-f, nodes down under available-*
+//! batches = "shipped"          # or "small": one item in each page, batch and leaf of a Merkle tree
 //! note = "what was pinned and why"
 //! reaches = ["read-repair"]    # what the exploration must have met, or the check differs
 //! setup = ["order 0", "moving"]  # what has happened before the exploration begins ([`SetupStep`])
@@ -128,6 +129,16 @@ named! {
 }
 
 named! {
+    /// The sizes of a refill's pages, of batches, and of the leaves of Merkle trees.
+    pub enum Batches: "size of batches" {
+        /// Those of a real node. The few keys of a scenario fit into one.
+        Shipped = "shipped",
+        /// One item each, so that two keys take several pages, and a tree has branches.
+        Small = "small",
+    }
+}
+
+named! {
     /// The verdict that a scenario expects on a property.
     pub enum Expectation: "verdict" {
         /// The property holds in the whole space within the scenario's bounds.
@@ -143,6 +154,7 @@ pub struct Scenario {
     pub title: String,
     pub schedule: Schedule,
     pub tier: Tier,
+    pub batches: Batches,
     /// The number of failures in two kinds of property: stores that vanish under [`Property::DurableF`], and
     /// nodes that are down under [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
     /// `cluster.nodes`. If nodes share zones, it counts zones.
@@ -311,9 +323,10 @@ impl Scenario {
     fn ask_all(&self) -> Vec<(Property, Option<Expectation>)> {
         let writes = self.clients.iter().flatten().filter(|step| step.op != Op::Get).count();
         let is_asked = |&property: &Property| {
-            writes > 1
-                || !self.past.is_empty()
-                || !Scenario::needs_writes(property, self.cluster.versioning)
+            property.is_usual()
+                && (writes > 1
+                    || !self.past.is_empty()
+                    || !Scenario::needs_writes(property, self.cluster.versioning))
         };
         Property::ALL.iter().copied().filter(is_asked).map(|property| (property, None)).collect()
     }
@@ -348,6 +361,7 @@ impl Scenario {
             title,
             schedule: Schedule::Concurrent,
             tier: Tier::Default,
+            batches: Batches::Shipped,
             f: 1,
             note: None,
             cluster,

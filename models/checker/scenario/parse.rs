@@ -1,7 +1,7 @@
 //! Parses the text of a scenario file into a [`Scenario`].
 
 use super::{
-    Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_FILE_BYTES,
+    Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_FILE_BYTES,
     MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
     Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch, Tier,
     exhibit,
@@ -19,6 +19,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "title",
     "schedule",
     "tier",
+    "batches",
     "f",
     "note",
     "reaches",
@@ -72,6 +73,7 @@ pub(super) fn of_root<'t>(
         title,
         schedule: root.name_or("schedule", Schedule::Concurrent)?,
         tier: root.name_or("tier", Tier::Default)?,
+        batches: root.name_or("batches", Batches::Shipped)?,
         f: root.bounded("f", 0, cluster.nodes)?.unwrap_or(1),
         note: note(root)?,
         setup: setup::read(root)?,

@@ -18,7 +18,7 @@
 //! | `hint 3-2` | node 3 keeps it as a hint for node 2 |
 //!
 //! The writes of the past are the first steps of their clients. No request is open and no message is in flight when the
-//! exploration begins.
+//! exploration begins. Under last-writer-wins each has a later stamp than those before it.
 
 use super::table::Table;
 use super::{Problem, Scenario, ScenarioError, Versioning};
@@ -97,9 +97,10 @@ impl FromStr for PastWrite {
 pub(super) fn read(root: &Table<'_>, scenario: &Scenario) -> Result<Vec<PastWrite>, ScenarioError> {
     let Some(table) = root.table("[past]")? else { return Ok(Vec::new()) };
     table.only(KEYS)?;
-    if scenario.cluster.versioning != Versioning::Dotted {
-        let message = "the copies of a past have dots, which these versions have not";
-        return Err(table.problem(Problem::new(message, "use versioning = \"dotted\"")));
+    if !matches!(scenario.cluster.versioning, Versioning::Dotted | Versioning::LastWriterWins) {
+        let message = "a past cannot tell the vector clocks of its copies";
+        let help = "use versioning = \"dotted\" or \"last-writer-wins\"";
+        return Err(table.problem(Problem::new(message, help)));
     }
     if scenario.founders() < 2 {
         let message = "a past needs two members, because each copy comes from another node";

@@ -1,7 +1,7 @@
 //! Prints a [`Scenario`] as the text of its file.
 
 use super::cluster::is_implied;
-use super::{FORMAT, Fault, Scenario, Schedule, Tier};
+use super::{Batches, FORMAT, Fault, Scenario, Schedule, Tier};
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::Given;
 use std::fmt::Write;
@@ -71,6 +71,9 @@ fn head(scenario: &Scenario) -> Vec<Line> {
             "stores that vanish under durable-f, nodes down under available-*",
         ),
     ];
+    if scenario.batches == Batches::Small {
+        lines.push(line("batches = \"small\"", "one item in each page, batch and leaf"));
+    }
     if let Some(note) = &scenario.note {
         lines.push(plain(format!("note = {}", quoted(note))));
     }

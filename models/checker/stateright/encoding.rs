@@ -3,7 +3,7 @@
 use super::actors::{Msg, OwnedTimer, Participant, ParticipantState};
 use super::model::properties;
 use crate::explore::{Marks, Space};
-use crate::scenario::{Durability, Fault, Property, Scenario, Schedule};
+use crate::scenario::{Batches, Durability, Fault, Property, Scenario, Schedule};
 use crate::seal::Sealed;
 use crate::world::{
     ClusterModel, Envelope, Host, ModelError, Process, Seen, State, Violated, client_of,
@@ -105,10 +105,13 @@ impl ActorEncoding {
                 | Fault::DiskLoss
                 | Fault::Partition
                 | Fault::FullDisk
-                | Fault::RepeatedPut => false,
+                | Fault::RepeatedPut
+                | Fault::OneWayPartition
+                | Fault::LostAnswer => false,
             };
             refuse(!can_happen, &format!("budget of {}", fault.words().many), cluster)?;
         }
+        refuse(scenario.batches == Batches::Small, "small batches", cluster)?;
         refuse(scenario.faults.restored_disks, "disk that goes back in time", cluster)?;
         let is_durable = scenario.cluster.durability == Durability::Durable;
         refuse(!is_durable, "buffer that a crash loses", cluster)?;

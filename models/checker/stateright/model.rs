@@ -62,7 +62,7 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
                 $(Question::$Property => Some(|model, state| {
                     !model.false_at(state).has(Question::$Property)
                 }),)*
-                Question::Converges | Question::AvailableWrites | Question::AvailableReads => None,
+                Question::Converges | Question::CanConverge | Question::AvailableWrites | Question::AvailableReads => None,
             }
         };
     }
@@ -77,6 +77,7 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
         Linearizable,
         DurableF,
         NoResurrection,
-        NoFalseFailure
+        NoFalseFailure,
+        OnlyMerges
     )
 }

@@ -1,9 +1,9 @@
-//! Explains a violated property of the continuations (`converges`, `available-*`): the end state alone does not
+//! Explains a violated property of the continuations (`converges`, `can-converge`, `available-*`): the end state alone does not
 //! show the violation, so this file searches the states that can follow it. A trace file needs no stored
 //! verdict. And it finds the point of no return: the step after which a violation can no longer be avoided.
 
 use super::Trace;
-use crate::explore::{Known, cut_off};
+use crate::explore::{Known, cut_off, cut_off_within};
 use crate::numbers::counted;
 use crate::scenario::Property;
 use crate::seal::fingerprint;
@@ -18,7 +18,8 @@ impl Trace {
     /// continuations.
     pub(super) fn ahead(&self) -> Option<&str> {
         let why = || match self.property? {
-            Property::Converges => self.never_agrees(),
+            Property::Converges => self.never_settles(),
+            Property::CanConverge => self.never_agrees(),
             property => self.never_answered(property),
         };
         self.ahead.get_or_init(why).as_deref()
@@ -58,10 +59,21 @@ impl Trace {
     /// faults that finishes all scripts and messages violates the property. 0 if this is so from the start.
     /// `None` if the trace refutes nothing or the search is too large.
     ///
-    /// For a property of the continuations this is the last step. Such a property is false in the first state
-    /// from which no good run is left, and its shortest counterexample ends there.
+    /// For `can-converge` and `available-*` this is the last step: their shortest counterexamples end in the first state
+    /// from which no good run is left. A lasso has such a step only if no run leads out of it to agreement.
     pub fn point_of_no_return(&self) -> Option<usize> {
         let property = self.property.filter(|_| self.refutes())?;
+        if property == Property::Converges {
+            let packed = self.model.packed();
+            let is_cut_off = |&step: &usize| {
+                cut_off_within(&packed, &packed.pack(self.before(step)), MAX_STATES).is_some()
+            };
+            let setup = self.model.setup().len();
+            let first = (setup..=self.steps.len()).rev().take_while(is_cut_off).last();
+            // Before a fault, agreement may be out of reach for another reason.
+            let last_fault = self.steps.iter().rposition(|step| step.action.is_fault());
+            return first.map(|first| first.max(last_fault.map_or(0, |step| step + 1)));
+        }
         if property.is_about_continuations() {
             return Some(self.steps.len());
         }

@@ -33,6 +33,11 @@ impl Trace {
                 Action::Call { client, .. } => {
                     tell(*client, self.call(place, *client, &contexts));
                 }
+                Action::LoseAnswer { client, .. } => {
+                    tell(*client, self.call(place, *client, &contexts));
+                    contexts.retain(|(other, _), _| other != client);
+                    tell(*client, What::Unknown);
+                }
                 Action::FinalRead { key, .. } => {
                     let key = key.to_string().into();
                     let what = What::Call(key, Operation::Read { is_final });

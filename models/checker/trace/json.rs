@@ -1,7 +1,7 @@
 //! The trace file: a machine-readable trace that [`super::replay`] can run again.
 
-use super::Trace;
-use crate::world::{Action, Envelope};
+use super::{Lasso, Trace};
+use crate::world::{Action, Envelope, names_of};
 use dynamo_protocol::membership::Phase;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -20,6 +20,9 @@ pub struct TraceFile {
     pub core_version: String,
     /// The property that is false at the end, if the trace is a counterexample.
     pub property: Option<String>,
+    /// Only in a counterexample of `converges`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasso: Option<Lasso>,
     pub steps: Vec<StepRecord>,
 }
 
@@ -63,6 +66,9 @@ pub enum ActionName {
     Fill { node: String },
     MakeRoom { node: String },
     Repeat { client: String, node: String },
+    OneWayPartition { unheard: Vec<String> },
+    LoseAnswer { client: String, node: String, request: String },
+    Wipe { node: String },
 }
 
 /// The stable name of a message in flight.
@@ -107,6 +113,7 @@ impl TraceFile {
             },
             core_version: env!("CARGO_PKG_VERSION").into(),
             property: property.map(|property| property.to_string()),
+            lasso: trace.lasso(),
             steps: trace.steps.iter().map(record).collect(),
         }
     }
@@ -145,10 +152,13 @@ impl ActionName {
             Action::Recover(_) => ActionName::Recover { node },
             Action::LoseDisk(_) => ActionName::LoseDisk { node },
             Action::Flush(_) => ActionName::Flush { node },
-            Action::Partition(far) => {
-                let far = (0..8).filter(|node| far >> node & 1 == 1);
-                ActionName::Partition { far_side: far.map(|node| format!("n{node}")).collect() }
+            Action::Partition(far) => ActionName::Partition { far_side: names_of(*far) },
+            Action::OneWayPartition(set) => ActionName::OneWayPartition { unheard: names_of(*set) },
+            Action::LoseAnswer { client, node, what } => {
+                let (client, node) = (format!("c{client}"), node.to_string());
+                ActionName::LoseAnswer { client, node, request: what.clone() }
             }
+            Action::Wipe(_) => ActionName::Wipe { node },
             Action::Fill(_) => ActionName::Fill { node },
             Action::MakeRoom(_) => ActionName::MakeRoom { node },
             Action::Repeat { client, .. } => {

@@ -15,12 +15,17 @@ pub fn mermaid(trace: &Trace) -> String {
     for name in &names {
         let _ = writeln!(text, "    participant {name}");
     }
+    let cycle = trace.cycle_mark();
     for (number, step) in (1..).zip(&trace.steps) {
+        if let Some((_, words)) = cycle.as_ref().filter(|(stem, _)| stem + 1 == number) {
+            let _ = writeln!(text, "    loop {words}");
+        }
         let _ = writeln!(text, "    {}", begin(trace, number, step));
         for event in step.events.iter().filter_map(consequence) {
             let _ = writeln!(text, "    {event}");
         }
     }
+    text.extend(cycle.map(|_| "    end\n"));
     let all = format!("{},{}", names[0], names[names.len() - 1]);
     let ending = std::iter::once(super::text::ending(trace)).chain(trace.why());
     let ending: Vec<String> = ending.map(|line| escaped(&line)).collect();

@@ -18,6 +18,7 @@ mod clients;
 pub mod event;
 pub mod find;
 pub mod json;
+mod lasso;
 pub mod mermaid;
 pub mod replay;
 pub mod shiviz;
@@ -29,6 +30,7 @@ mod why;
 pub use event::Event;
 pub use find::{Found, continuation, counterexample};
 pub use json::TraceFile;
+pub use lasso::Lasso;
 pub use replay::{Mismatch, replay_on_core};
 pub use why::copies;
 
@@ -167,6 +169,9 @@ impl Trace {
         let before = self.last();
         let after = self.model.explain(before, &action, &mut watch);
         let step = self.steps.len();
+        if let Some((_, effects)) = &mut did {
+            effects.0.retain(|effect| !self.model.is_lost_answer(before, &action, effect));
+        }
         let events = event::events(before, &after, did);
         let flight = self.end(&action, step);
         let sent = events.iter().filter_map(|event| match event {
@@ -261,7 +266,9 @@ impl Step {
     /// The client, the node and the request, if the step is a call.
     fn call(&self, trace: &Trace) -> Option<(usize, NodeId, String)> {
         match &self.action {
-            Action::Call { client, node, what } => Some((*client, *node, what.clone())),
+            Action::Call { client, node, what } | Action::LoseAnswer { client, node, what } => {
+                Some((*client, *node, what.clone()))
+            }
             Action::FinalRead { node, key } => {
                 Some((trace.model.plan().clients(), *node, format!("get {key}")))
             }

@@ -3,6 +3,7 @@
 use super::json::{ActionName, FORMAT, StepRecord, named};
 use super::{Trace, TraceFile, model_for};
 use crate::scenario::{Property, Scenario};
+use crate::world::ClusterModel;
 use std::collections::BTreeMap;
 
 /// The first difference between a replay and its file. Steps count from 1.
@@ -39,17 +40,29 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     let property = property.map_err(|problem| Mismatch::File(problem.to_string()))?;
     let model = model_for(&scenario, property);
     let model = model.map_err(|error| Mismatch::File(error.to_string()))?;
-    let mut trace = Trace::founded(&model, property);
-    for (step, record) in (1..).zip(&file.steps) {
-        replay_step(&mut trace, step, record)?;
-        if step == trace.model.setup().len() {
-            trace.end_setup();
+    let replay = |model: &ClusterModel| {
+        let mut trace = Trace::founded(model, property);
+        for (step, record) in (1..).zip(&file.steps) {
+            replay_step(&mut trace, step, record)?;
+            if step == trace.model.setup().len() {
+                trace.end_setup();
+            }
         }
-    }
+        Ok(trace)
+    };
+    // The models differ only in messages that have no effect: a search without reductions keeps them all, and earlier
+    // versions kept fewer.
+    let others = [model.clone().with_the_dead(), model.clone().burying_unseen()];
+    let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
+        others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
+    })?;
     match property {
         Some(property) if !trace.refutes() => refused(format!(
             "after the last step {property} is not false, though the trace was kept for it"
         )),
+        _ if file.lasso.is_some_and(|lasso| trace.lasso() != Some(lasso)) => {
+            refused("the steps are not the lasso that the trace names".into())
+        }
         _ => Ok(trace),
     }
 }

@@ -1,7 +1,7 @@
 //! Tells a trace as a story, for readers who do not know the protocol: one plain sentence for each step.
 
 use super::{Event, Step, Trace};
-use crate::world::Action;
+use crate::world::{Action, names_of};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
@@ -9,7 +9,11 @@ use dynamo_protocol::versions::Object;
 
 impl Trace {
     pub fn story(&self) -> Vec<String> {
-        self.steps.iter().map(|step| self.tell(step)).collect()
+        let mut story: Vec<String> = self.steps.iter().map(|step| self.tell(step)).collect();
+        if let Some((stem, words)) = self.cycle_mark() {
+            story[stem] = format!("Here begins a {words}. {}", story[stem]);
+        }
+        story
     }
 
     /// One or two sentences for a step of this trace.
@@ -23,7 +27,7 @@ impl Trace {
     /// The first sentence: the call, the message, the timer or the fault.
     fn begin(&self, step: &Step) -> String {
         match &step.action {
-            Action::Call { .. } | Action::FinalRead { .. } => {
+            Action::Call { .. } | Action::LoseAnswer { .. } | Action::FinalRead { .. } => {
                 let (client, node, request) = step.call(self).expect("a call");
                 let (op, key) = request.split_once(' ').unwrap_or((&request, ""));
                 let asked = match op {
@@ -31,7 +35,9 @@ impl Trace {
                     "delete" => format!("delete {key}"),
                     _ => format!("write {}", key.trim_end_matches(" blind").replace('=', " = ")),
                 };
-                format!("Client c{client} asks {node} to {asked}.")
+                let fault =
+                    if step.action.is_fault() { " Fault: the answer will be lost." } else { "" };
+                format!("Client c{client} asks {node} to {asked}.{fault}")
             }
             Action::Deliver(envelope) => arrival(envelope.from, envelope.to, &envelope.message),
             Action::Duplicate(envelope) => {
@@ -60,6 +66,13 @@ impl Trace {
             Action::Partition(_) => {
                 let side = step.text.rsplit("cuts off ").next().unwrap_or_default();
                 format!("Fault: the network splits. {side} and the others do not hear each other.")
+            }
+            Action::OneWayPartition(unheard) => format!(
+                "Fault: messages from {} do not reach the others any more.",
+                names_of(*unheard).join(" and ")
+            ),
+            Action::Wipe(node) => {
+                format!("{node} has refused its old disk and stops. The operator empties the disk.")
             }
             Action::Fill(node) => format!("Fault: the disk of {node} is full."),
             Action::MakeRoom(node) => format!("The disk of {node} has room again."),

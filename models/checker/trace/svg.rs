@@ -118,6 +118,7 @@ impl<'t> Picture<'t> {
         if self.is_played {
             self.row_rectangles();
         }
+        self.cycle();
         for flight in &trace.flights {
             self.flight(flight);
         }
@@ -195,6 +196,19 @@ impl<'t> Picture<'t> {
         self.text("name", x, HEAD - 6.0, "middle", name);
     }
 
+    /// Draws a frame around the cycle of a lasso.
+    fn cycle(&mut self) {
+        let Some((stem, words)) = self.trace.cycle_mark() else { return };
+        let top = self.rows[stem] - self.sizes.rise;
+        let (width, height) = (self.width - MARGIN, self.end_y() - top - self.sizes.gap / 2.0);
+        self.add(&format!(
+            "<rect class=\"cycle\" x=\"{:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" \
+             rx=\"8\" fill=\"none\" stroke=\"#c01c28\" stroke-dasharray=\"6 4\"/>",
+            MARGIN / 2.0
+        ));
+        self.text("word wrong", MARGIN, top + 4.0, "start", &words);
+    }
+
     /// Draws a rectangle behind each step, so that a page can mark the step.
     fn row_rectangles(&mut self) {
         for number in 1..self.rows.len() {
@@ -268,7 +282,9 @@ impl<'t> Picture<'t> {
             self.text(words, to + 10.0, y + 0.8 * self.sizes.line, "start", &word);
         }
         match &step.action {
-            Action::Crash(node) | Action::LoseDisk(node) => self.cross((self.node(*node), y)),
+            Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
+                self.cross((self.node(*node), y))
+            }
             Action::Recover(node) => {
                 let x = self.node(*node);
                 self.add(&format!("<circle class=\"restart\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"5\" fill=\"#26a269\"/>"));

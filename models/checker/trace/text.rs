@@ -2,6 +2,7 @@
 
 use super::Trace;
 use crate::numbers::counted;
+use crate::scenario::Property;
 use std::fmt::Write;
 
 /// The trace as text: a header, then each step on a numbered line with its events below, then the ending.
@@ -17,6 +18,9 @@ pub fn text(trace: &Trace) -> String {
     if let Some(property) = trace.property {
         let _ = writeln!(text, "promise   {property}: {}", property.meaning());
     }
+    if trace.property == Some(Property::Converges) {
+        let _ = writeln!(text, "fairness  {}", trace.model.fairness());
+    }
     let _ = writeln!(text, "length    {}", trace.length());
     match trace.model.setup().len() {
         0 => {}
@@ -29,7 +33,11 @@ pub fn text(trace: &Trace) -> String {
     }
     text.push('\n');
     let width = trace.steps.len().to_string().len();
+    let cycle = trace.cycle_mark();
     for (number, step) in (1..).zip(&trace.steps) {
+        if let Some((_, words)) = cycle.as_ref().filter(|(stem, _)| stem + 1 == number) {
+            let _ = writeln!(text, "{:-<width$}  {words}", "");
+        }
         let _ = writeln!(text, "{number:>width$}  {}", step.text);
         for event in &step.events {
             let _ = writeln!(text, "{:width$}      {event}", "");

@@ -28,9 +28,8 @@ impl Trace {
                 let back = self.names(gone.shared(self.model.held(self.last())));
                 Some(format!("{back} was overwritten and gone, and is back"))
             }
-            Property::Converges | Property::AvailableWrites | Property::AvailableReads => {
-                self.ahead().map(str::to_string)
-            }
+            _ if property.is_about_continuations() => self.ahead().map(str::to_string),
+            Property::OnlyMerges => Some("the last step has taken a version from a copy".into()),
             Property::NoFalseFailure => Some(match self.model.setup().is_empty() {
                 true => "a request failed before any fault".into(),
                 false => "a request failed before any fault after the setup".into(),

@@ -49,6 +49,17 @@ pub enum Action {
     MakeRoom(NodeId),
     /// Fault: the put that a client waits for reaches its node once more.
     Repeat { client: usize, node: NodeId },
+    /// Fault: the messages of this set of nodes do not reach the others.
+    OneWayPartition(u8),
+    /// Fault: a call whose answer will not arrive. The client may go on at any later time.
+    LoseAnswer { client: usize, node: NodeId, what: String },
+    /// A node has refused its restored disk and stops. The operator empties the disk, as the node's message asks.
+    Wipe(NodeId),
+}
+
+/// The names of a set of nodes.
+pub(crate) fn names_of(nodes: u8) -> Vec<String> {
+    (0..u8::BITS).filter(|node| nodes >> node & 1 == 1).map(|node| format!("n{node}")).collect()
 }
 
 impl Action {
@@ -74,6 +85,7 @@ impl Action {
             | Action::Crash(node)
             | Action::Recover(node)
             | Action::LoseDisk(node)
+            | Action::Wipe(node)
             | Action::Flush(node) => Some(*node),
             _ => None,
         }
@@ -88,7 +100,7 @@ impl Action {
     }
 
     pub fn is_client_operation(&self) -> bool {
-        matches!(self, Action::Call { .. } | Action::FinalRead { .. })
+        matches!(self, Action::Call { .. } | Action::LoseAnswer { .. } | Action::FinalRead { .. })
     }
 }
 
@@ -110,10 +122,15 @@ impl fmt::Display for Action {
             Action::LoseDisk(node) => write!(f, "FAULT {node} loses its disk"),
             Action::Flush(node) => write!(f, "{node} flushes its buffer"),
             Action::Partition(far) => {
-                let far = (0..8).filter(|node| far >> node & 1 == 1);
-                let far: Vec<String> = far.map(|node| format!("n{node}")).collect();
-                write!(f, "FAULT partition cuts off {}", far.join(" "))
+                write!(f, "FAULT partition cuts off {}", names_of(*far).join(" "))
             }
+            Action::OneWayPartition(unheard) => {
+                write!(f, "FAULT the others do not hear {}", names_of(*unheard).join(" "))
+            }
+            Action::LoseAnswer { client, node, what } => {
+                write!(f, "FAULT c{client} asks {node}, and will get no answer: {what}")
+            }
+            Action::Wipe(node) => write!(f, "the operator empties the disk of {node}"),
             Action::Heal => f.write_str("the partition heals"),
             Action::Order { operator, what, .. } => write!(f, "operator {operator}: {what}"),
             Action::GiveUp { client, node } => write!(f, "c{client} gives up on {node}"),

@@ -1,32 +1,100 @@
-//! Decides whether the replicas agree at a state. `converges` demands that agreement can be reached from
-//! every state.
+//! Decides whether the replicas agree at a state. `converges` demands that every fair run ends in agreement.
 
 use super::ClusterModel;
 use super::Disk;
 use super::state::{Host, State};
 use crate::explore::Agreement;
+use crate::seal::Sealed;
+use dynamo_judge::small::Puts;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
 
-impl ClusterModel {
-    /// How far the replicas agree. They do not agree while a node is down, cut off or refilling, a message is
-    /// in flight, or background work is left.
-    pub(super) fn agreed(&self, state: &State) -> Agreement {
-        if !self.is_whole(state) || !state.network.is_empty() || self.is_unsettled(state) {
-            return Agreement::Apart;
+/// Why the replicas do not agree. The reasons that tell a reader most come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Disagreement {
+    Refill,
+    Layouts,
+    Hint,
+    Copies,
+    Stranded,
+    Tombstone,
+    Work,
+    Fault,
+    Message,
+}
+
+impl Disagreement {
+    pub(crate) fn words(self) -> &'static str {
+        match self {
+            Disagreement::Refill => "a refill is not finished",
+            Disagreement::Layouts => "the members have not settled on one layout",
+            Disagreement::Hint => "a hint has not gone home",
+            Disagreement::Copies => "the owners hold different copies",
+            Disagreement::Stranded => {
+                "the owners lack an acknowledged write that another node holds"
+            }
+            Disagreement::Tombstone => "a tombstone is not reaped",
+            Disagreement::Work => "background work finds something to do",
+            Disagreement::Fault => "a node is down, cut off or starting",
+            Disagreement::Message => "a message is in flight",
         }
-        let Some(member) = self.one_layout(state) else { return Agreement::Apart };
-        let mut agreement = Agreement::OnNothing;
+    }
+}
+
+impl ClusterModel {
+    pub(super) fn agreed(&self, state: &State) -> Agreement {
+        let holds = |host: &Sealed<Host>| !self.disk(host).copies.is_empty();
+        match self.is_quiet(state) && self.disagreement(state).is_none() {
+            false => Agreement::Apart,
+            true if state.nodes.iter().any(holds) => Agreement::OnSomething,
+            true => Agreement::OnNothing,
+        }
+    }
+
+    pub(crate) fn disagreement(&self, state: &State) -> Option<Disagreement> {
+        let unless = |holds: bool, why| (!holds).then_some(why);
+        let nodes = || state.nodes.iter().map(|host| host.up());
+        let serves = |node: &Node<Disk>| node.is_started() && !node.is_verifying();
+        let is_whole = state.far_side == 0 && nodes().all(|node| node.is_some_and(serves));
+        let records = || state.nodes.iter().flat_map(|host| host.disk().records());
+        let is_hint = |(name, _): (&RecordKey, _)| matches!(name, RecordKey::Hint { .. });
+        let is_to_reap = |(_, record): (_, &Record)| {
+            self.config().settings().reap && matches!(record, Record::Object(it) if it.is_deleted())
+        };
+        unless(is_whole, Disagreement::Fault)
+            .or_else(|| {
+                unless(!nodes().flatten().any(|it| it.is_refilling()), Disagreement::Refill)
+            })
+            .or_else(|| unless(!records().any(is_hint), Disagreement::Hint))
+            .or_else(|| self.owners_agree(state).err())
+            .or_else(|| unless(!records().any(is_to_reap), Disagreement::Tombstone))
+            .or_else(|| unless(!self.has_work_left(state), Disagreement::Work))
+            .or_else(|| unless(self.is_quiet(state), Disagreement::Message))
+    }
+
+    fn is_quiet(&self, state: &State) -> bool {
+        state.network.iter().all(|envelope| self.is_dead(state, envelope))
+    }
+
+    /// The owners must hold equal copies, which cover every acknowledged write that some member holds. A write that no
+    /// member holds any more violates `no-lost-write`.
+    fn owners_agree(&self, state: &State) -> Result<(), Disagreement> {
+        let member = self.one_layout(state).ok_or(Disagreement::Layouts)?;
+        let mut held = Puts::default();
         for key in self.plan().keys() {
-            match self.agreed_on(state, key, member) {
-                None => return Agreement::Apart,
-                Some(Some(_)) => agreement = Agreement::OnSomething,
-                Some(None) => {}
+            let copy = self.agreed_on(state, key, member).ok_or(Disagreement::Copies)?;
+            if let Some(Record::Object(object)) = copy {
+                held = held.with(self.puts_in(&object));
             }
         }
-        agreement
+        let (ghost, missing) = (&state.run.ghost, state.run.ghost.lost(held));
+        let lost = || ghost.lost(self.merge_of(&self.disks(state), |_, _| true));
+        match missing.is_empty() || missing.without(lost()).is_empty() {
+            true => Ok(()),
+            false => Err(Disagreement::Stranded),
+        }
     }
 
     /// Any member, if all members know the same layout and no change is in progress.
@@ -57,24 +125,8 @@ impl ClusterModel {
         copies.all(|copy| copy == first).then_some(first)
     }
 
-    fn is_whole(&self, state: &State) -> bool {
-        let is_ready = |node: &Node<Disk>| !node.is_refilling() && !node.is_verifying();
-        let counts = |host: &Host| host.up().is_some_and(is_ready);
-        state.far_side == 0 && state.nodes.iter().all(|host| counts(host))
-    }
-
-    /// Whether background work is left: a hint, a tombstone that will be reaped, an exchange that finds a
-    /// difference, or leftovers of a change of the layout.
-    fn is_unsettled(&self, state: &State) -> bool {
-        let reaps = self.config().settings().reap;
-        let is_to_go = |(name, record): (&RecordKey, &Record)| match (name, record) {
-            (RecordKey::Hint { .. }, _) => true,
-            (RecordKey::Object(_), Record::Object(object)) => reaps && object.is_deleted(),
-            _ => false,
-        };
-        if state.nodes.iter().any(|host| host.disk().records().any(is_to_go)) {
-            return true;
-        }
+    /// Whether an exchange finds a difference, or a change of the layout has leftovers.
+    fn has_work_left(&self, state: &State) -> bool {
         (0..).zip(&state.nodes).any(|(node, host)| {
             host.timers.iter().any(|timer| match timer {
                 Timer::Exchange(peer) => self.finds_something(state, NodeId(node), *peer),

@@ -257,7 +257,8 @@ impl ClusterModel {
         let mut actions = self.arrivals(configuration);
         self.node_actions(configuration, &mut actions);
         actions.retain(|action| {
-            !action.is_fault() && !matches!(action, Action::Recover(_) | Action::MakeRoom(_))
+            !action.is_fault()
+                && !matches!(action, Action::Recover(_) | Action::MakeRoom(_) | Action::Wipe(_))
         });
         actions
     }

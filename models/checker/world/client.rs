@@ -1,8 +1,8 @@
 //! Clients: which requests they can send, and what they remember of the answers.
 //!
 //! A node handles a request in the step in which the client sends it, and the client has the answer in the
-//! step in which a node gives it. So the model does not cover requests and answers that are lost on the way, nor
-//! repeated ones, except a put whose client still waits.
+//! step in which a node gives it. A scenario can ask for answers that are lost, and for puts that are repeated while their
+//! client waits. The model does not cover requests that are lost, or that arrive after their client has given up.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -13,7 +13,7 @@ use super::state::{Client, Memory, State, Waiting};
 use crate::scenario::{Fault, Op};
 use crate::seal::Sealed;
 use dynamo_judge::small::{Phase, Puts};
-use dynamo_protocol::door::Timer;
+use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use smallvec::SmallVec;
@@ -68,6 +68,9 @@ impl ClusterModel {
         let nodes = (0..self.scenario().cluster.nodes).filter(pinned).map(|id| NodeId(id.into()));
         for node in nodes.filter(|node| state.up(*node).is_some()) {
             actions.push(Action::Call { client, node, what: what.clone() });
+            if self.faults().left(state.spent)[Fault::LostAnswer] > 0 {
+                actions.push(Action::LoseAnswer { client, node, what: what.clone() });
+            }
         }
     }
 
@@ -234,6 +237,17 @@ impl ClusterModel {
         script.memory.retain(|&key, memory| !self.forget(client, step + 1, key, memory));
         state.run.clients[client] = Sealed::new(script);
         Some(answered)
+    }
+
+    /// Whether an effect of a step is an answer that its client does not wait for, in a run that has lost one.
+    pub(crate) fn is_lost_answer(&self, before: &State, action: &Action, effect: &Effect) -> bool {
+        let Effect::Reply { id, .. } = effect else { return false };
+        let is_awaited = before.client_index(id.client).is_some_and(|client| {
+            let script = &before.run.clients[client];
+            *id == request_id(client, script.session, script.done.into())
+        });
+        matches!(action, Action::LoseAnswer { .. })
+            || (before.spent[Fault::LostAnswer] > 0 && !is_awaited)
     }
 
     /// Ends a client's open request without an answer. The client goes on in a new session.

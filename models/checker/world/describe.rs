@@ -2,6 +2,7 @@
 
 use super::state::{Client, Host, Process, State, Violated};
 use super::{ClusterModel, Disk};
+use super::{ONE_WAY, names_of};
 use crate::scenario::Property;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
@@ -49,9 +50,8 @@ impl fmt::Display for Summary<'_> {
             writeln!(f)?;
         }
         if state.far_side != 0 {
-            let far = (0..state.nodes.len()).filter(|node| state.far_side >> node & 1 == 1);
-            let far: Vec<String> = far.map(|node| format!("n{node}")).collect();
-            writeln!(f, "cut off from the others: {}", far.join(" "))?;
+            let how = if state.far_side & ONE_WAY == 0 { "cut off from" } else { "not heard by" };
+            writeln!(f, "{how} the others: {}", names_of(state.far_side & !ONE_WAY).join(" "))?;
         }
         writeln!(f, "messages in flight: {}", state.network.len())?;
         for envelope in &state.network {

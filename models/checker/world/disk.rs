@@ -1,6 +1,7 @@
 //! The disk of a node in the model. Its records are in persistent maps, so that states share the records that
 //! did not change.
 
+use dynamo_protocol::merkle::LEAF_MAX;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use std::hash::{Hash, Hasher};
 use std::ops::Bound;
@@ -16,6 +17,8 @@ pub struct Disk {
     /// Whether a crash took it back and a write was lost. The first write after that ends it.
     is_older: bool,
     pub(super) is_full: bool,
+    /// Whether a leaf of a Merkle tree holds one key. Not part of the hash either.
+    has_small_leaves: bool,
 }
 
 type Records = im::OrdMap<RecordKey, Record>;
@@ -33,6 +36,10 @@ impl Hash for Disk {
 }
 
 impl Disk {
+    pub(super) fn empty(has_small_leaves: bool) -> Disk {
+        Disk { has_small_leaves, ..Disk::default() }
+    }
+
     /// Whether two disks share their records in memory: neither was written since one was cloned from the
     /// other.
     pub fn untouched_since(&self, other: &Disk) -> bool {
@@ -52,7 +59,7 @@ impl Disk {
     pub fn after_crash(&self) -> Disk {
         let visible = self.durable.as_ref().unwrap_or(&self.visible).clone();
         let is_older = self.is_older || (self.goes_back && self.durable.is_some());
-        Disk { visible, durable: None, goes_back: self.goes_back, is_older, is_full: false }
+        Disk { visible, durable: None, is_older, is_full: false, ..*self }
     }
 
     #[must_use]
@@ -68,7 +75,7 @@ impl Disk {
 
     #[must_use]
     pub fn replaced(&self) -> Disk {
-        Disk { goes_back: self.goes_back, ..Disk::default() }
+        Disk { goes_back: self.goes_back, ..Disk::empty(self.has_small_leaves) }
     }
 
     pub fn goes_back(&self) -> bool {
@@ -99,6 +106,10 @@ impl Disk {
 }
 
 impl Store for Disk {
+    fn leaf_keys(&self) -> usize {
+        if self.has_small_leaves { 1 } else { LEAF_MAX }
+    }
+
     fn is_full(&self) -> bool {
         self.is_full
     }

@@ -3,6 +3,7 @@
 
 use super::ClusterModel;
 use super::action::Action;
+use super::idle::peer_of;
 use super::memo::{Event, Handled};
 use super::network;
 use super::plan::request_id;
@@ -25,6 +26,9 @@ impl ClusterModel {
 
     pub(super) fn actions_of(&self, state: &State, node: NodeId, actions: &mut Vec<Action>) {
         let (left, host) = (self.faults().left(state.spent), state.host(node));
+        if host.up().is_some_and(|node| !node.is_started()) {
+            return actions.push(Action::Wipe(node));
+        }
         for &timer in &host.timers {
             let premature = self.is_premature(state, node, timer);
             let may = !premature || left[Fault::Timeout] > 0;
@@ -54,11 +58,15 @@ impl ClusterModel {
 
     pub(super) fn partitions(&self, state: &State, actions: &mut Vec<Action>) {
         if state.far_side != 0 {
-            actions.push(Action::Heal);
-        } else if self.faults().left(state.spent)[Fault::Partition] > 0 {
+            return actions.push(Action::Heal);
+        }
+        let (left, all) = (self.faults().left(state.spent), (1 << state.nodes.len()) - 1);
+        if left[Fault::Partition] > 0 {
             // n0 is always on the near side. Otherwise each partition would be tried twice.
-            let sets = (1..1u8 << state.nodes.len()).filter(|set| set & 1 == 0);
-            actions.extend(sets.map(Action::Partition));
+            actions.extend((1..all).filter(|set| set & 1 == 0).map(Action::Partition));
+        }
+        if left[Fault::OneWayPartition] > 0 {
+            actions.extend((1..all).map(Action::OneWayPartition));
         }
     }
 
@@ -90,59 +98,16 @@ impl ClusterModel {
         in_flight || (forwards && state.nodes.iter().any(worked_on))
     }
 
-    /// Whether a timer could change anything if it fired now. If it would only send a message that is lost or
-    /// not answered, it is not offered: it can fire later as well.
+    /// Whether a timer is offered now. One that would only send a message that is lost or changes nothing is not: it can
+    /// fire later as well.
     pub(super) fn can_matter(&self, state: &State, node: NodeId, timer: Timer) -> bool {
-        let reaches = |peer: NodeId| state.up(peer).is_some() && !state.is_cut_off(node, peer);
-        match timer {
-            Timer::Request(_) | Timer::Straggler(_) | Timer::Retry(_) | Timer::Verify => true,
-            Timer::Handoff(home) => reaches(home),
-            // Two nodes run one exchange at a time.
-            Timer::Exchange(peer) => {
-                let of_pair = |node_of: NodeId| node_of == node || node_of == peer;
-                let begun = state.network.iter().any(|envelope| {
-                    let Envelope { from, to, message, .. } = &**envelope;
-                    of_pair(*from) && of_pair(*to) && network::is_exchange(message)
-                });
-                reaches(peer) && !begun && self.has_work(state, node, timer)
-            }
-            // The reaper's delay is longer than the life of any message that was in flight when it began.
-            Timer::Reap => !state.network.iter().any(|envelope| envelope.dies_for(node)),
-            // The cluster runs one gossip at a time.
-            Timer::Gossip(peer) => {
-                let mut network = state.network.iter();
-                reaches(peer)
-                    && !network.any(|envelope| network::is_gossip(&envelope.message))
-                    && self.has_work(state, node, timer)
-            }
-            Timer::Settle => self.has_work(state, node, timer),
+        let is_free = !state.network.iter().any(|envelope| is_held_back(node, timer, envelope));
+        match (timer, peer_of(timer)) {
+            (Timer::Gossip(peer), _) if !self.begins_gossips(node, peer) => false,
+            (_, Some(peer)) if !self.only_asks(state.host(node), timer, peer) => is_free,
+            (_, Some(peer)) if state.up(peer).is_none() || state.is_cut_off(node, peer) => false,
+            _ => is_free && self.has_work(state, node, timer),
         }
-    }
-
-    /// The part of [`Self::can_matter`] that depends on what the node and its peer hold.
-    pub(super) fn has_work(&self, state: &State, node: NodeId, timer: Timer) -> bool {
-        match timer {
-            Timer::Exchange(peer) => self.finds_something(state, node, peer),
-            Timer::Gossip(peer) => {
-                self.begins_gossips(node, peer) && self.gossip_matters(state, node, peer)
-            }
-            Timer::Settle => self.settling_matters(state, node),
-            _ => true,
-        }
-    }
-
-    /// Whether `peer` would answer an exchange that `node` starts now. It does not if both hold the same.
-    pub(super) fn finds_something(&self, state: &State, node: NodeId, peer: NodeId) -> bool {
-        let begun = self.handled(state.host(node), &Event::Timer(Timer::Exchange(peer)));
-        let mut sent = begun.iter().flat_map(|begun| &begun.sent);
-        sent.any(|envelope| envelope.to == peer && self.is_answered(state, envelope))
-    }
-
-    /// Whether the receiver would send anything if this message arrived now.
-    pub(super) fn is_answered(&self, state: &State, envelope: &Sealed<Envelope>) -> bool {
-        let (node, event) = self.deliver(state, envelope.clone());
-        let handled = self.handled(state.host(node), &event);
-        handled.is_some_and(|handled| !handled.sent.is_empty())
     }
 
     /// A node crashes, or loses its disk as well.
@@ -207,6 +172,22 @@ impl ClusterModel {
         let handled = self.handled(state.host(node), event)?;
         state.nodes[node.0 as usize] = handled.host.clone();
         Some(handled)
+    }
+}
+
+/// Whether a timer has to wait until a message has arrived. These are bounds of the model.
+pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> bool {
+    let Envelope { from, to, ref message, .. } = *envelope;
+    match timer {
+        // Two nodes run one exchange at a time.
+        Timer::Exchange(peer) => {
+            [(node, peer), (peer, node)].contains(&(from, to)) && network::is_exchange(message)
+        }
+        // The cluster runs one gossip at a time.
+        Timer::Gossip(_) => network::is_gossip(message),
+        // The reaper's delay is longer than the life of any message that was in flight when it began.
+        Timer::Reap => envelope.dies_for(node),
+        _ => false,
     }
 }
 

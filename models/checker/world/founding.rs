@@ -7,7 +7,7 @@ use super::network;
 use super::plan::request_id;
 use super::state::{Client, Host, Network, Nodes, Process, Run, State, Violated};
 use super::{ClusterModel, ModelError};
-use crate::scenario::{FaultCounts, PastWrite};
+use crate::scenario::{Batches, FaultCounts, PastWrite};
 use crate::seal::Sealed;
 use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Ambient, Input, Start, Timer};
@@ -35,7 +35,8 @@ impl ClusterModel {
     /// The founded cluster: all nodes have just bootstrapped and hold the scenario's past. No message is in flight.
     pub fn founded(&self) -> State {
         let nodes = u64::from(self.scenario.cluster.nodes);
-        let process = |id| Node::new(self.config.clone(), NodeId(id), Disk::default());
+        let disk = Disk::empty(self.scenario.batches == Batches::Small);
+        let process = |id| Node::new(self.config.clone(), NodeId(id), disk.clone());
         let mut hosts: Vec<_> = (0..nodes).map(|id| (process(id), BTreeSet::new())).collect();
         for (node, input) in self.founding() {
             let (process, timers) = &mut hosts[node.0 as usize];

@@ -1,15 +1,16 @@
 //! Judges the states and steps of the model. `dynamo_judge` defines what each property means. This file
 //! decides which parts of a state a property is judged by, and after which steps it must be judged again.
 
-use super::ClusterModel;
 use super::client::{Answered, Answers};
 use super::disk::Disk;
 use super::shown::{Copy, Disks, Dot, is_outside};
 use super::state::{Envelope, Host, State, Violated};
+use super::{Action, ClusterModel};
 use crate::scenario::{Property, Subject, Versioning};
 use crate::seal::Sealed;
 use dynamo_judge::linear::Judge;
 use dynamo_judge::small::{Ghost, Puts};
+use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use smallvec::SmallVec;
 
@@ -36,6 +37,32 @@ impl ClusterModel {
             let holds = self.no_resurrection(after);
             after.violated.judge(Property::NoResurrection, holds);
         }
+    }
+
+    /// Whether a step has only merged into the copies of its node. Crashes and lost disks are exempt.
+    pub(super) fn only_merges(&self, before: &State, action: &Action, after: &State) -> bool {
+        matches!(action, Action::Crash(_) | Action::LoseDisk(_) | Action::Wipe(_))
+            || changed(before, after).all(|(old, new)| self.has_only_merged(old, new))
+    }
+
+    /// Whether each copy of `old` is within the same copy of `new`. A hint may go, a copy of a key that the node does not own
+    /// any more, and a reaped tombstone. Whether they went too early, `no-lost-write` and `no-resurrection` tell.
+    pub(super) fn has_only_merged(&self, old: &Host, new: &Host) -> bool {
+        let is_kept = |(name, record): (&RecordKey, &Record)| {
+            let Record::Object(object) = record else { return true };
+            match (name, new.disk().get(name)) {
+                (_, Some(Record::Object(now))) => now == *object || object.merge(&now) == now,
+                (RecordKey::Object(key), _) => {
+                    let owns = |node: &Node<Disk>| {
+                        node.ring().preference_list(key).contains_primary(node.id())
+                    };
+                    (self.config().settings().reap && object.is_deleted())
+                        || ![old, new].iter().all(|host| host.up().is_some_and(owns))
+                }
+                _ => true,
+            }
+        };
+        old.disk().untouched_since(new.disk()) || old.disk().records().all(is_kept)
     }
 
     /// Judges a request that its node has lost. To the client this is a failure, which is wrong if no fault
@@ -138,6 +165,8 @@ impl ClusterModel {
             | Property::DurableF
             | Property::NoResurrection
             | Property::Converges
+            | Property::CanConverge
+            | Property::OnlyMerges
             | Property::AvailableWrites
             | Property::AvailableReads => true,
         }
@@ -186,7 +215,7 @@ impl ClusterModel {
     }
 
     /// The acknowledged puts that are lost if the disks in `removed` are. A put is not lost if the merge of
-    /// all other disks holds it, or if it is covered by a put in that merge or by a reaped tombstone.
+    /// the owners' copies and the hints on all other disks holds it, or if it is covered by a put in that merge or by a reaped tombstone.
     pub fn lost(&self, state: &State, removed: u32) -> Puts {
         self.lost_by(&self.disks(state), &state.run.ghost, removed)
     }

@@ -37,6 +37,9 @@ named! {
         Fill = "fill",
         MakeRoom = "make-room",
         Repeat = "repeat",
+        OneWayPartition = "one-way-partition",
+        LoseAnswer = "lose-answer",
+        Wipe = "wipe",
     }
 }
 
@@ -72,6 +75,9 @@ impl Kind {
             Action::Fill(_) => Kind::Fill,
             Action::MakeRoom(_) => Kind::MakeRoom,
             Action::Repeat { .. } => Kind::Repeat,
+            Action::OneWayPartition(_) => Kind::OneWayPartition,
+            Action::LoseAnswer { .. } => Kind::LoseAnswer,
+            Action::Wipe(_) => Kind::Wipe,
         }
     }
 
@@ -85,6 +91,8 @@ impl Kind {
             Kind::Partition => Some(Fault::Partition),
             Kind::Fill => Some(Fault::FullDisk),
             Kind::Repeat => Some(Fault::RepeatedPut),
+            Kind::OneWayPartition => Some(Fault::OneWayPartition),
+            Kind::LoseAnswer => Some(Fault::LostAnswer),
             _ => None,
         }
     }
@@ -98,7 +106,8 @@ impl Kind {
         };
         let may = |fault| faults[fault] > 0;
         let goes_down = may(Fault::Crash) || may(Fault::DiskLoss);
-        let loses = goes_down || may(Fault::Drop) || may(Fault::Partition) || may(Fault::FullDisk);
+        let splits = may(Fault::Partition) || may(Fault::OneWayPartition);
+        let loses = goes_down || may(Fault::Drop) || splits || may(Fault::FullDisk);
         let suspects = loses || may(Fault::Timeout) || changes;
         match self {
             Kind::Call => scenario.clients.iter().any(|script| !script.is_empty()),
@@ -108,7 +117,7 @@ impl Kind {
                 cluster.read_repair != ReadRepair::Off || scenario.asks_sloppily()
             }
             Kind::GiveUp | Kind::Recover => goes_down,
-            Kind::Lose => goes_down || may(Fault::Partition),
+            Kind::Lose => goes_down || splits,
             Kind::Drop => may(Fault::Drop),
             Kind::Duplicate => may(Fault::Duplicate),
             Kind::RequestTimeout | Kind::Retry => cluster.nodes > 1 && suspects,
@@ -133,7 +142,11 @@ impl Kind {
                     && !faults.unnoticed
             }
             Kind::Verify => faults.unnoticed && goes_down,
-            Kind::Partition | Kind::Heal => may(Fault::Partition),
+            Kind::Partition => may(Fault::Partition),
+            Kind::OneWayPartition => may(Fault::OneWayPartition),
+            Kind::Heal => splits,
+            Kind::LoseAnswer => may(Fault::LostAnswer),
+            Kind::Wipe => faults.restored_disks && cluster.reap && goes_down,
             Kind::Fill | Kind::MakeRoom => may(Fault::FullDisk),
             Kind::Repeat => may(Fault::RepeatedPut),
         }

@@ -10,7 +10,8 @@
 //! | a deadline passes | [`Action::Fire`]. It is a fault if an answer could still come |
 //! | a machine fails, and starts again | [`Action::Crash`], [`Action::Recover`] |
 //! | free space falls below the reserve, and rises again | [`Action::Fill`], [`Action::MakeRoom`] |
-//! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request |
+//! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request; or the fault [`Action::LoseAnswer`] |
+//! | a node refuses a restored disk, and the operator empties it | [`Action::Wipe`] |
 //!
 //! A message may be lost without spending a fault if its receiver is down or cut off, or if its sender has
 //! crashed since. The second case also covers a crash between commit and send, which is no step of its own.
@@ -21,8 +22,10 @@ mod ahead;
 mod client;
 mod describe;
 mod disk;
+mod duties;
 mod faults;
 mod founding;
+mod idle;
 mod inputs;
 mod judge;
 mod kind;
@@ -40,6 +43,7 @@ mod symmetry;
 mod table;
 
 pub use action::Action;
+pub(crate) use action::names_of;
 pub use ahead::Unanswered;
 #[cfg(feature = "stateright")]
 pub(crate) use describe::write_node;
@@ -58,7 +62,7 @@ pub use state::{
 };
 
 use crate::scenario::{
-    Faults, Placement, Problem, Property, Scenario, Schedule, Settings, Subject,
+    Batches, Faults, Placement, Problem, Property, Scenario, Schedule, Settings, Subject,
 };
 use crate::seal::Sealed;
 use client::Answers;
@@ -70,6 +74,7 @@ use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
 use memo::{Event, Handled, Memo};
 use shown::Views;
+use state::ONE_WAY;
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]
@@ -82,6 +87,7 @@ pub struct ClusterModel {
     begins_after: Vec<Option<usize>>,
     /// Whether messages that can have no effect any more stay in the network.
     keeps_the_dead: bool,
+    buries_unseen: bool,
     setup: Arc<Vec<Action>>,
     /// The state in which the exploration begins, if it is not that after the setup.
     reached: Option<Arc<State>>,
@@ -121,6 +127,7 @@ impl ClusterModel {
             with_history: false,
             begins_after: Vec::new(),
             keeps_the_dead: false,
+            buries_unseen: false,
             setup: Arc::default(),
             reached: None,
             memo: Arc::default(),
@@ -268,6 +275,9 @@ impl ClusterModel {
         if let Action::GiveUp { .. } = action {
             self.judge_lost_request(after);
         }
+        if self.asked().any(|property| property == Property::OnlyMerges) {
+            after.violated.judge(Property::OnlyMerges, self.only_merges(before, action, after));
+        }
     }
 
     /// The second half of a step, which looks at the whole cluster. Properties of stores are not judged here;
@@ -289,6 +299,11 @@ impl ClusterModel {
     ) -> Option<(NodeId, Event)> {
         match action {
             Action::Call { client, node, .. } => return Some(self.call(after, *client, *node)),
+            Action::LoseAnswer { client, node, .. } => {
+                let call = self.call(after, *client, *node);
+                self.give_up(after, *client);
+                return Some(call);
+            }
             Action::FinalRead { key, node } => return Some(self.final_read(after, key, *node)),
             Action::Deliver(envelope) => {
                 let taken = after.take(envelope).unwrap_or_else(|| envelope.clone());
@@ -301,7 +316,9 @@ impl ClusterModel {
             Action::Fire { node, timer, .. } => return Some((*node, Event::Timer(*timer))),
             Action::Crash(node) => self.go_down(after, *node, &Event::Crash),
             Action::Recover(node) => self.recover(after, *node, watch),
-            Action::LoseDisk(node) => self.go_down(after, *node, &Event::LoseDisk),
+            Action::LoseDisk(node) | Action::Wipe(node) => {
+                self.go_down(after, *node, &Event::LoseDisk)
+            }
             Action::Flush(node) => {
                 self.befall(after, *node, &Event::Flush);
                 // A backup has been made. From now on it counts as old.
@@ -311,6 +328,7 @@ impl ClusterModel {
             Action::MakeRoom(node) => _ = self.befall(after, *node, &Event::Full(false)),
             Action::Repeat { client, node } => return Some(self.repeat(after, *client, *node)),
             Action::Partition(far) => after.far_side = *far,
+            Action::OneWayPartition(unheard) => after.far_side = *unheard | ONE_WAY,
             Action::Heal => after.far_side = 0,
             Action::Order { operator, .. } => *answers = self.order(after, *operator, watch),
             Action::GiveUp { client, .. } => self.give_up(after, *client),
@@ -399,6 +417,8 @@ fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
     let rank = |member: u64| walk.iter().position(|&m| m == member).unwrap_or(0) as u64;
     let layout = layout(settings, (0..founders).map(rank).collect(), &scenario.placement)?;
     let config = Config::founded_on(*settings, layout)?.with_policy(scenario.cluster.policy);
+    let config =
+        if scenario.batches == Batches::Small { config.with_small_batches() } else { config };
     Ok(if scenario.membership.is_some() { config } else { config.without_gossip() })
 }
 

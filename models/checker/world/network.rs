@@ -11,7 +11,6 @@ use crate::seal::Sealed;
 use dynamo_protocol::door::{Effect, Effects, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
-use dynamo_protocol::policy::Wrong;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
@@ -30,66 +29,6 @@ impl ClusterModel {
     pub(super) fn deliver(&self, state: &State, envelope: Sealed<Envelope>) -> (NodeId, Event) {
         let (to, ambient) = (envelope.to, self.ambient(state, envelope.to));
         (to, Event::Message(envelope, ambient))
-    }
-
-    /// Keeps messages that can have no effect any more in the network until they arrive or are lost. Verdicts
-    /// are the same. But the final read waits for an empty network, so it comes later.
-    #[must_use]
-    pub fn with_the_dead(mut self) -> ClusterModel {
-        self.keeps_the_dead = true;
-        self
-    }
-
-    /// Removes messages that can have no effect any more, so that states which differ only in them become
-    /// one:
-    ///
-    /// - answers to a finished request, and reads whose answer would be one. A finished request stays
-    ///   finished: a client sends a get only once, and a repeated put is recognised by its session, or
-    ///   refused by a node whose disk may have lost the session. Such a message could still clear a
-    ///   suspicion, but the timer that retries a suspect can do that at any time;
-    /// - comparisons of Merkle trees that the receiver would not answer now. If the trees differ later, the
-    ///   next exchange finds it;
-    /// - messages whose view makes them useless ([`ClusterModel::view_matters`]).
-    pub(super) fn bury_the_dead(&self, state: &mut State) {
-        if !self.buries() {
-            return;
-        }
-        if state.network.iter().any(|envelope| compares_trees(&envelope.message)) {
-            let mut network = std::mem::take(&mut state.network);
-            let matters = |envelope: &Sealed<Envelope>| {
-                !compares_trees(&envelope.message) || self.is_answered(state, envelope)
-            };
-            network.retain(|envelope| matters(envelope));
-            state.network = network;
-        }
-        if self.scenario().membership.is_some() {
-            let mut network = std::mem::take(&mut state.network);
-            let matters = |envelope: &Sealed<Envelope>| self.view_matters(state, envelope);
-            network.retain(|envelope| matters(envelope));
-            state.network = network;
-        }
-        let nodes = &state.nodes;
-        let waits =
-            |node: NodeId, id| nodes[node.0 as usize].up().is_some_and(|node| node.is_pending(id));
-        state.network.retain(|envelope| match &envelope.message {
-            Message::SameLayout(SameLayout::Read { id, .. }) => waits(envelope.from, *id),
-            message if message.is_answer() => {
-                message.request().is_none_or(|id| waits(envelope.to, id))
-            }
-            _ => true,
-        });
-    }
-
-    pub(super) fn buries(&self) -> bool {
-        !self.keeps_the_dead && !self.may_begin_again()
-    }
-
-    /// Whether a finished put may be coordinated again by the same node. This takes a repeated message, and a
-    /// policy of the museum under which a node with an empty disk does not refuse old sessions.
-    fn may_begin_again(&self) -> bool {
-        let policy = self.config().policy();
-        self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
-            && (policy.has(Wrong::EmptyDiskFoundsCluster) || policy.has(Wrong::EmptyDiskIgnored))
     }
 }
 

@@ -7,7 +7,7 @@ use super::client::Answers;
 use super::network;
 use super::state::{Envelope, Host, Process, State};
 use crate::scenario::{Fault, Move, Order, Placement};
-use dynamo_protocol::door::{Effects, Input, Timer};
+use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
 use dynamo_protocol::message::{AnyLayout, Message};
@@ -101,13 +101,6 @@ impl ClusterModel {
                 }
                 _ => hears(from, to),
             }
-    }
-
-    pub(super) fn settling_matters(&self, state: &State, node: NodeId) -> bool {
-        let Some(node) = state.up(node) else { return false };
-        let mut after = node.clone();
-        let _ = after.handle(Input::Timer(Timer::Settle));
-        after != *node
     }
 }
 

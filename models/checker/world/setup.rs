@@ -156,9 +156,9 @@ fn has_come_to(state: &State, phase: Phase) -> bool {
 fn names(action: &Action) -> (Option<u8>, Option<u8>) {
     let small = |node: &NodeId| u8::try_from(node.0).ok();
     match action {
-        Action::Call { client, node, .. } | Action::Repeat { client, node } => {
-            (u8::try_from(*client).ok(), small(node))
-        }
+        Action::Call { client, node, .. }
+        | Action::LoseAnswer { client, node, .. }
+        | Action::Repeat { client, node } => (u8::try_from(*client).ok(), small(node)),
         Action::Order { operator, node, .. } => (u8::try_from(*operator).ok(), small(node)),
         Action::Fire { node, timer, .. } => match timer {
             Timer::Handoff(peer)
@@ -175,10 +175,11 @@ fn names(action: &Action) -> (Option<u8>, Option<u8>) {
         Action::Crash(node)
         | Action::Recover(node)
         | Action::LoseDisk(node)
+        | Action::Wipe(node)
         | Action::Fill(node)
         | Action::MakeRoom(node)
         | Action::Flush(node) => (small(node), None),
-        Action::Partition(far) if far.count_ones() == 1 => {
+        Action::Partition(far) | Action::OneWayPartition(far) if far.count_ones() == 1 => {
             (u8::try_from(far.trailing_zeros()).ok(), None)
         }
         _ => (None, None),

@@ -6,7 +6,7 @@ use super::state::{Envelope, Host, State, Violated};
 use super::table::{Table, shared};
 use crate::seal::{Sealed, mixed};
 use dynamo_judge::small::{Ghost, Puts};
-use dynamo_protocol::ids::Key;
+use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
 use smallvec::SmallVec;
@@ -30,6 +30,8 @@ pub(super) struct Copy {
     pub(super) held: Puts,
     /// The number of versions. Larger than the number of puts if a put was coordinated twice.
     pub(super) siblings: usize,
+    /// The owner that it is kept for, if it is a hint.
+    home: Option<NodeId>,
     object: Object,
 }
 
@@ -79,7 +81,7 @@ impl ClusterModel {
             |other| other == host,
             || {
                 let all = || objects(host.disk());
-                let copies = all().filter_map(|(key, object)| self.copy(key, object)).collect();
+                let copies = host.disk().records().filter_map(|it| self.copy(it)).collect();
                 let shown = Shown { copies, dots: self.dots(all()), is_outside: is_outside(host) };
                 (host.clone(), shared(&self.views.shown, Sealed::new(shown)))
             },
@@ -118,35 +120,52 @@ impl ClusterModel {
         )
     }
 
-    /// The puts that the merge of all disks holds, hints included, without the disks in the set `removed`.
+    /// The puts that the merge of all owners' copies and hints holds, without the disks in the set `removed`.
     pub(super) fn held_by(&self, disks: &Disks, removed: u32) -> Puts {
         self.views.held.answer(
             mixed(hashes(disks).chain([u64::from(removed)])),
             |(others, then)| others == disks && *then == removed,
             || {
-                let left = disks.iter().enumerate().filter(|(node, _)| removed >> node & 1 == 0);
-                let within = left.map(|(_, disk)| disk).filter(|disk| !disk.is_outside);
-                let copies: Vec<&Copy> = within.flat_map(|disk| &disk.copies).collect();
-                let keys = 0..self.plan().keys().len();
-                let held = keys.fold(Puts::default(), |held, key| {
-                    let mut objects =
-                        copies.iter().filter(|copy| copy.key == key).map(|copy| &copy.object);
-                    let first = objects.next().cloned();
-                    let merged = first.map(|first| objects.fold(first, |all, it| all.merge(it)));
-                    held.with(merged.map_or(Puts::default(), |object| self.puts_in(&object)))
-                });
-                ((disks.clone(), removed), held)
+                let counts = |node: NodeId, copy: &Copy| {
+                    removed >> node.0 & 1 == 0 && self.is_in_place(node, copy)
+                };
+                ((disks.clone(), removed), self.merge_of(disks, counts))
             },
         )
     }
 
-    fn copy(&self, key: &Key, object: &Object) -> Option<Copy> {
-        let key = self.plan().keys().iter().position(|k| k == key)?;
-        let (held, siblings) = (self.puts_in(object), object.siblings().count());
-        Some(Copy { key, held, siblings, object: object.clone() })
+    /// Whether a copy is an owner's own, or a hint for an owner. No get or handoff finds any other. While the layout can
+    /// change, every copy may be on its way to the owners; `converges` demands that it arrives.
+    fn is_in_place(&self, node: NodeId, copy: &Copy) -> bool {
+        let owners = self.config().ring().preference_list(&self.plan().keys()[copy.key]);
+        self.scenario().membership.is_some() || owners.contains_primary(copy.home.unwrap_or(node))
     }
 
-    fn puts_in(&self, object: &Object) -> Puts {
+    /// The puts that the merge of some copies of members holds.
+    pub(super) fn merge_of(&self, disks: &Disks, counts: impl Fn(NodeId, &Copy) -> bool) -> Puts {
+        let members = (0..).map(NodeId).zip(disks).filter(|(_, disk)| !disk.is_outside);
+        let all = members.flat_map(|(node, disk)| disk.copies.iter().map(move |it| (node, it)));
+        let copies: Vec<&Copy> = all.filter(|it| counts(it.0, it.1)).map(|it| it.1).collect();
+        (0..self.plan().keys().len()).fold(Puts::default(), |held, key| {
+            let mut objects = copies.iter().filter(|copy| copy.key == key).map(|copy| &copy.object);
+            let first = objects.next().cloned();
+            let merged = first.map(|first| objects.fold(first, |all, it| all.merge(it)));
+            held.with(merged.map_or(Puts::default(), |object| self.puts_in(&object)))
+        })
+    }
+
+    fn copy(&self, (name, record): (&RecordKey, &Record)) -> Option<Copy> {
+        let (key, home, object) = match (name, record) {
+            (RecordKey::Object(key), Record::Object(object)) => (key, None, object),
+            (RecordKey::Hint { home, key }, Record::Object(object)) => (key, Some(*home), object),
+            _ => return None,
+        };
+        let key = self.plan().keys().iter().position(|k| k == key)?;
+        let (held, siblings) = (self.puts_in(object), object.siblings().count());
+        Some(Copy { key, held, siblings, home, object: object.clone() })
+    }
+
+    pub(super) fn puts_in(&self, object: &Object) -> Puts {
         self.puts(object.siblings().map(|written| written.by))
     }
 

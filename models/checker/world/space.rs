@@ -4,14 +4,19 @@
 use super::ClusterModel;
 use super::action::Action;
 use super::ahead::looks_ahead;
+use super::duties;
 use super::kind::Kind;
 use super::state::{State, Violated};
-use crate::explore::{Agreement, Known, Marks, Space};
+use crate::explore::{Agreement, Duty, Known, Marks, Space};
 use crate::scenario::{FaultCounts, Mechanism, Property};
 use dynamo_protocol::door::{Effect, Ignored, Note};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+
+/// The mark of a step that violates `only-merges`. Every search watches it, whether the property is asked or not.
+const COPY_SHRANK: u32 = u32::BITS - 1;
+const _: () = assert!(Mechanism::ALL.len() <= COPY_SHRANK as usize);
 
 impl Space for ClusterModel {
     type State = State;
@@ -65,8 +70,25 @@ impl Space for ClusterModel {
         wanted
     }
 
+    /// A bug of the museum may take versions from a copy, and a scenario may ask for that.
+    fn is_broken(&self, marks: Marks) -> bool {
+        let scenario = self.scenario();
+        marks.has(COPY_SHRANK)
+            && scenario.cluster.policy.unsafe_choices().next().is_none()
+            && scenario.expect.iter().all(|(asked, _)| *asked != Property::OnlyMerges)
+    }
+
     fn is_fault(&self, action: &Action) -> bool {
         action.is_fault()
+    }
+
+    fn duty(&self, state: &State, action: &Action) -> Option<Duty> {
+        self.duty_of(action, state.network.iter().map(|envelope| &**envelope))
+    }
+
+    fn held_back(&self, state: &State) -> Vec<Duty> {
+        let network = state.network.iter().map(|envelope| &**envelope);
+        duties::held_back(state.nodes.iter().map(|host| &**host), network)
     }
 
     fn kind(&self, action: &Action) -> u8 {
@@ -110,6 +132,9 @@ impl ClusterModel {
             effects.0.iter().for_each(&mut *watch);
             effects.0.iter().filter_map(reached).for_each(|it| marks.add(it as u32));
         });
+        if !self.only_merges(state, action, after) {
+            marks.add(COPY_SHRANK);
+        }
         // The node's note names the node whose copies are merged. Whether the refill is complete shows only
         // in the state.
         if let Action::Deliver(envelope) = action

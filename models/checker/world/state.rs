@@ -2,7 +2,7 @@
 
 use super::disk::Disk;
 use super::plan::client_of;
-use crate::scenario::{FaultCounts, Property, Subject};
+use crate::scenario::{FaultCounts, MAX_NODES, Property, Subject};
 use crate::seal::Sealed;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::door::Timer;
@@ -33,7 +33,8 @@ pub struct State {
     /// Clients, history, epochs and operators. Most steps leave them unchanged.
     pub run: Sealed<Run>,
     pub spent: FaultCounts,
-    /// The nodes that a partition cuts off from n0, as a set of bits. 0 if there is no partition.
+    /// The nodes that a partition cuts off from n0, as a set of bits. 0 if there is no partition. With the highest bit, the
+    /// nodes whose messages a one-way partition cuts off from the others.
     pub far_side: u8,
     /// The properties that are false at this state. A property of answers is false only if the step into this
     /// state gave a wrong answer.
@@ -203,8 +204,8 @@ impl State {
         self.nodes.get(node.0 as usize)?.up()
     }
 
-    pub fn is_cut_off(&self, a: NodeId, b: NodeId) -> bool {
-        is_cut_off(self.far_side, a, b)
+    pub fn is_cut_off(&self, from: NodeId, to: NodeId) -> bool {
+        is_cut_off(self.far_side, from, to)
     }
 
     /// A reaper's delay begins. It is longer than the life of any message that is in flight now.
@@ -258,9 +259,12 @@ impl State {
     }
 }
 
-pub(super) fn is_cut_off(far_side: u8, a: NodeId, b: NodeId) -> bool {
+/// The bit of [`State::far_side`] that no node has.
+pub(super) const ONE_WAY: u8 = 1 << MAX_NODES;
+
+pub(super) fn is_cut_off(far_side: u8, from: NodeId, to: NodeId) -> bool {
     let side = |node: NodeId| far_side >> node.0 & 1;
-    side(a) != side(b)
+    side(from) != side(to) && (far_side & ONE_WAY == 0 || side(from) == 1)
 }
 
 impl Envelope {

@@ -1,6 +1,6 @@
 //! Runs a canary: a small world that keeps its properties, and loses them when one mechanism is broken.
 
-use dynamo_models::explore::{Agreement, Exploration, Limits, Marks, Space, explore};
+use dynamo_models::explore::{Agreement, Duty, Exploration, Limits, Marks, Space, explore};
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
 use dynamo_models::seal::Sealed;
 use dynamo_models::world::{Action, ClusterModel, Disk, Envelope, Process, State, Violated};
@@ -98,6 +98,14 @@ impl Space for Stepped<'_> {
 
     fn is_fault(&self, action: &Action) -> bool {
         action.is_fault()
+    }
+
+    fn duty(&self, state: &State, action: &Action) -> Option<Duty> {
+        self.world.model.duty(state, action)
+    }
+
+    fn held_back(&self, state: &State) -> Vec<Duty> {
+        self.world.model.held_back(state)
     }
 
     fn agreement(&self, state: &State) -> Agreement {

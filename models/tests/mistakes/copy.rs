@@ -86,10 +86,11 @@ impl Copy {
         );
     }
 
-    /// Checks the suite with one mistake. Returns the unexpected verdicts if so many `scenarios` have one.
-    pub(crate) fn check(&self, mistake: usize, scenarios: usize) -> Option<String> {
-        let runner = self.0.join("target/release/examples/runner");
-        run(Command::new(runner).env("DYNAMO_SCENARIOS", scenarios.to_string()), mistake)
+    /// Runs `dynamo check` with one mistake. Returns the unexpected verdicts if they are what its entry demands.
+    pub(crate) fn check(&self, number: usize, mistake: &Mistake) -> Option<String> {
+        let mut runner = Command::new(self.0.join("target/release/examples/runner"));
+        runner.env("DYNAMO_SCENARIOS", mistake.scenarios.unwrap_or(1).to_string());
+        run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
 
     /// Simulates up to a thousand seeds with one mistake. Returns the first broken promise, if any.

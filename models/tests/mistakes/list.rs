@@ -19,6 +19,7 @@ pub(crate) struct Mistake {
     pub(crate) caught_by: Catcher,
     pub(crate) reason: Option<String>,
     pub(crate) scenarios: Option<usize>,
+    pub(crate) property: Option<String>,
 }
 
 impl Mistake {

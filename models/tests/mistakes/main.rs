@@ -63,7 +63,11 @@ fn every_mistake_is_noticed() {
         return println!("no mistake has {wanted:?} in its name or mechanism; the copy is built");
     }
     if are_for_check {
-        assert_eq!(copy.check(0, 1), None, "without a mistake every verdict is as expected");
+        assert_eq!(
+            copy.check(0, &Mistake::default()),
+            None,
+            "without a mistake every verdict is as expected"
+        );
     }
     let mut found = by_check(&copy, &asked);
     simulate(&copy, &asked, &mut found);
@@ -127,9 +131,7 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
                     if mistake.caught_by > Catcher::Check {
                         continue;
                     }
-                    let noticed = copy
-                        .check(*number, mistake.scenarios.unwrap_or(1))
-                        .map(|said| (Catcher::Check, said));
+                    let noticed = copy.check(*number, mistake).map(|said| (Catcher::Check, said));
                     tell(mistake, &noticed);
                     found.lock().expect("no panic")[place] = noticed;
                 }

@@ -1,5 +1,6 @@
-//! Checks scenarios as `dynamo check` does, the smallest first, and fails as soon as `DYNAMO_SCENARIOS` of them have
-//! an unexpected verdict: one by default.
+//! Checks scenarios as `dynamo check` does, the smallest first and the generated ones last. Fails as soon as
+//! `DYNAMO_SCENARIOS` of them have an unexpected verdict: one by default. With `DYNAMO_PROPERTY` only that property counts.
+//! `DYNAMO_ONLY=written` and `DYNAMO_ONLY=generated` leave out the other scenarios.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example of
 //! `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are scenarios or folders;
@@ -8,6 +9,7 @@
 
 use dynamo_models::check::{How, Outcome, Report, Verdict, check};
 use dynamo_models::explore::Limits;
+use dynamo_models::families::{FAMILIES, SCENARIOS};
 use dynamo_models::scenario::{Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
 use std::collections::BTreeMap;
@@ -30,23 +32,30 @@ fn main() -> ExitCode {
     let states = |name: &String| states.get(name.as_str()).copied().unwrap_or(100_000);
     scenarios.sort_by_key(|(name, _)| states(name));
     let enough = std::env::var("DYNAMO_SCENARIOS").map_or(1, |text| text.parse().expect("a number"));
-    let mut noticed = Vec::new();
-    for (name, scenario) in &scenarios {
+    let only = std::env::var("DYNAMO_ONLY").unwrap_or_default();
+    let written = scenarios.iter().filter(|_| only != "generated").filter_map(|(name, scenario)| {
         // A mistake may make the space infinite. The limit also counts for each search ahead, which can be far larger.
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
         // A mistake may also make a setup impossible. That says nothing about the promises.
-        let Ok(report) = check(scenario, &How::from(limits), &mut |_| true) else { continue };
+        let report = check(scenario, &How::from(limits), &mut |_| true).ok()?;
         println!("{name}: {} states", report.unique());
         if tells {
             tell(&report);
         }
-        if report.outcome() == Outcome::Different {
-            let different = report.judgements.iter().filter(|j| j.outcome() == Outcome::Different);
-            let verdicts = different.map(|j| format!("{}: {}", j.property, j.verdict.name()));
-            let unreached = report.unreached().map(|it| format!("{} is not reached", it.name()));
-            let wrong: Vec<String> = verdicts.chain(unreached).collect();
+        Some((name.clone(), report))
+    });
+    let seeds = (0..SCENARIOS).filter(|_| !tells && only != "written");
+    let generated = seeds.flat_map(|seed| {
+        FAMILIES.iter().filter_map(move |family| {
+            Some((format!("generated-{}-{seed}", family.name), family.sample(seed).refuted?))
+        })
+    });
+    let mut noticed = Vec::new();
+    for (name, report) in written.chain(generated) {
+        let wrong = wrong(&report);
+        if !wrong.is_empty() {
             noticed.push(format!("{name}: {}", wrong.join(", ")));
             println!("{}", noticed.join("; "));
             if noticed.len() >= enough {
@@ -55,6 +64,18 @@ fn main() -> ExitCode {
         }
     }
     ExitCode::SUCCESS
+}
+
+/// What is not as expected, as far as it counts.
+fn wrong(report: &Report) -> Vec<String> {
+    let different = report.judgements.iter().filter(|j| j.outcome() == Outcome::Different);
+    let verdicts = different.map(|j| format!("{}: {}", j.property, j.verdict.name()));
+    let unreached = report.unreached().map(|it| format!("{} is not reached", it.name()));
+    let wanted = std::env::var("DYNAMO_PROPERTY").map(|name| format!("{name}: refuted"));
+    let counts = |wrong: &String| {
+        report.outcome() == Outcome::Different && wanted.as_ref().ok().is_none_or(|it| it == wrong)
+    };
+    verdicts.chain(unreached).filter(counts).collect()
 }
 
 /// Prints the setup, and the counterexamples of unexpected verdicts.

@@ -307,6 +307,8 @@ fn a_report_names_what_differs_from_the_defaults_and_what_is_excluded() {
             "premature timeouts",
             "full disks",
             "repeated puts",
+            "one-way partitions",
+            "lost answers",
             "changes of the layout"
         ]
     );

@@ -9,8 +9,9 @@ mod refusals;
 mod round_trip;
 
 use dynamo_models::scenario::{
-    Cluster, Expectation, Fault, Faults, MAX_FILE_BYTES, Mechanism, Op, Placement, Property,
-    Quorum, ReadRepair, Scenario, ScenarioError, Schedule, Settings, Step, Tier, Versioning,
+    Batches, Cluster, Expectation, Fault, Faults, MAX_FILE_BYTES, Mechanism, Op, Placement,
+    Property, Quorum, ReadRepair, Scenario, ScenarioError, Schedule, Settings, Step, Tier,
+    Versioning,
 };
 use dynamo_protocol::policy::Policy;
 
@@ -87,6 +88,7 @@ fn everything_written_is_read() {
     cluster.read_repair = ReadRepair::Blocking;
     cluster.anti_entropy = true;
     let expected = Scenario {
+        batches: Batches::Shipped,
         title: "Two clients on one key".into(),
         schedule: Schedule::Sequential,
         tier: Tier::Long,
@@ -122,9 +124,10 @@ fn what_is_absent_has_its_default() {
                 [[client]]\nsteps = [\"get k\"]";
     // Nothing is written, so nothing can come back or share a name.
     let by_itself = [Property::UniqueDots, Property::NoResurrection];
-    let all = Property::ALL.iter().filter(|property| !by_itself.contains(property));
+    let all = Property::ALL.iter().filter(|it| it.is_usual() && !by_itself.contains(it));
     let all = all.map(|&property| (property, None));
     let expected = Scenario {
+        batches: Batches::Shipped,
         title: "t".into(),
         schedule: Schedule::Concurrent,
         tier: Tier::Default,

@@ -2,9 +2,9 @@
 
 use super::{GOOD, failure_handling::SLOPPY, parse};
 use dynamo_models::scenario::{
-    Cluster, Durability, Expectation, Fault, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_NODES,
-    MAX_OPERATORS, MAX_STEPS, Mechanism, Membership, Move, Op, Order, Placement, Property, Quorum,
-    ReadRepair, Scenario, Schedule, Settings, Step, Tier, Versioning,
+    Batches, Cluster, Durability, Expectation, Fault, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
+    MAX_NODES, MAX_OPERATORS, MAX_STEPS, Mechanism, Membership, Move, Op, Order, Placement,
+    Property, Quorum, ReadRepair, Scenario, Schedule, Settings, Step, Tier, Versioning,
 };
 use dynamo_protocol::{policy::Policy, ring};
 use proptest::{
@@ -135,6 +135,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
                     title,
                     schedule,
                     tier,
+                    batches: Batches::ALL[usize::from(f % 2)],
                     f,
                     note,
                     placement: placement(cluster.nodes, f),
@@ -169,6 +170,7 @@ fn placement(nodes: u8, which: u8) -> Placement {
 fn possible(scenario: &mut Scenario) {
     if scenario.faults.check(&scenario.cluster).is_err() {
         scenario.faults.budgets[Fault::Partition] = 0;
+        scenario.faults.budgets[Fault::OneWayPartition] = 0;
     }
     let mut reaches = std::mem::take(&mut scenario.reaches);
     reaches.retain(|mechanism| mechanism.check(scenario).is_ok());

@@ -1,6 +1,8 @@
 //! `dynamo check`: explores scenarios and prints the verdicts.
 
 pub(super) mod commands;
+mod engine;
+mod generated;
 mod json;
 mod large;
 pub(super) mod progress;
@@ -10,6 +12,7 @@ mod summary;
 mod table;
 mod verdicts;
 
+pub(super) use engine::Engine;
 pub(super) use json::merged;
 
 use super::colour::say_findings;
@@ -18,21 +21,18 @@ use super::{cores, heed_interruptions, interruptible, is_interrupted, judged, sa
 use crate::report::coverage;
 use crate::report::suite::{Checked, FOLDER, Named};
 use anyhow::Context as _;
-use clap::{Args, ValueEnum};
-use dynamo_models::check::{
-    How, Judgement, Method, Outcome, Report, can_judge_depth_first, check_depth_first,
-    check_watched,
-};
+use clap::Args;
+use dynamo_models::check::{How, Judgement, Outcome, Report};
 use dynamo_models::explore::{Crew, Limits, ProcessMemory, Progress, Stopped};
-use dynamo_models::scenario::{Part, Property, Scenario, Switch, Tier};
-use dynamo_models::stateright::{self, Order};
+use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
 use dynamo_sim::Shard;
+use generated::Tried;
 use indicatif::HumanBytes;
 use large::Large;
 use progress::Meters;
 use question::Question;
 use std::num::NonZero;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -40,7 +40,8 @@ use std::time::{Duration, Instant};
 
 /// Check in every possible run whether a cluster keeps its promises.
 ///
-/// Without arguments it checks the suite: small scenarios, one question each, explored to the end. With --n,
+/// Without arguments it checks the suite: small scenarios, one question each, explored to the end. Then it tries
+/// larger, generated scenarios in random runs; the name `generated` asks for these alone. With --n,
 /// or with --config and a node's file, it checks a cluster of your own, in which one client writes a key and reads
 /// it, and another one reads it twice, each time at another node. A promise either holds in every run within the bounds that are printed,
 /// or is refuted by a run that you can look at.
@@ -79,6 +80,9 @@ pub(crate) struct CheckArgs {
     /// Also check the scenarios with `tier = "long"`
     #[arg(long)]
     all: bool,
+    /// Draw another sample of the generated scenarios [default: 0]
+    #[arg(long, value_name = "N")]
+    seed: Option<u64>,
     /// Print every verdict in tables, then the summary
     #[arg(long, conflicts_with = "json")]
     table: bool,
@@ -112,61 +116,6 @@ pub(crate) struct CheckArgs {
     threads: Option<NonZero<usize>>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum Engine {
-    /// Ours: breadth-first, the cheapest search first
-    #[default]
-    Dynamo,
-    /// Ours: depth-first, in a fraction of the memory, one thread per scenario
-    DynamoDfs,
-    /// Stateright's breadth-first checker, one thread per scenario
-    StaterightBfs,
-    /// Stateright's depth-first checker, one thread per scenario
-    StaterightDfs,
-}
-
-impl Engine {
-    fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().into()).unwrap_or_default()
-    }
-
-    pub(super) fn is_stateright(self) -> bool {
-        matches!(self, Engine::StaterightBfs | Engine::StaterightDfs)
-    }
-
-    /// Whether the counterexample of a property is known to be a shortest one.
-    fn is_shortest(self, report: &Report, property: Property) -> bool {
-        self == Engine::Dynamo && report.method(property) == Some(Method::Exhaustive)
-    }
-
-    fn can_judge(self, property: Property) -> bool {
-        match self {
-            Engine::Dynamo => true,
-            Engine::DynamoDfs => can_judge_depth_first(property),
-            Engine::StaterightBfs | Engine::StaterightDfs => stateright::can_judge(property),
-        }
-    }
-
-    fn check(
-        self,
-        scenario: &Scenario,
-        how: &How,
-        report: &mut dyn FnMut(&Progress) -> bool,
-        found: &mut dyn FnMut(&Judgement, Method),
-    ) -> anyhow::Result<Report> {
-        let mut by =
-            |order| stateright::check(scenario, how.reductions, order, how.limits, &mut *report);
-        Ok(match self {
-            Engine::Dynamo => {
-                check_watched(scenario, how, Some(&std::env::temp_dir()), report, found)
-            }
-            Engine::DynamoDfs => check_depth_first(scenario, how, report),
-            Engine::StaterightBfs => by(Order::BreadthFirst),
-            Engine::StaterightDfs => by(Order::DepthFirst),
-        }?)
-    }
-}
-
 pub(crate) fn run(args: CheckArgs) -> anyhow::Result<ExitCode> {
     if args.list {
         say(scenarios::list()?)?;
@@ -178,7 +127,10 @@ pub(crate) fn run(args: CheckArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     heed_interruptions()?;
-    judge(&args)
+    match args.paths == [Path::new(generated::NAME)] && !args.paths[0].exists() {
+        true => generated::alone(&args),
+        false => judge(&args),
+    }
 }
 
 /// Gets each report as soon as it is done, and may add to it.
@@ -223,8 +175,9 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         Ok(reports) => reports,
         Err(error) => return args.large.failed(error, args.json),
     };
+    let (elapsed, tried) = (started.elapsed(), generated::after_the_suite(args)?);
     if !args.json && !is_silent {
-        say_findings(&args.text(&reports, scenarios.len(), started.elapsed()))?;
+        say_findings(&args.text(&reports, scenarios.len(), elapsed, tried.as_ref()))?;
         say(smaller)?;
     }
     args.tell_what_is_kept(&reports);
@@ -234,8 +187,10 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let worst = reports.iter().map(|(_, report)| report.outcome()).max();
     let is_whole = reports.len() == scenarios.len()
         && reports.iter().any(|(_, report)| !report.judgements.is_empty())
+        && tried.as_ref().is_none_or(|tried| tried.is_whole)
         && worst == Some(Outcome::AsExpected);
-    Ok(judged(worst == Some(Outcome::Different), is_whole))
+    let is_refuted = tried.is_some_and(|tried| tried.is_refuted());
+    Ok(judged(worst == Some(Outcome::Different) || is_refuted, is_whole))
 }
 
 /// Checks scenarios, several at a time. `tell` gets each report as soon as it is done; they are returned in the
@@ -334,11 +289,17 @@ impl CheckArgs {
 
     /// The verdicts as text. `asked` is the number of scenarios that the command was to check, `elapsed` the
     /// time it took.
-    fn text(&self, reports: &[Checked], asked: usize, elapsed: Duration) -> String {
+    fn text(
+        &self,
+        reports: &[Checked],
+        asked: usize,
+        elapsed: Duration,
+        tried: Option<&Tried>,
+    ) -> String {
         let mut text = if self.table { table::text(reports) + "\n" } else { String::new() };
         text += &match reports {
             [checked] if asked == 1 => verdicts::text(self, checked, elapsed),
-            _ => summary::text(self, reports, asked, elapsed),
+            _ => summary::text(self, reports, asked, elapsed, tried),
         };
         text.extend(self.about_memory(reports));
         if self.coverage {

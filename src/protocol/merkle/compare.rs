@@ -43,7 +43,7 @@ pub fn compare<S: Store + ?Sized>(
     theirs: &TreeNode,
 ) -> Comparison {
     // A malformed tree node comes from a broken peer and says nothing about its objects.
-    if !theirs.is_sound_at(path) {
+    if !theirs.is_sound_with(store.leaf_keys(), path) {
         return Comparison::default();
     }
     let mine = node(store, range, path);

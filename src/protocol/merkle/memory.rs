@@ -5,7 +5,7 @@
 //! [`super::update`].
 
 use super::leaf::Leaf;
-use super::{Child, Hash, Path, TreeNode, is_leaf};
+use super::{Child, Hash, LEAF_MAX, Path, TreeNode, is_leaf};
 use crate::ids::Key;
 use crate::ring::RangeId;
 use alloc::boxed::Box;
@@ -92,7 +92,7 @@ impl Subtree {
             Content::Leaf(leaf) => {
                 leaf.set(key, hash);
                 self.count = leaf.count();
-                if is_leaf(self.count, &path) {
+                if is_leaf(self.count, LEAF_MAX, &path) {
                     return self.hash.set(Some(leaf.hash()));
                 }
                 let leaf = mem::take(leaf);
@@ -108,7 +108,7 @@ impl Subtree {
                 child.set(below, target, key, hash);
                 self.count = self.count - before + child.count;
                 // While a leaf is split, its keys come back one by one.
-                if hash.is_none() && is_leaf(self.count, &path) {
+                if hash.is_none() && is_leaf(self.count, LEAF_MAX, &path) {
                     let mut all = Leaf::default();
                     self.copy_into(&mut all);
                     self.content = Content::Leaf(all);

@@ -119,15 +119,19 @@ impl TreeNode {
     /// The function does not check whether the keys are in the tree's range, because only the caller knows
     /// the ring.
     pub fn is_sound_at(&self, path: &Path) -> bool {
+        self.is_sound_with(LEAF_MAX, path)
+    }
+
+    fn is_sound_with(&self, leaf_keys: usize, path: &Path) -> bool {
         match self {
             TreeNode::Leaf(items) => {
                 let admitted = |key: &Key| key.0.len() <= MAX_KEY_BYTES;
                 let belongs = |key| admitted(key) && path.contains(&Path::of(key));
-                is_leaf(items.len() as u64, path) && items.keys().all(belongs)
+                is_leaf(items.len() as u64, leaf_keys, path) && items.keys().all(belongs)
             }
             TreeNode::Branch(children) => {
                 let sound = |(nibble, child): (&u8, &Child)| *nibble <= 0xf && child.count > 0;
-                !is_leaf(self.count(), path) && children.iter().all(sound)
+                !is_leaf(self.count(), leaf_keys, path) && children.iter().all(sound)
             }
         }
     }
@@ -139,8 +143,8 @@ impl TreeNode {
 
 /// Whether `count` keys at `path` form a leaf. At the maximal depth they always do, because no further nibble
 /// could tell them apart.
-fn is_leaf(count: u64, path: &Path) -> bool {
-    count <= LEAF_MAX as u64 || path.depth() == MAX_DEPTH
+fn is_leaf(count: u64, leaf_keys: usize, path: &Path) -> bool {
+    count <= leaf_keys as u64 || path.depth() == MAX_DEPTH
 }
 
 impl fmt::Display for Hash {

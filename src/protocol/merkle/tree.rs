@@ -118,7 +118,7 @@ impl<S: Store + ?Sized> Editor<'_, S> {
         };
         self.write(below, child);
         let node = TreeNode::Branch(children);
-        if is_leaf(node.count(), &path) {
+        if is_leaf(node.count(), self.store.leaf_keys(), &path) {
             return Some(TreeNode::Leaf(self.uprooted(path, node)));
         }
         Some(node)
@@ -126,7 +126,7 @@ impl<S: Store + ?Sized> Editor<'_, S> {
 
     /// Builds the node of `items` at `path`, and writes the records below it.
     fn planted(&mut self, path: Path, items: BTreeMap<Key, Hash>) -> TreeNode {
-        if is_leaf(items.len() as u64, &path) {
+        if is_leaf(items.len() as u64, self.store.leaf_keys(), &path) {
             return TreeNode::Leaf(items);
         }
         let mut parts: BTreeMap<(u8, Path), BTreeMap<Key, Hash>> = BTreeMap::new();

@@ -21,10 +21,10 @@ use core::ops::RangeInclusive;
 pub(super) fn begin(base: &mut Base, peer: NodeId) {
     let all = RangeId(0)..=RangeId(u32::MAX);
     let mut roots: Vec<(RangeId, Hash)> = shared_roots(base, peer, all).collect();
-    let mut from = RangeId(0);
-    while roots.len() > limits::MAX_ROOTS {
-        let rest = roots.split_off(limits::MAX_ROOTS);
-        let to = roots[limits::MAX_ROOTS - 1].0;
+    let (mut from, most) = (RangeId(0), base.config.batch(limits::MAX_ROOTS));
+    while roots.len() > most {
+        let rest = roots.split_off(most);
+        let to = roots[most - 1].0;
         base.send(peer, SameLayout::Roots { from, to, roots });
         (from, roots) = (RangeId(to.0 + 1), rest);
     }

@@ -23,7 +23,7 @@ pub(super) fn offer(base: &mut Base, home: NodeId) {
         bytes += object.value_bytes().max(1);
         is_first || bytes <= limits::MAX_BATCH_BYTES
     };
-    let batch = base.hints_of(home).take(limits::HANDOFF_BATCH).take_while(fits);
+    let batch = base.hints_of(home).take(base.config.batch(limits::HANDOFF_BATCH)).take_while(fits);
     let batch: Vec<(Key, Object)> = batch.collect();
     if batch.is_empty() {
         return base.ignore(Ignored::Stale);

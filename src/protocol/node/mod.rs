@@ -72,10 +72,15 @@ impl<S: Store> Node<S> {
     /// The node that had this [`Node::memory`] and these records. It goes on as that node would have; `None`
     /// if the bytes are no memory of this version of the core.
     pub fn recall(config: Arc<Config>, store: S, memory: &[u8]) -> Option<Node<S>> {
+        let (removed, memory) = match memory.strip_prefix(&queries::REMOVED_TOMBSTONES) {
+            Some(rest) => postcard::take_from_bytes(rest).ok()?,
+            None => (Default::default(), memory),
+        };
         // The owned form of `Node::volatile`.
         let parts: ((Volatile, Requests, Refiller, Reaper, Change), _) =
             postcard::take_from_bytes(memory).ok()?;
-        let ((base, requests, refiller, reaper, change), rest) = parts;
+        let ((base, requests, refiller, mut reaper, change), rest) = parts;
+        reaper.removed = removed;
         let check = match rest {
             [] => None,
             rest => Some(postcard::from_bytes(rest).ok()?),
@@ -216,6 +221,13 @@ impl Node {
             if let Some(key) = key {
                 reaper.has_moved(key, object);
             }
+        }
+        if let Message::SameLayout(SameLayout::Swap { key, object: Some(object) })
+        | Message::AnyLayout(AnyLayout::Repair { key, object }) = &message
+            && reaper.removed.contains_key(key)
+            && self.reaping().refuses(from, key, object)
+        {
+            return self.base.ignore(Ignored::Stale);
         }
         match message {
             Message::SameLayout(message) => self.same_layout(from, message),

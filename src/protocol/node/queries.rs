@@ -18,6 +18,12 @@ impl Node {
         self.base.id
     }
 
+    /// False before [`Input::Start`](crate::door::Input::Start), and once the node has refused its disk.
+    #[doc(hidden)]
+    pub fn is_started(&self) -> bool {
+        self.base.incarnation.is_some()
+    }
+
     /// Who owns what in the layout that is to stay.
     pub fn ring(&self) -> &Ring {
         self.base.rings.target()
@@ -56,6 +62,10 @@ impl Node {
     /// Everything that a crash of this node loses, in a canonical encoding.
     pub fn memory(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
+        if !self.reaper.removed.is_empty() {
+            bytes.extend(REMOVED_TOMBSTONES);
+            crate::encoding::append(&self.reaper.removed, &mut bytes);
+        }
         crate::encoding::append(&self.volatile(), &mut bytes);
         bytes
     }
@@ -124,6 +134,9 @@ impl<S: ?Sized> Node<S> {
         (base.volatile(), requests, refiller, reaper, change, Tail(check))
     }
 }
+
+/// Begins a memory that names removed tombstones first. No number is encoded like this, so no other memory begins with it.
+pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
 
 /// The last part of a node's memory. Nothing is encoded as nothing, because the journals of earlier versions have no
 /// such part.

@@ -14,6 +14,9 @@
 //! After the third answers nothing older exists anywhere, and nothing older can be made. One node that is down
 //! keeps the tombstones of the whole cluster. The key's counter is removed with the tombstone, so the next put
 //! takes a fresh epoch, and not even a late copy of the tombstone can cover it (bug B1).
+//!
+//! The owners do not remove a tombstone at the same moment. An exchange in between would bring it back, and that could
+//! happen after every round, for ever. So an owner remembers the tombstone until the reaper's next batch, and refuses it.
 
 use super::base::{Base, Place};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -38,6 +41,10 @@ pub(super) struct Reaper {
     /// Tombstones that this node has said yes to, by the hashes of their objects. Nothing else of their keys
     /// has passed here since.
     watched: BTreeMap<Key, Hash>,
+    /// The tombstones of each reaper's last batch that this owner has removed. Digests leave them out, so that the traces
+    /// of earlier versions replay.
+    #[serde(skip)]
+    pub(super) removed: BTreeMap<Key, Hash>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -118,6 +125,7 @@ impl Reaping<'_> {
         if round == Round::First {
             // A reaper asks about one batch at a time: it has given up what it asked about before.
             self.reaper.watched.retain(|key, _| self.base.reaper(key) != Some(reaper));
+            self.reaper.removed.retain(|key, _| self.base.reaper(key) != Some(reaper));
         }
         tombstones.retain(|(key, hash)| {
             let may = self.base.reaper(key) == Some(reaper)
@@ -149,8 +157,25 @@ impl Reaping<'_> {
             if self.base.owns(key) {
                 self.base.remove(Place::Own, key, Durability::Durable);
                 self.base.note(Note::Reaped);
+                let has_room = self.reaper.removed.len() < limits::MAX_WATCHED;
+                if self.base.config.settings().anti_entropy && has_room {
+                    self.reaper.removed.insert(key.clone(), *hash);
+                }
             }
         }
+    }
+
+    /// Whether a repair brings back a tombstone that this node has removed. Its reaper then tells the sender again to
+    /// remove it, because the first message may be lost.
+    pub(super) fn refuses(&mut self, from: NodeId, key: &Key, object: &Object) -> bool {
+        let hash = Hash::of_object(key, object);
+        let is_back = self.reaper.removed.get(key) == Some(&hash)
+            && self.base.copy(key).is_none()
+            && !self.base.policy().has(Wrong::ReapedTombstoneTaken);
+        if is_back && self.base.reaper(key) == Some(self.base.id) {
+            self.base.send(from, SameLayout::Reap { tombstones: [(key.clone(), hash)].into() });
+        }
+        is_back
     }
 }
 
@@ -168,9 +193,11 @@ impl Reaper {
     /// The tombstones whose turn it is.
     fn next_batch(&mut self, base: &Base) -> Tombstones {
         let after = self.asked_up_to.take();
-        let keys: Vec<Key> =
-            base.tombstones_after(after.as_ref()).take(limits::REAP_BATCH).collect();
-        if keys.len() == limits::REAP_BATCH {
+        let keys: Vec<Key> = base
+            .tombstones_after(after.as_ref())
+            .take(base.config.batch(limits::REAP_BATCH))
+            .collect();
+        if keys.len() == base.config.batch(limits::REAP_BATCH) {
             self.asked_up_to = keys.last().cloned();
         }
         let with_hash = |key: Key| {
@@ -221,6 +248,7 @@ impl Reaper {
     pub(super) fn layout_changed(&mut self) {
         self.asking = None;
         self.watched.clear();
+        self.removed.clear();
     }
 }
 

@@ -190,7 +190,7 @@ fn page(base: &Base, from: NodeId, after: Option<&Key>) -> (Vec<(Key, Object)>, 
     let (mut objects, mut bytes, mut next, mut seen) = (Vec::new(), 0, None, 0);
     for record in records {
         let (RecordKey::Object(key), Record::Object(object)) = record else { break };
-        let is_full = objects.len() >= limits::MAX_PAGE_OBJECTS
+        let is_full = objects.len() >= base.config.batch(limits::MAX_PAGE_OBJECTS)
             || (!objects.is_empty() && bytes + object.value_bytes() > limits::MAX_PAGE_BYTES)
             || seen >= limits::MAX_PAGE_RECORDS;
         if is_full {

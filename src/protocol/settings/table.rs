@@ -146,13 +146,14 @@ pub const SETTINGS: &[Setting] = &[
         get: |it| Some(switch(it.reap)),
         set: |it, to| {
             it.reap = to.is_on()?;
-            // After a tombstone was reaped, a late copy of it must not cover a new put. Only the fresh epochs
-            // of dotted versions prevent that (bug B1).
-            if it.reap && it.versioning != Versioning::Dotted {
+            // After a tombstone was reaped, a late copy of it must not cover a new put. The fresh epoch of a dotted
+            // version prevents that, and so does a later stamp. A vector clock would begin at 1 again (bug B1).
+            if it.reap && !matches!(it.versioning, Versioning::Dotted | Versioning::LastWriterWins)
+            {
                 let name = it.versioning.name();
                 return Err(Problem::new(
                     format!(
-                        "reap is `on`, but versioning is `{name}`; only dotted versions are reaped"
+                        "reap is `on`, but versioning is `{name}`; vector clocks are not reaped"
                     ),
                     "set versioning to `dotted` or reap to `off`",
                 ));

@@ -30,9 +30,9 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                 div.told {
                     ol.story {
                         li data-step="0" { button.jump type="button" { "The beginning." } (nodes(&run.initial, &run.initial)) }
-                        @for (number, step) in (1..).zip(&run.steps) {
+                        @for ((number, step), sentence) in (1..).zip(&run.steps).zip(run.story()) {
                             li data-step=(number) class=[step.action.is_fault().then_some("fault")] {
-                                button.jump type="button" { (run.tell(step)) }
+                                button.jump type="button" { (sentence) }
                                 (truth(run, number, step))
                                 (nodes(run.before(number - 1), &step.after))
                             }

@@ -6,6 +6,7 @@ use crate::check::shorten::shortened;
 use crate::explore::{Crew, explore, explore_walks};
 use crate::scenario::{FaultCounts, Property};
 use crate::world::{Abstraction, Action, Doubt, Narrowed, Orders};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 #[derive(Clone, Copy)]
@@ -38,13 +39,17 @@ impl Pass<'_> {
         let mut limits = self.limits(states);
         // The rest of the time is for the candidates, or for a search that the next command continues.
         limits.time = limits.time.map(|time| time - time / if engine.continues() { 2 } else { 10 });
+        let asked = BTreeSet::from_iter(open.iter().copied().map(Abstraction::stand_in));
+        let asked = Vec::from_iter(asked);
         let Ok(done) = self.count(report, |report| {
-            Ok::<_, Infallible>(engine.explore(&abstraction, &open, every_way, limits, report))
+            Ok::<_, Infallible>(engine.explore(&abstraction, &asked, every_way, limits, report))
         });
         let mut doubtful = Vec::new();
-        for (property, candidate) in &done.refuted {
-            if !self.realise(&abstraction, *property, abstraction.outline(candidate), report) {
-                doubtful.push(*property);
+        for (refuted, candidate) in &done.refuted {
+            for &property in open.iter().filter(|it| Abstraction::stand_in(**it) == *refuted) {
+                if !self.realise(&abstraction, property, abstraction.outline(candidate), report) {
+                    doubtful.push(property);
+                }
             }
         }
         if done.hit_limit() {

@@ -1,4 +1,4 @@
-//! Decides `converges` without a graph of the steps. The layers hold the states that are not known to reach agreement, the
+//! Decides `can-converge` without a graph of the steps. The layers hold the states that are not known to reach agreement, the
 //! runs the fingerprints of those that are. A state moves from its layer to a run if it agrees, or if a step without a
 //! fault leads into a run. The search sweeps over the layers, from the deepest and back, until none changes. What is left is cut off.
 
@@ -130,7 +130,7 @@ fn move_to_a_run<S: Space>(
     Ok(())
 }
 
-/// The first state that is left refutes `converges`.
+/// The first state that is left refutes `can-converge`.
 fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
     if let Some(depth) = ledger.layers.iter().position(|layer| layer.states > 0) {
         let (layer, mut first) = (&ledger.layers[depth], None::<Path>);
@@ -141,7 +141,7 @@ fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
             });
         }
         let first = worker.gather(&first)?.into_iter().flatten().min();
-        ledger.findings.refuted.extend(first.map(|path| (Property::Converges, path)));
+        ledger.findings.refuted.extend(first.map(|path| (Property::CanConverge, path)));
     }
     ledger.finish(true);
     Ok(())

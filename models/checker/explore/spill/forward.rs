@@ -6,6 +6,7 @@ use super::owner::{Inbox, Outbox, Recent, Reply, Ticket, place_and_action};
 use super::paths::{Chunk, MOST_ACTIONS, Path};
 use super::shelf::{Shelf, Writer, encode};
 use super::{Halt, SpillError, Worker};
+use crate::explore::lasso::Survey;
 use crate::explore::{Agreement, Coverage, Known, Marks, Space, Stopped};
 use crate::scenario::Property;
 use serde::{Deserialize, Serialize};
@@ -15,6 +16,7 @@ pub(super) struct Explorer<'a, S> {
     space: &'a S,
     known: Known,
     recent: Recent,
+    survey: Survey,
 }
 
 /// The steps that are collected before [`Recent`] looks at them.
@@ -30,6 +32,7 @@ struct News {
     /// Each state whose steps reached a mechanism for the first time in this chunk.
     marks: Vec<(Marks, Path)>,
     refuted: Vec<(Property, Path)>,
+    diverging: Option<Path>,
     gave_up: Option<Stopped>,
     has_too_many_actions: bool,
 }
@@ -46,7 +49,7 @@ type Winners = Vec<Vec<u32>>;
 
 impl<'a, S: Space> Explorer<'a, S> {
     pub(super) fn new(space: &'a S, known: Known) -> Self {
-        Explorer { space, known, recent: Recent::default() }
+        Explorer { space, known, recent: Recent::default(), survey: Survey::default() }
     }
 
     /// Makes the layer and the run of the initial state.
@@ -89,16 +92,19 @@ impl<'a, S: Space> Explorer<'a, S> {
         let (run, winners) = sift(worker, ledger, depth, inbox, &mut counts)?;
         let next =
             next_layer(worker, ledger, winners, Counts { depth: depth as u32 + 1, ..counts })?;
+        if next.states == 0 {
+            findings.refuted.extend(findings.diverging.take().map(|it| (Property::Converges, it)));
+        }
         ledger.findings.clone_from(findings);
-        let converges = findings.open.contains(&Property::Converges);
+        let goes_back = findings.open.contains(&Property::CanConverge);
         if next.states > 0 {
             ledger.counts = next.before;
             ledger.layers.push(next);
             ledger.runs.push(run);
-            if let Some(old) = depth.checked_sub(1).filter(|_| !converges) {
+            if let Some(old) = depth.checked_sub(1).filter(|_| !goes_back) {
                 ledger.layers[old].paths = Shelf::default();
             }
-        } else if converges {
+        } else if goes_back {
             ledger.counts = counts;
             ledger.runs.clear();
             ledger.phase = Phase::Backward(Sweep::from(depth));
@@ -149,7 +155,7 @@ impl<'a, S: Space> Explorer<'a, S> {
             let chunk = Chunk::read(&layer.paths, &worker.folder, round)?;
             let number = round * worker.team.size() + worker.team.index();
             let mut outbox = Outbox::new(worker.team.size());
-            let news = self.expand_chunk(&chunk, number, level, &findings.open, &mut outbox);
+            let news = self.expand_chunk(&chunk, number, level, findings, &mut outbox);
             inbox.swap(worker, outbox)?;
             for news in worker.gather(&news)? {
                 news.add_to(counts, findings, wanted)?;
@@ -167,12 +173,14 @@ impl<'a, S: Space> Explorer<'a, S> {
         chunk: &Chunk,
         number: usize,
         level: Level,
-        open: &[Property],
+        findings: &Findings,
         outbox: &mut Outbox,
     ) -> News {
-        let Explorer { space, known, recent } = self;
-        let (mut news, mut marks, mut open) = (News::default(), Marks::default(), open.to_vec());
-        let (converges, mut steps) = (open.contains(&Property::Converges), Vec::new());
+        let Explorer { space, known, recent, survey } = self;
+        let (mut news, mut marks) = (News::default(), Marks::default());
+        let (mut open, mut steps) = (findings.open.clone(), Vec::new());
+        let seeks_lasso = open.contains(&Property::Converges) && findings.diverging.is_none();
+        let converges = open.iter().any(|property| property.is_about_convergence());
         chunk.states(*space, level.depth, |place, path, state| {
             if level.last.is_some_and(|last| path > last) {
                 return ControlFlow::Break(());
@@ -181,6 +189,12 @@ impl<'a, S: Space> Explorer<'a, S> {
             if violated != Default::default() {
                 let refuted = open.extract_if(.., |property| violated.has(*property));
                 news.refuted.extend(refuted.map(|property| (property, path.to_vec())));
+            }
+            if seeks_lasso
+                && news.diverging.is_none()
+                && survey.diverges(*space, state, &|states| known.may_go_on(states))
+            {
+                news.diverging = Some(path.to_vec());
             }
             let agreement = if converges { space.agreement(state) } else { Agreement::Apart };
             news.agreed += u64::from(agreement != Agreement::Apart);
@@ -220,6 +234,7 @@ impl News {
                 findings.refuted.push((property, path));
             }
         }
+        findings.diverging = findings.diverging.take().or(self.diverging);
         for (marks, path) in self.marks {
             if !counts.marks.include(Marks(marks.0 & wanted.0)) {
                 findings.marked_at = path;

@@ -65,6 +65,8 @@ pub(super) struct Findings {
     /// The properties that are not refuted.
     pub(super) open: Vec<Property>,
     pub(super) refuted: Vec<(Property, Path)>,
+    /// The first state on the cycle of a lasso. It counts when the space is exhausted, as in the search in memory.
+    pub(super) diverging: Option<Path>,
     /// The state whose steps were the last to reach a mechanism that the space wants.
     pub(super) marked_at: Path,
 }
@@ -80,6 +82,7 @@ impl Ledger {
             findings: Findings {
                 open: asked.to_vec(),
                 refuted: Vec::new(),
+                diverging: None,
                 marked_at: Path::new(),
             },
             exchanged_bytes: 0,

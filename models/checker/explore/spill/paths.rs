@@ -92,12 +92,13 @@ impl Chunk {
     }
 }
 
-pub(super) fn actions<S: Space>(space: &S, path: &[u16]) -> Vec<S::Action> {
+/// The actions of a path, and its state.
+pub(super) fn actions<S: Space>(space: &S, path: &[u16]) -> (Vec<S::Action>, S::State) {
     let mut state = space.initial();
     let step = |&index: &u16| {
         let action = space.actions(&state).swap_remove(index.into());
         state = space.step(&state, &action, &mut Marks::default());
         action
     };
-    path.iter().map(step).collect()
+    (path.iter().map(step).collect(), state)
 }

@@ -101,9 +101,10 @@ impl Packed {
     fn work(&self, caches: &mut Caches, state: &PackedState, scene: &Scene, node: NodeId) -> u128 {
         let (host, mut sum) = (state.hosts[node.0 as usize], 0_u128);
         for (place, &(timer, hash, peer)) in (0..).zip(&self.parts.hosts[host].chores) {
-            let read = [host, place, state.hosts[peer.0 as usize], scene.ambients[peer.0 as usize]];
+            let [own, theirs] = [node, peer].map(|node| scene.ambients[node.0 as usize]);
+            let read = key([host, place, state.hosts[peer.0 as usize], theirs]);
             let ask = || self.model.has_work(&self.unpack_without_network(state), node, timer);
-            if caches.has_work.answer(key(read), ask) {
+            if caches.has_work.answer(read.wrapping_add(spread(own.into())), ask) {
                 sum = sum.wrapping_add(hash);
             }
         }

@@ -22,10 +22,10 @@ pub use abstraction::{Abstraction, Doubt};
 pub(crate) use narrowed::{MOST_STATES_AHEAD, Narrowed, Orders};
 
 use super::ahead::looks_ahead;
-use super::{Action, ClusterModel, Kind, Violated};
+use super::{Action, ClusterModel, Envelope, Kind, Violated, duties};
 use crate::explore::{
-    Agreement, Exploration, Known, Limits, Marks, Progress, Space, explore, explore_depth_first,
-    explore_frontier,
+    Agreement, Duty, Exploration, Known, Limits, Marks, Progress, Space, explore,
+    explore_depth_first, explore_frontier,
 };
 use crate::scenario::{FaultCounts, MAX_NODES, Property};
 use cache::{Shards, spread};
@@ -113,6 +113,10 @@ impl ClusterModel {
 }
 
 impl Packed {
+    fn in_flight(&self, state: &PackedState) -> impl Iterator<Item = &Envelope> + Clone {
+        state.network.iter().map(|letter| &**self.envelope(letter.number))
+    }
+
     /// An exploration of this space, with the actions of the model in its counterexamples.
     pub fn unpacked(&self, found: Exploration<PackedAction>) -> Exploration<Action> {
         found.map(|action| self.unpack_action(action))
@@ -208,8 +212,24 @@ impl Space for Packed {
         self.model.wanted()
     }
 
+    fn is_broken(&self, marks: Marks) -> bool {
+        self.model.is_broken(marks)
+    }
+
     fn is_fault(&self, action: &PackedAction) -> bool {
         action.kind.fault().is_some()
+    }
+
+    fn duty(&self, state: &PackedState, action: &PackedAction) -> Option<Duty> {
+        match action.kind {
+            _ if self.is_fault(action) => None,
+            Kind::Deliver | Kind::Lose => Some(self.parts.envelopes[action.number].duty),
+            _ => self.model.duty_of(&self.parts.actions[action.number], self.in_flight(state)),
+        }
+    }
+
+    fn held_back(&self, state: &PackedState) -> Vec<Duty> {
+        duties::held_back(self.hosts(state).map(|part| &*part.host), self.in_flight(state))
     }
 
     fn kind(&self, action: &PackedAction) -> u8 {
@@ -225,8 +245,8 @@ impl Space for Packed {
     }
 
     fn agreement(&self, state: &PackedState) -> Agreement {
-        // Replicas never agree while a message is in flight, and most states have one. They need not be unpacked.
-        match state.network.is_empty() {
+        // Replicas never agree while a live message is in flight, and most states have one. They need not be unpacked.
+        match state.network.is_empty() || !self.model.buries() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,
         }

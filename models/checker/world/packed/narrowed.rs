@@ -3,14 +3,14 @@
 
 use super::cache::Caches;
 use super::{Packed, PackedAction, PackedState};
-use crate::explore::{Agreement, Known, Marks, Space, cut_off_within};
+use crate::explore::{Agreement, Duty, Known, Marks, Space, cut_off_within, fair_run};
 use crate::scenario::{FaultCounts, Property};
 use crate::world::state::is_cut_off;
 use crate::world::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 
-/// The most states of a search for agreement. `converges` is not refuted where the search needs more.
+/// The most states of a search for agreement. `can-converge` is not refuted where the search needs more.
 pub(crate) const MOST_STATES_AHEAD: usize = 20_000;
 
 /// The orders of steps that are tried, the fewest first.
@@ -82,7 +82,12 @@ impl Narrowed<'_> {
         let done =
             |state: &PackedState| self.whole.parts.scenes[state.scene].run.clients[client].done;
         let mut contacts = calls.iter().filter_map(|call| match call {
-            Action::Call { client: caller, node, .. } if *caller == client => Some(*node),
+            Action::Call { client: caller, node, .. }
+            | Action::LoseAnswer { client: caller, node, .. }
+                if *caller == client =>
+            {
+                Some(*node)
+            }
             _ => None,
         });
         contacts.nth(usize::from(done(state) - done(&self.whole.initial)))
@@ -113,7 +118,7 @@ impl Space for Narrowed<'_> {
         self.whole.violated(state)
     }
 
-    /// What can follow a state is asked of the whole model. `converges` is asked only where all scripts have ended.
+    /// What can follow a state is asked of the whole model. Convergence is asked only where all scripts have ended.
     fn violated_ahead(
         &self,
         state: &PackedState,
@@ -124,15 +129,22 @@ impl Space for Narrowed<'_> {
         let has_ended =
             || state.network.is_empty() && self.whole.model.has_ended(&self.whole.unpack(state));
         if open.contains(&Property::Converges) && has_ended() {
+            violated.judge(Property::Converges, fair_run(self.whole, state).is_none());
+        }
+        if open.contains(&Property::CanConverge) && has_ended() {
             let is_cut_off = cut_off_within(self.whole, state, MOST_STATES_AHEAD).is_some();
-            violated.judge(Property::Converges, !is_cut_off);
+            violated.judge(Property::CanConverge, !is_cut_off);
         }
         violated
     }
 
-    /// The graph of these steps says nothing about `converges`, so the engine must find no state cut off in it.
+    /// The graph of these steps says nothing about convergence, so the engine must find nothing in it.
     fn agreement(&self, _: &PackedState) -> Agreement {
         Agreement::OnNothing
+    }
+
+    fn duty(&self, _: &PackedState, _: &PackedAction) -> Option<Duty> {
+        Some(Duty::Once)
     }
 
     fn kind(&self, action: &PackedAction) -> u8 {

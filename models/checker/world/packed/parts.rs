@@ -2,10 +2,11 @@
 
 use super::reads::{self, Topic, Watch};
 use super::{Packed, PackedAction, PackedState};
+use crate::explore::Duty;
 use crate::scenario::{FaultCounts, MAX_NODES, Subject};
 use crate::seal::{Sealed, long_fingerprint};
 use crate::world::shown::Dot;
-use crate::world::{Action, Envelope, Host, Kind, Network, Run, State, Violated};
+use crate::world::{Action, Envelope, Host, Kind, Network, Run, State, Violated, duties};
 use dynamo_protocol::door::{Ambient, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::versions::{Epoch, Stamp};
@@ -45,6 +46,7 @@ pub(super) struct EnvelopePart {
     /// The numbers of its [`reads::topics`], as a set of bits.
     pub(super) topics: u128,
     pub(super) dots: Dots,
+    pub(super) duty: Duty,
     pub(super) envelope: Sealed<Envelope>,
 }
 
@@ -214,7 +216,7 @@ impl Packed {
             };
             HostPart {
                 hash,
-                outline: long_fingerprint(&(node, reads::outline(host))),
+                outline: long_fingerprint(&(node, reads::outline(&self.model, host))),
                 shown: long_fingerprint(&(node, &shown)),
                 dots: Dots::of(&shown.dots),
                 is_up: host.up().is_some(),
@@ -232,6 +234,7 @@ impl Packed {
             hash,
             topics: self.topics(reads::topics(envelope)),
             dots: self.model.in_flight(envelope, Dots::of),
+            duty: duties::of_message(envelope),
             envelope: envelope.clone(),
         });
         let ends = (envelope.from.0 << 4 | envelope.to.0) as u8;

@@ -2,22 +2,25 @@
 //! whatever is missing here makes the packed model wrong. What is here without need only makes it slower.
 
 use crate::scenario::MAX_NODES;
+use crate::seal::Sealed;
 use crate::world::faults::{is_mark, is_marked};
+use crate::world::idle::{coordinator_of, peer_of};
 use crate::world::network::{compares_trees, is_exchange, is_gossip};
 use crate::world::{Action, ClusterModel, Envelope, Host};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::message::{Message, SameLayout};
 use std::hash::Hash;
 
 /// The outline of a host: the parts that `client_actions` and `actions_of` read, except through `has_work`.
-pub(super) fn outline(host: &Host) -> impl Hash {
+pub(super) fn outline(model: &ClusterModel, host: &Sealed<Host>) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
-        requests.collect::<Vec<_>>()
+        (requests.collect::<Vec<_>>(), node.is_started())
     });
     let disk = host.disk();
-    (requests, &host.timers, disk.has_buffered(), disk.is_full, disk.records().next().is_some())
+    let only_asks = |&timer: &Timer| peer_of(timer).map(|peer| model.only_asks(host, timer, peer));
+    let timers = Vec::from_iter(host.timers.iter().map(|timer| (*timer, only_asks(timer))));
+    (requests, timers, disk.has_buffered(), disk.is_full, disk.records().next().is_some())
 }
 
 /// Whether `actions_of` a host reads the outlines of other hosts, and not only whether they are up.
@@ -65,7 +68,7 @@ pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     host.timers.iter().flat_map(of_timer).chain([Topic::MarkedBy(node)]).collect()
 }
 
-/// `has_work` reads the timer's host, and this peer with its time. `None` for a timer that always has work.
+/// `has_work` reads the timer's host, and this peer, each with its time. `None` for a timer that always has work.
 pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     match timer {
         Timer::Exchange(peer) | Timer::Gossip(peer) => Some(peer),
@@ -93,17 +96,17 @@ impl Watch {
     }
 }
 
-/// The parts that `bury_the_dead` reads to decide about a message: none, one outline, or the hosts of sender and receiver.
+/// The parts that `is_dead` reads to decide about a message: none, the hosts of sender and receiver, or the outline of a
+/// request's coordinator and the host of the receiver.
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
-    let has_view =
-        model.scenario().membership.is_some() && (message.is_bound() || is_gossip(message));
-    match message {
+    match coordinator_of(envelope) {
         _ if !model.buries() => Watch(0),
-        _ if has_view || compares_trees(message) => Watch(Watch::host(from).0 | Watch::host(to).0),
-        Message::SameLayout(SameLayout::Read { .. }) => Watch::outline(from),
-        _ if message.is_answer() => Watch::outline(to),
-        _ => Watch(0),
+        _ if model.has_view(envelope) || compares_trees(message) => {
+            Watch(Watch::host(from).0 | Watch::host(to).0)
+        }
+        Some(coordinator) => Watch(Watch::outline(coordinator).0 | Watch::host(to).0),
+        None => Watch(0),
     }
 }
 
@@ -114,7 +117,9 @@ pub(super) fn seat(action: &Action) -> NodeId {
         | Action::Duplicate(envelope)
         | Action::Lose(envelope)
         | Action::Drop(envelope) => envelope.to,
-        Action::Call { node, .. } | Action::FinalRead { node, .. } => *node,
+        Action::Call { node, .. }
+        | Action::LoseAnswer { node, .. }
+        | Action::FinalRead { node, .. } => *node,
         _ => action.befalls().unwrap_or(NodeId(0)),
     }
 }

@@ -1,11 +1,12 @@
 //! The steps of a packed state.
 
-use super::cache::{Cache, Caches, Key, List, Lists, halves, key};
+use super::cache::{Cache, Caches, Key, List, Lists, halves, key, spread};
 use super::parts::Letter;
 use super::reads::Watch;
 use super::{Packed, PackedAction, PackedState};
 use crate::explore::{Marks, Space as _};
-use crate::scenario::Subject;
+use crate::scenario::{Property, Subject};
+use crate::world::idle::is_of_finished_request;
 use crate::world::{Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -37,7 +38,9 @@ enum Reads {
     All,
 }
 
-const ANSWERS: Violated = Violated::all_of(Subject::Answer);
+/// The properties that each step decides by itself.
+const ANSWERS: Violated =
+    Violated(Violated::all_of(Subject::Answer).0 | 1 << Property::OnlyMerges as u16);
 
 impl Packed {
     /// The same as a step of the model.
@@ -111,7 +114,7 @@ impl Packed {
         change: &Change,
     ) {
         let taken = matches!(kind, Kind::Deliver | Kind::Lose | Kind::Drop).then_some(number);
-        let goes_down = matches!(kind, Kind::Crash | Kind::LoseDisk);
+        let goes_down = matches!(kind, Kind::Crash | Kind::LoseDisk | Kind::Wipe);
         let is_orphaned = |letter: &Letter| goes_down && letter.from() == node;
         let mut network = std::mem::take(&mut after.network);
         network.clear();
@@ -172,20 +175,21 @@ impl Packed {
         state: &PackedState,
         letter: Letter,
     ) -> bool {
-        let read = match state.hosts.get(letter.watches.0.trailing_zeros() as usize) {
-            Some(&host) => self.parts.hosts[host].outline.wrapping_add(letter.number.into()),
-            None => {
-                let [from, to] = [letter.from(), letter.to()].map(usize::from);
-                let ambient = self.parts.scenes[state.scene].ambients[to];
-                key([letter.number, state.hosts[from], state.hosts[to], ambient])
-            }
+        let [from, to] = [letter.from(), letter.to()].map(usize::from);
+        let (envelope, whole) =
+            (|| self.envelope(letter.number), || self.unpack_without_network(state));
+        let ambient = || self.parts.scenes[state.scene].ambients[to];
+        let Some(&coordinator) = state.hosts.get(letter.watches.0.trailing_zeros() as usize) else {
+            let ambients = &self.parts.scenes[state.scene].ambients;
+            let read = key([letter.number, state.hosts[from], state.hosts[to], ambients[to]]);
+            let read = read.wrapping_add(spread(ambients[from].into()));
+            return cache.answer(read, || self.model.is_dead(&whole(), envelope()));
         };
-        cache.answer(read, || {
-            let mut alone = self.unpack_without_network(state);
-            alone.network.push(self.envelope(letter.number).clone());
-            self.model.bury_the_dead(&mut alone);
-            alone.network.is_empty()
-        })
+        let outline = self.parts.hosts[coordinator].outline.wrapping_add(letter.number.into());
+        cache.answer(outline, || is_of_finished_request(&whole(), envelope()))
+            && cache.answer(key([letter.number, u32::MAX, state.hosts[to], ambient()]), || {
+                self.model.is_only_answered(&whole(), envelope())
+            })
     }
 
     /// `None` if the action reads the network.

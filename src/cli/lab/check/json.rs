@@ -52,6 +52,7 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
         "exchanged-bytes": report.passes().map(|pass| pass.progress.exchanged_bytes).sum::<u64>(),
         "no-abstraction": report.no_abstraction,
         "bounds": report.bounds(),
+        "fairness": report.fairness(),
         "excluded": report.excluded(),
         "reached": report.reached().map(Mechanism::name).collect::<Vec<_>>(),
         "agreed": progress.agreed,

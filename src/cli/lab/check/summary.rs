@@ -1,6 +1,7 @@
 //! Prints the verdicts on many scenarios: first the unexpected ones, then a line for each topic, then what to
 //! do next.
 
+use super::generated::Tried;
 use super::verdicts::{block, unjudged, unreached};
 use super::{CheckArgs, commands};
 use crate::cli::lab::columns::{self, paragraph};
@@ -16,12 +17,16 @@ const GOOD_NEWS: &str = "A promise that is refuted on purpose is good news. Its 
     technique or has too few replicas, so the promise must break, and the check finds the run that \
     breaks it. A check that finds nothing there would find nothing anywhere.";
 
+const FAIRNESS: &str = "converges is about fair runs: faults end, scripts finish, messages arrive, and \
+    timers that stay set fire.";
+
 /// The text for `reports`. `asked` is the number of scenarios that the command was to check.
 pub(super) fn text(
     args: &CheckArgs,
     reports: &[Checked],
     asked: usize,
     elapsed: Duration,
+    tried: Option<&Tried>,
 ) -> String {
     if reports.is_empty() {
         return "Interrupted before the first scenario.\n".into();
@@ -36,6 +41,7 @@ pub(super) fn text(
     if parts.len() > 1 {
         parts.push(format!("In all, {}.", tally.sentence()));
     }
+    parts.splice(..0, tried.and_then(Tried::surprise));
     let unjudged = reports.iter().filter_map(|(named, _)| unjudged(args, &named.scenario));
     parts.extend(unjudged.collect::<BTreeSet<String>>());
     parts.push(topics(reports));
@@ -43,6 +49,10 @@ pub(super) fn text(
         parts.push(paragraph("", GOOD_NEWS));
     }
     parts.push(paragraph("", &effort(reports, Some(elapsed))));
+    parts.extend(
+        reports.iter().find_map(|(_, report)| report.fairness()).map(|_| paragraph("", FAIRNESS)),
+    );
+    parts.extend(tried.map(Tried::sentence));
     parts.push(next(args, reports));
     parts.join("\n\n") + "\n"
 }

@@ -212,7 +212,7 @@ fn is_f_asked(report: &Report) -> bool {
 /// The number of states in which all replicas agree. It shows whether `converges` holds only because nothing is
 /// ever stored.
 fn agreement(report: &Report) -> Option<String> {
-    let is_asked = report.judgements.iter().any(|one| one.property == Property::Converges);
+    let is_asked = report.judgements.iter().any(|one| one.property.is_about_convergence());
     let Progress { agreed, agreed_on_something, .. } =
         report.main.as_ref().filter(|_| is_asked)?.progress;
     Some(format!(

@@ -144,7 +144,7 @@ impl Base {
     /// Sweeps a batch; whether it was the last.
     fn sweep_batch(&mut self) -> bool {
         let Some(mut sweep) = self.sweep.take() else { return true };
-        for _ in 0..limits::SWEEP_BATCH {
+        for _ in 0..self.config.batch(limits::SWEEP_BATCH) {
             match self.sweep_one(&sweep.next, &sweep.renewed) {
                 Some(next) => sweep.next = next,
                 None => return true,

@@ -20,8 +20,10 @@ impl Change {
     /// Begins to look for leftovers, if there may be any.
     pub(crate) fn begin_to_settle(&mut self, base: &mut Base) {
         let first = begins_at(base).filter(|first| {
-            let names: Vec<RecordKey> = names(base, first).take(limits::SETTLE_BATCH).collect();
-            names.len() == limits::SETTLE_BATCH || names.iter().any(|name| is_leftover(base, name))
+            let names: Vec<RecordKey> =
+                names(base, first).take(base.config.batch(limits::SETTLE_BATCH)).collect();
+            names.len() == base.config.batch(limits::SETTLE_BATCH)
+                || names.iter().any(|name| is_leftover(base, name))
         });
         if first.is_some() {
             base.set(Timer::Settle, Delay::Settle);
@@ -62,8 +64,9 @@ impl Change {
         first: &RecordKey,
         is_being_put: impl Fn(&Key) -> bool,
     ) -> Vec<Key> {
-        let mut names: Vec<RecordKey> = names(base, first).take(limits::SETTLE_BATCH + 1).collect();
-        if names.len() > limits::SETTLE_BATCH {
+        let mut names: Vec<RecordKey> =
+            names(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1).collect();
+        if names.len() > base.config.batch(limits::SETTLE_BATCH) {
             self.settling = names.pop();
         }
         let mut again = Vec::new();

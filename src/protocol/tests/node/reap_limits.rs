@@ -149,8 +149,8 @@ fn what_a_reaper_has_given_up_is_forgotten() {
 }
 
 #[test]
-fn only_dotted_versions_are_reaped() {
-    for versioning in [Versioning::VectorClock { limit: None }, Versioning::LastWriterWins] {
+fn vector_clocks_are_not_reaped() {
+    for versioning in [None, Some(2)].map(|limit| Versioning::VectorClock { limit }) {
         let settings = Settings { versioning, reap: true, ..Settings::new(1, 1, 1) };
         let refused = Config::new(settings, spread_ring(3)).unwrap_err().to_string();
         assert!(refused.ends_with("set versioning to `dotted` or reap to `off`"), "{refused}");

@@ -2,10 +2,16 @@
 //!
 //! A state stands for every combination of its nodes' closures, so each combination is judged.
 //!
-//! `converges` has two halves. First, every state can *come to rest* without luck: all scripts end, and the network
-//! empties. The engine decides that on the graph of steps. A real node may have merged more than the abstract one, and then
-//! leave that path for another abstract state; this happens finitely often, because copies only grow. Second, wherever a run
-//! comes to rest, the real nodes reach agreement by their own timers and messages, from each combination of copies.
+//! `converges` has three parts.
+//!
+//! 1. Every state can *come to rest* without luck: all scripts end, and the network empties. The engine decides that on the
+//!    graph of steps. A real node may have merged more than the abstract one, and then leave that path for another abstract
+//!    state; this happens finitely often, because copies only grow.
+//! 2. Wherever a run comes to rest, the real nodes reach agreement by their own timers and messages, from each combination
+//!    of copies.
+//! 3. No node returns to an earlier state (`progress.rs`). So on every run the nodes stop changing. From then on the order
+//!    of steps makes no difference, and a fair run takes the steps of the first two parts, too. These would change a node,
+//!    unless the replicas agree.
 
 use super::steps::Meet;
 use super::{AbstractState, Abstraction, cached};
@@ -164,10 +170,11 @@ impl Abstraction {
         })
     }
 
-    /// All that the way to agreement depends on: the hosts, and the scene if a node has yet to start.
+    /// All that the way to agreement depends on: the hosts, the history, and the scene if a node has yet to start.
     fn hosts_hash(&self, real: &PackedState) -> u128 {
+        let scene = &self.real.parts.scenes[real.scene];
         match self.real.hosts(real).all(|host| host.is_up) {
-            true => real.sum.wrapping_sub(self.real.parts.scenes[real.scene].hash),
+            true => real.sum.wrapping_sub(scene.hash).wrapping_add(scene.ghost),
             false => real.sum,
         }
     }

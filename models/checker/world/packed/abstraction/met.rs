@@ -19,6 +19,8 @@ pub(super) struct Met {
     pub(super) hurried: HashSet<(u32, Event, u32)>,
     /// Hosts that started again at once, each with its node.
     pub(super) crashed: BTreeSet<(u8, u32)>,
+    /// Each host with the other ones that it becomes by a message, a timer or a silent step.
+    pub(super) changes: BTreeSet<(u32, u32)>,
     /// Whether a pool or a closure was cut short.
     pub(super) is_incomplete: bool,
 }
@@ -39,6 +41,7 @@ enum Noted {
     Letter,
     Crashed,
     Hurried,
+    Changed,
     Event,
 }
 
@@ -71,6 +74,16 @@ impl Abstraction {
         });
     }
 
+    /// Notes what an action has made of a host, unless the action is a request, a fault or the end of one.
+    pub(super) fn note_change(&self, caches: &mut Caches, kind: Kind, old: u32, new: u32) {
+        let is_once = matches!(kind, Kind::Call | Kind::FinalRead | Kind::Recover | Kind::MakeRoom);
+        if old != new && !is_once && kind.fault().is_none() {
+            once(caches, [Noted::Changed as u32, old, new, 0], || {
+                self.met().changes.insert((old, new));
+            });
+        }
+    }
+
     pub(super) fn note_hurried(
         &self,
         caches: &mut Caches,
@@ -95,7 +108,7 @@ impl Abstraction {
         action: PackedAction,
     ) {
         let read = match action.kind {
-            Kind::Call | Kind::Repeat => state.real.scene,
+            Kind::Call | Kind::LoseAnswer | Kind::Repeat => state.real.scene,
             _ => self.real.parts.scenes[state.real.scene].ambients[usize::from(action.node)],
         };
         once(caches, [Noted::Event as u32 + action.kind as u32, host, action.number, read], || {

@@ -23,6 +23,7 @@ mod letters;
 mod losses;
 mod met;
 mod premises;
+mod progress;
 mod silent;
 mod steps;
 
@@ -32,7 +33,7 @@ use super::cache::{Cache, Caches, Key, List, Lists, spread};
 use super::parts::Pool;
 use super::{Packed, PackedAction, PackedState};
 use crate::explore::{Agreement, Known, Marks, Space};
-use crate::scenario::{Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
+use crate::scenario::{Batches, Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
 use crate::world::ahead::looks_ahead;
 use crate::world::{Action, ClusterModel, State, Violated};
 use losses::Lossy;
@@ -115,6 +116,7 @@ impl Abstraction {
             (scenario.cluster.reap, "tombstones are reaped"),
             (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
             (scenario.faults.restored_disks, "disks are restored"),
+            (scenario.batches == Batches::Small, "batches are small"),
             (!scenario.setup.is_empty(), "the scenario has a setup"),
         ];
         reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
@@ -136,10 +138,16 @@ impl Abstraction {
             pools: Pool::default(),
             met: Mutex::default(),
             sets_down: model.sets_down(&model.initial()),
-            asks_convergence: model.asked().any(|asked| asked == Property::Converges),
+            asks_convergence: model.asked().any(Property::is_about_convergence),
             has_fallbacks,
             reads_after_faults: true,
         })
+    }
+
+    /// The property to ask of this space for one of the model. With the premises, `can-converge` here gives `converges`
+    /// there (`judge.rs`).
+    pub fn stand_in(property: Property) -> Property {
+        if property == Property::Converges { Property::CanConverge } else { property }
     }
 
     /// Prepares the next search, which judges only `open`. After a fault, only `regular` and `linearizable` judge the answer
@@ -266,7 +274,7 @@ impl Space for Abstraction {
         for &property in open {
             if looks_ahead(&property) {
                 violated.judge(property, self.is_available(caches, state, property));
-            } else if property == Property::Converges {
+            } else if property == Property::CanConverge {
                 violated.judge(property, self.converges_at_rest(caches, state));
             }
         }

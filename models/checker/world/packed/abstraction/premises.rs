@@ -7,6 +7,7 @@
 //! 2. **An answered get only repairs**, whichever copies come late.
 //! 3. **Steps commute** (`commutes.rs`).
 //! 4. **A start after a crash does not depend on its time.**
+//! 5. **A store only merges, and a node makes progress** (`progress.rs`).
 //!
 //! The second and third premise are checked for each next step of a node, not for all later ones.
 
@@ -88,6 +89,7 @@ impl Abstraction {
             checked.push((pool, self.only_merges(crew, pool, in_pool, earlier)?));
         }
         self.steps_commute(crew, &met)?;
+        self.nodes_progress(&met)?;
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }
 

@@ -16,7 +16,7 @@ use crate::world::memo::Event;
 use crate::world::packed::cache::{Caches, List, key};
 use crate::world::packed::{PackedAction, PackedState};
 use crate::world::shown::objects;
-use crate::world::{ClusterModel, Host, Process};
+use crate::world::{ClusterModel, Host, Kind, Process};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::versions::Object;
@@ -111,9 +111,10 @@ impl Abstraction {
                 let timers = self.real.parts.hosts[host].host.timers.iter();
                 let retries = timers.filter(|timer| matches!(timer, Timer::Retry(_)));
                 next.extend(retries.map(|timer| self.after(node, host, &Event::Timer(*timer))));
-                for host in next {
-                    if !all.contains(&host) {
-                        all.push(host);
+                for new in next {
+                    self.note_change(caches, Kind::Exchange, host, new);
+                    if !all.contains(&new) {
+                        all.push(new);
                     }
                 }
                 done += 1;
@@ -171,6 +172,7 @@ impl Abstraction {
         real.violated = real.violated.with(state.real.violated);
         let (node, host) = (action.node, real.hosts[usize::from(action.node)]);
         let (settled, pool) = self.settled(caches, node, host, state.pool);
+        self.note_change(caches, action.kind, state.real.hosts[usize::from(node)], settled);
         self.set_host(&mut real, node, settled);
         for place in (0..real.network.len()).rev() {
             let letter = real.network[place];
@@ -244,6 +246,7 @@ impl Abstraction {
         self.set_host(&mut before.real, action.node, host);
         let (sent, scene, wrong, after) = self.real.effect(caches, &before.real, action);
         let (after, pool) = self.settled(caches, action.node, after, state.pool);
+        self.note_change(caches, action.kind, host, after);
         let mut rest = Vec::new();
         for letter in sent {
             match self.facts(caches, letter).role {

@@ -1,0 +1,125 @@
+//! The two halves of a batch of the breadth-first search: threads expand its pieces, then one thread numbers the new states.
+
+use super::fairness::{Duty, HELD_BACK, OUTSIDE};
+use super::ledger::Ledger;
+use super::search::PIECE;
+use super::space::{Marks, Space};
+use hashbrown::HashTable;
+
+/// The result of expanding a piece of a batch. Whole states are kept apart from the steps, because not every
+/// step leads to an unseen one.
+pub(super) struct Expanded<S> {
+    states: Vec<Parent>,
+    steps: Vec<Step>,
+    /// The states to which the [`To::Unseen`] steps lead, in the same order.
+    unseen: Vec<S>,
+}
+
+/// A state that was expanded.
+struct Parent {
+    index: u32,
+    steps: usize,
+    marks: Marks,
+    /// Its duties that are held back. `None` if it is on no fair cycle, or `converges` is not asked.
+    held_back: Option<Vec<Duty>>,
+}
+
+struct Step {
+    to: To,
+    is_fault: bool,
+    kind: u8,
+    duty: Option<Duty>,
+}
+
+enum To {
+    /// To a visited state, with this number.
+    Seen(u32),
+    /// To a state that was not visited when the batch began, with this fingerprint. Another step of the batch
+    /// may lead to the same state.
+    Unseen(u64),
+    /// To the unseen state of an earlier step of the same piece. It is neither judged nor copied again.
+    Again(u64),
+}
+
+/// The result of a batch without the new states, in order: for each expanded state the number of its steps and
+/// their marks, and for each step its kind and whether it led to a new state.
+pub(super) type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
+
+pub(super) fn expand<S: Space>(
+    space: &S,
+    ledger: &Ledger,
+    piece: &[(u32, S::State)],
+) -> Expanded<S::State> {
+    let (states, steps) = (Vec::with_capacity(PIECE), Vec::with_capacity(8 * PIECE));
+    let mut expanded = Expanded { states, steps, unseen: Vec::with_capacity(4 * PIECE) };
+    let mut met = HashTable::with_capacity(4 * PIECE);
+    for (index, state) in piece {
+        let (mut marks, begin) = (Marks::default(), expanded.steps.len());
+        let mut may_recur = ledger.duties.is_some();
+        space.successors(state, &mut marks, &mut |action, after| {
+            let fingerprint = space.fingerprint(after) as u64;
+            let to = if met.find(fingerprint, |&it| it == fingerprint).is_some() {
+                To::Again(fingerprint)
+            } else if let Some(seen) = ledger.visited.find(fingerprint) {
+                To::Seen(seen)
+            } else {
+                met.insert_unique(fingerprint, fingerprint, |&it| it);
+                space.judge(state, after);
+                expanded.unseen.push(after.clone());
+                To::Unseen(fingerprint)
+            };
+            let duty = if may_recur { space.duty(state, action) } else { None };
+            may_recur &= duty != Some(Duty::Once);
+            let (is_fault, kind) = (space.is_fault(action), space.kind(action));
+            expanded.steps.push(Step { to, is_fault, kind, duty });
+        });
+        let held_back = may_recur.then(|| space.held_back(state));
+        let steps = expanded.steps.len() - begin;
+        expanded.states.push(Parent { index: *index, steps, marks, held_back });
+    }
+    expanded
+}
+
+/// Numbers the new states, and adds them to `next`. Adds the steps to the graphs.
+pub(super) fn number<S>(
+    ledger: &mut Ledger,
+    pieces: Vec<Expanded<S>>,
+    next: &mut Vec<(u32, S)>,
+) -> Numbered {
+    let (mut expanded, mut taken) = (Vec::new(), Vec::new());
+    for Expanded { states, steps, unseen } in pieces {
+        let (mut steps, mut unseen) = (steps.into_iter(), unseen.into_iter());
+        for Parent { index, steps: count, marks, held_back } in states {
+            for (place, step) in steps.by_ref().take(count).enumerate() {
+                let (to, is_new) = match step.to {
+                    To::Seen(to) => (to, false),
+                    To::Again(fingerprint) => ledger.visited.insert(fingerprint, index, place),
+                    To::Unseen(fingerprint) => {
+                        let (to, is_new) = ledger.visited.insert(fingerprint, index, place);
+                        next.extend(unseen.next().filter(|_| is_new).map(|state| (to, state)));
+                        (to, is_new)
+                    }
+                };
+                taken.push((step.kind, is_new));
+                if let Some(graph) = ledger.continuations.as_mut().filter(|_| !step.is_fault) {
+                    graph.leads_to(to);
+                }
+                if let (Some(graph), Some(duty), Some(_)) =
+                    (&mut ledger.duties, step.duty, &held_back)
+                {
+                    graph.owes(duty, to);
+                }
+            }
+            ledger.continuations.iter_mut().for_each(|graph| graph.expanded());
+            if let Some(graph) = &mut ledger.duties {
+                match held_back {
+                    Some(duties) => duties.into_iter().for_each(|duty| graph.owes(duty, HELD_BACK)),
+                    None => graph.owes(Duty::Once, OUTSIDE),
+                }
+                graph.expanded();
+            }
+            expanded.push((count, marks));
+        }
+    }
+    (expanded, taken)
+}

@@ -1,0 +1,238 @@
+//! Decides `converges`: on every fair run without further faults, the replicas agree from some state on.
+//!
+//! A run is *fair* unless it starves a [`Duty`]: from some state on the duty is always pending, its action is offered again
+//! and again, and the action is never taken. This is weak fairness. It demands nothing of a duty that is held back for good,
+//! so some fair run starts at every state, and the property cannot hold for want of runs.
+//!
+//! A counterexample is a *lasso*: a run into a fair cycle that has a state without agreement, or into such a state without
+//! any duty. The search splits the graph into strongly connected components. A component that starves no duty has a fair
+//! cycle through all its states. Otherwise the states that offer a starved duty are removed, and the rest is split again.
+
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeSet, HashMap, VecDeque};
+
+/// The reason why a fair run has to take an action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Duty {
+    /// The action cannot be undone without a fault, such as a restart. No fair cycle has a state that offers it.
+    Once,
+    /// The action can recur, such as the firing of a timer. The number names the duty at all states.
+    Recurring(u64),
+}
+
+/// A pending duty of a state.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Edge {
+    pub(super) duty: u32,
+    /// The state after the duty's action, [`HELD_BACK`] or [`OUTSIDE`].
+    pub(super) to: u32,
+}
+
+/// The duty is pending, but no action is offered for it.
+pub(super) const HELD_BACK: u32 = u32::MAX;
+
+/// The duty's action leads to a state that is not in the graph.
+pub(super) const OUTSIDE: u32 = u32::MAX - 1;
+
+/// The steps that are duties. States are numbered in the order in which they are found, and expanded in the same order.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Graph {
+    edges: Vec<Edge>,
+    /// For each expanded state, where its edges end.
+    ends: Vec<u64>,
+    agreed: Vec<bool>,
+    /// Short numbers for the names of recurring duties, from 1.
+    numbers: HashMap<u64, u32>,
+}
+
+impl Graph {
+    pub(super) fn found(&mut self, agreed: bool) {
+        self.agreed.push(agreed);
+    }
+
+    pub(super) fn edge(&mut self, duty: Duty, to: u32) -> Edge {
+        let next = self.numbers.len() as u32 + 1;
+        match duty {
+            Duty::Once => Edge { duty: 0, to: OUTSIDE },
+            Duty::Recurring(name) => Edge { duty: *self.numbers.entry(name).or_insert(next), to },
+        }
+    }
+
+    /// Adds a duty of the state that is being expanded. A state with [`Duty::Once`] must get no other.
+    pub(super) fn owes(&mut self, duty: Duty, to: u32) {
+        let edge = self.edge(duty, to);
+        self.edges.push(edge);
+    }
+
+    pub(super) fn expanded(&mut self) {
+        self.ends.push(self.edges.len() as u64);
+    }
+
+    pub(super) fn truncate(&mut self, expanded: u32) {
+        self.ends.truncate(expanded as usize);
+        self.edges.truncate(self.ends.last().map_or(0, |&end| end as usize));
+    }
+
+    pub(super) fn edges_of(&self, state: u32) -> &[Edge] {
+        let begin = state.checked_sub(1).map_or(0, |before| self.ends[before as usize]);
+        &self.edges[begin as usize..self.ends[state as usize] as usize]
+    }
+
+    fn is_final(&self, state: u32) -> bool {
+        self.edges_of(state).iter().all(|edge| edge.to == HELD_BACK)
+    }
+
+    /// The sets of states in which a fair run can stay without lasting agreement, each in ascending order. Only right once
+    /// all states are expanded.
+    pub(super) fn diverging(&self) -> Vec<Vec<u32>> {
+        let mut components = Components::new(self);
+        let (mut work, mut found) = (vec![Vec::from_iter(0..self.ends.len() as u32)], Vec::new());
+        while let Some(states) = work.pop() {
+            components.split(&states, &mut |component| {
+                if component.iter().all(|&state| self.agreed[state as usize]) {
+                    return;
+                }
+                component.sort_unstable();
+                let all = || component.iter().map(|&state| self.edges_of(state));
+                let is_within = |edge: &&Edge| component.binary_search(&edge.to).is_ok();
+                let taken =
+                    BTreeSet::from_iter(all().flatten().filter(is_within).map(|it| it.duty));
+                if taken.is_empty() {
+                    return found.extend(self.is_final(component[0]).then(|| component.to_vec()));
+                }
+                let starved = starved(all(), &taken);
+                let is_fair = |state: &u32| {
+                    starved.iter().all(|&duty| !is_offered(self.edges_of(*state), duty))
+                };
+                match starved.is_empty() {
+                    true => found.push(component.to_vec()),
+                    false => work.push(component.iter().copied().filter(is_fair).collect()),
+                }
+            });
+        }
+        found
+    }
+
+    /// A fair cycle from `start` through a state without agreement, within a set of [`Graph::diverging`]. Empty if
+    /// `start` has no duty.
+    pub(super) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
+        if self.is_final(start) {
+            return Vec::new();
+        }
+        let mut path = self.way(component, start, &|edge| {
+            !self.agreed[start as usize] || !self.agreed[edge.to as usize]
+        });
+        loop {
+            let (end, mut closed) = (path[path.len() - 1].to, path.clone());
+            if end != start {
+                closed.extend(self.way(component, end, &|edge| edge.to == start));
+            }
+            let taken = closed.iter().map(|edge| edge.duty).collect();
+            let states = closed.iter().map(|edge| self.edges_of(edge.to));
+            let Some(&duty) = starved(states, &taken).first() else { return closed };
+            let meets = |edge: Edge| edge.duty == duty || !is_pending(self.edges_of(edge.to), duty);
+            path.extend(self.way(component, end, &meets));
+        }
+    }
+
+    /// A shortest way within a component that ends with a `wanted` edge.
+    fn way(&self, component: &[u32], from: u32, wanted: &dyn Fn(Edge) -> bool) -> Vec<Edge> {
+        let (mut queue, mut seen) = (VecDeque::from([(from, Vec::new())]), BTreeSet::from([from]));
+        while let Some((state, way)) = queue.pop_front() {
+            let is_within = |edge: &&Edge| component.binary_search(&edge.to).is_ok();
+            for &edge in self.edges_of(state).iter().filter(is_within) {
+                let longer = || [&way[..], &[edge]].concat();
+                if wanted(edge) {
+                    return longer();
+                }
+                queue.extend(seen.insert(edge.to).then(|| (edge.to, longer())));
+            }
+        }
+        unreachable!("a fair component has every edge that its cycle needs")
+    }
+
+    pub(super) fn bytes(&self) -> u64 {
+        let kept =
+            self.edges.capacity() * size_of::<Edge>() + self.ends.capacity() * size_of::<u64>();
+        (kept + self.agreed.capacity()) as u64 + self.search_bytes()
+    }
+
+    /// The memory that [`Graph::diverging`] takes.
+    pub(super) fn search_bytes(&self) -> u64 {
+        (self.agreed.len() * 2 * size_of::<u32>()) as u64
+    }
+}
+
+/// The duties that are pending at all of `states`, offered at some, and not `taken`.
+pub(super) fn starved<'a>(
+    states: impl Iterator<Item = &'a [Edge]> + Clone,
+    taken: &BTreeSet<u32>,
+) -> Vec<u32> {
+    let is_starved = |&duty: &u32| {
+        !taken.contains(&duty)
+            && states.clone().all(|edges| is_pending(edges, duty))
+            && states.clone().any(|edges| is_offered(edges, duty))
+    };
+    states.clone().next().into_iter().flatten().map(|edge| edge.duty).filter(is_starved).collect()
+}
+
+fn is_pending(edges: &[Edge], duty: u32) -> bool {
+    edges.iter().any(|edge| edge.duty == duty)
+}
+
+fn is_offered(edges: &[Edge], duty: u32) -> bool {
+    edges.iter().any(|edge| edge.duty == duty && edge.to != HELD_BACK)
+}
+
+/// Gabow's path-based search for strongly connected components, without recursion.
+struct Components<'a> {
+    graph: &'a Graph,
+    /// For each state its place on the stack of open states, [`UNSEEN`] or [`CLOSED`].
+    places: Vec<u32>,
+}
+
+const UNSEEN: u32 = u32::MAX - 1;
+
+/// The state is in a finished component, or not among those that are split.
+const CLOSED: u32 = u32::MAX;
+
+impl Components<'_> {
+    fn new(graph: &Graph) -> Components<'_> {
+        Components { graph, places: vec![CLOSED; graph.ends.len()] }
+    }
+
+    /// Calls `meet` with each component of the graph that `states` and the edges between them make up.
+    fn split(&mut self, states: &[u32], meet: &mut dyn FnMut(&mut [u32])) {
+        states.iter().for_each(|&state| self.places[state as usize] = UNSEEN);
+        let (mut open, mut boundaries, mut path) = (Vec::new(), Vec::new(), Vec::new());
+        for &root in states {
+            let mut next = Some(root);
+            loop {
+                match next.and_then(|to| Some((to, *self.places.get(to as usize)?))) {
+                    None | Some((_, CLOSED)) => {}
+                    Some((state, UNSEEN)) => {
+                        self.places[state as usize] = open.len() as u32;
+                        boundaries.push(open.len() as u32);
+                        open.push(state);
+                        path.push((state, self.graph.edges_of(state).iter()));
+                    }
+                    Some((_, place)) => {
+                        boundaries.truncate(boundaries.partition_point(|&it| it <= place));
+                    }
+                }
+                let Some((state, edges)) = path.last_mut() else { break };
+                let place = self.places[*state as usize];
+                next = edges.next().map(|edge| edge.to);
+                if next.is_none() {
+                    path.pop();
+                    if boundaries.pop_if(|boundary| *boundary == place).is_some() {
+                        let component = &mut open[place as usize..];
+                        component.iter().for_each(|&state| self.places[state as usize] = CLOSED);
+                        meet(component);
+                        open.truncate(place as usize);
+                    }
+                }
+            }
+        }
+    }
+}

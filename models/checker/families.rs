@@ -1,0 +1,221 @@
+//! Generated scenarios, for the mistake that no written scenario was made for.
+//!
+//! A *family* draws scenarios from a seed: more nodes, keys, operations and faults than a whole search can take. Each
+//! expects the properties that its settings guarantee (`guarantees.rs`). Seeded random runs try them (`runs.rs`). So a family
+//! can refute a property, and never shows that one holds.
+//!
+//! The families aim at the branches of the core that the written scenarios do not reach (`reports/coverage-of-the-core.md`).
+
+mod guarantees;
+mod runs;
+
+pub use runs::{Sample, sample};
+
+use crate::scenario::{Fault, Scenario};
+use crate::seal::fingerprint;
+
+/// The scenarios of each family that `dynamo check` tries.
+pub const SCENARIOS: u64 = 200;
+
+/// A kind of scenario. Each list holds choices that are equally likely.
+pub struct Family {
+    pub name: &'static str,
+    /// Lines of `[cluster]`, without N, R and W.
+    settings: &'static [&'static str],
+    /// Most of its faults are of these kinds.
+    faults: &'static [Fault],
+    /// A line of `[faults]`.
+    disks: &'static [&'static str],
+    operations: &'static [&'static str],
+    keys: &'static [usize],
+    /// The orders of an operator. `J` is a node that is no founder, `M` a founder.
+    orders: &'static [&'static str],
+    /// Whether every step is taken, also those that change nothing (`world/idle.rs`).
+    is_unreduced: bool,
+}
+
+const NETWORK: &[Fault] = &[
+    Fault::Crash,
+    Fault::Crash,
+    Fault::Drop,
+    Fault::Drop,
+    Fault::Duplicate,
+    Fault::Timeout,
+    Fault::Timeout,
+    Fault::Partition,
+    Fault::OneWayPartition,
+    Fault::LostAnswer,
+    Fault::RepeatedPut,
+    Fault::FullDisk,
+];
+
+const STRICT: &str = "quorum = 'strict'";
+const SLOPPY: &str = "quorum = 'sloppy'";
+const REAP: &[&str] = &["reap = 'on'", "reap = 'on'\nquorum = 'strict'"];
+const DELETES: &[&str] = &["put", "get", "get,delete", "get,delete", "put,get,delete"];
+
+const PLAIN: Family = Family {
+    name: "quorums",
+    settings: &[STRICT, "quorum = 'strict'\nanti-entropy = 'off'"],
+    faults: NETWORK,
+    disks: &[""],
+    operations: &["get", "get", "put", "get,put", "put-blind", "get,delete"],
+    keys: &[1, 1, 2],
+    orders: &[],
+    is_unreduced: false,
+};
+
+pub const FAMILIES: &[Family] = &[
+    PLAIN,
+    Family {
+        name: "hints",
+        settings: &[SLOPPY, SLOPPY, "anti-entropy = 'off'"],
+        faults: &[Fault::Crash, Fault::Timeout, Fault::Partition, Fault::Drop],
+        ..PLAIN
+    },
+    Family { name: "many-keys", settings: &[STRICT, SLOPPY], keys: &[3, 4, 5], ..PLAIN },
+    Family {
+        name: "lost-disks",
+        settings: &[STRICT, "quorum = 'strict'\nanti-entropy = 'off'", SLOPPY],
+        faults: &[Fault::DiskLoss, Fault::DiskLoss, Fault::Crash, Fault::Duplicate],
+        keys: &[1, 2, 3],
+        ..PLAIN
+    },
+    Family {
+        name: "buffers",
+        settings: &[
+            "durability = 'buffered'",
+            "durability = 'one-durable'",
+            "durability = 'one-durable'\nquorum = 'strict'",
+        ],
+        faults: &[Fault::Crash, Fault::Crash, Fault::Duplicate, Fault::Timeout],
+        ..PLAIN
+    },
+    Family {
+        name: "backups",
+        settings: &[STRICT, STRICT, SLOPPY],
+        faults: &[Fault::Crash, Fault::Crash, Fault::RepeatedPut, Fault::Partition],
+        disks: &["restored-disks = 'on'", "restored-disks = 'unnoticed'"],
+        ..PLAIN
+    },
+    Family { name: "reaping", settings: REAP, operations: DELETES, ..PLAIN },
+    Family {
+        name: "layouts",
+        settings: &[STRICT, SLOPPY, "quorum = 'strict'\nanti-entropy = 'off'", "reap = 'on'"],
+        keys: &[2, 3],
+        orders: &[
+            "join J",
+            "leave M",
+            "replace M J",
+            "join J,leave M",
+            "join J,abort",
+            "join J,down M,up M",
+        ],
+        ..PLAIN
+    },
+    Family {
+        name: "registers",
+        settings: &[
+            "versioning = 'last-writer-wins'",
+            "versioning = 'last-writer-wins'\nquorum = 'strict'",
+            "versioning = 'last-writer-wins'\nreap = 'on'",
+        ],
+        ..PLAIN
+    },
+    Family {
+        name: "late-messages",
+        settings: &[STRICT, SLOPPY, "reap = 'on'"],
+        faults: &[Fault::Timeout, Fault::Duplicate, Fault::DiskLoss, Fault::Crash],
+        is_unreduced: true,
+        ..PLAIN
+    },
+];
+
+/// Seeded choices that are the same on every machine.
+struct Dice(u64);
+
+impl Dice {
+    fn below(&mut self, bound: usize) -> usize {
+        self.0 = fingerprint(&self.0);
+        (self.0 % bound as u64) as usize
+    }
+
+    fn one_of<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
+    }
+}
+
+impl Family {
+    /// The scenario with this number.
+    pub fn scenario(&self, seed: u64) -> Scenario {
+        let dice = &mut Dice(fingerprint(&(self.name, seed)));
+        let (n, r, w) = dice.one_of(&[
+            (3, 2, 2),
+            (3, 2, 2),
+            (3, 2, 2),
+            (2, 1, 2),
+            (2, 1, 2),
+            (2, 2, 1),
+            (2, 2, 2),
+            (3, 1, 3),
+            (3, 3, 1),
+            (2, 1, 1),
+            (1, 1, 1),
+        ]);
+        let nodes = n + if self.orders.is_empty() { dice.below(3) } else { 2 };
+        let text = format!(
+            "format = 1\ntitle = 'Generated: {} {seed}'\nbatches = '{}'\n\
+             [cluster]\nnodes = {}\nn = {n}\nr = {r}\nw = {w}\nread-repair = '{}'\n{}\n{}\n{}{}[faults]\n{}{}",
+            self.name,
+            dice.one_of(&["shipped", "small"]),
+            nodes.max(2),
+            dice.one_of(&["async", "blocking", "off"]),
+            dice.one_of(&["partitions = 5", "partitions = 8", "strategy = 1\ntokens = 2"]),
+            dice.one_of(self.settings),
+            self.clients(dice),
+            self.membership(dice, nodes),
+            self.budgets(dice),
+            dice.one_of(self.disks),
+        );
+        match Scenario::parse(&text, self.name) {
+            Ok(scenario) => guarantees::expecting(scenario),
+            Err(error) => unreachable!("a family writes valid scenarios: {error}\n{text}"),
+        }
+    }
+
+    fn clients(&self, dice: &mut Dice) -> String {
+        let keys = &["a", "b", "c", "d", "e"][..dice.one_of(self.keys)];
+        let clients = 1 + dice.below(3);
+        let script = |_| {
+            let (mut steps, length) = (Vec::new(), 3 + dice.below(4));
+            while steps.len() < length {
+                let (key, operations) = (dice.one_of(keys), dice.one_of(self.operations));
+                steps.extend(operations.split(',').map(|operation| format!("{operation} {key}")));
+            }
+            format!("[[client]]\nsteps = {steps:?}\n")
+        };
+        (0..clients).map(script).collect()
+    }
+
+    fn membership(&self, dice: &mut Dice, nodes: usize) -> String {
+        if self.orders.is_empty() {
+            return String::new();
+        }
+        let founders = nodes - 1;
+        let member = dice.below(founders);
+        let contact = (member + 1) % founders;
+        let orders = dice.one_of(self.orders).replace('J', &founders.to_string());
+        let orders = orders.replace('M', &member.to_string());
+        let orders = Vec::from_iter(orders.split(',').map(|order| format!("{order}@{contact}")));
+        format!("[membership]\nfounders = {founders}\noperators = [{orders:?}]\n")
+    }
+
+    fn budgets(&self, dice: &mut Dice) -> String {
+        let mut faults = Vec::from_iter((0..1 + dice.below(4)).map(|_| dice.one_of(self.faults)));
+        faults.extend((0..dice.below(3)).map(|_| dice.one_of(NETWORK)));
+        let line = |fault: &Fault| {
+            format!("{} = {}\n", fault.budget(), faults.iter().filter(|it| *it == fault).count())
+        };
+        Fault::ALL.iter().map(line).collect()
+    }
+}

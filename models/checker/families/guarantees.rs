@@ -1,0 +1,53 @@
+//! The properties that the settings of a generated scenario guarantee under its faults. No rule reads the core.
+
+use crate::scenario::{
+    Durability, Expectation, Fault, Property, Quorum, ReadRepair, Scenario, Versioning,
+};
+
+/// The scenario with these properties expected to hold, and with the largest `f` that they allow.
+pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
+    let (cluster, faults) = (scenario.cluster, scenario.faults);
+    let is_dotted = cluster.versioning == Versioning::Dotted;
+    let is_durable = cluster.durability == Durability::Durable && !faults.restored_disks;
+    // The faults that can take an acknowledged copy from a disk.
+    let losses = faults[Fault::DiskLoss] + if is_durable { 0 } else { faults[Fault::Crash] };
+    let has_durable_copy = cluster.durability == Durability::OneDurable
+        && cluster.w == cluster.n
+        && faults[Fault::DiskLoss] == 0;
+    let keeps_writes = is_dotted && (losses < cluster.w || has_durable_copy);
+    // A node that is declared down is not fetched from, and a buffer is lost without a refill.
+    let knows_its_losses = !scenario.declares_down()
+        && (cluster.durability == Durability::Durable || losses == 0)
+        && !(faults.unnoticed && losses > 0);
+    let is_strict = cluster.quorum == Quorum::Strict;
+    let overlaps =
+        is_strict && cluster.r + cluster.w > cluster.n && knows_its_losses && losses < cluster.w;
+    let misses_nothing = faults.budgets.iter().all(|(fault, _)| {
+        matches!(fault, Fault::Duplicate | Fault::Timeout | Fault::LostAnswer | Fault::RepeatedPut)
+    });
+    let is_fixed = scenario.membership.is_none();
+    let reachable = if is_strict { cluster.n } else { cluster.nodes };
+    let spare_nodes = reachable - cluster.r.max(cluster.w);
+    scenario.f = cluster.w.saturating_sub(losses + 1);
+    let is_available =
+        is_fixed && losses == 0 && faults[Fault::FullDisk] == 0 && scenario.f <= spare_nodes;
+    let holds = |property: &Property| match property {
+        Property::OnlyMerges | Property::NoFalseFailure => true,
+        Property::UniqueDots | Property::NoFalseConcurrency | Property::BoundedSiblings => {
+            is_dotted
+        }
+        Property::NoLostWrite => keeps_writes,
+        Property::DurableF => is_dotted && scenario.f > 0 && is_fixed,
+        Property::NoResurrection => is_dotted && losses == 0,
+        Property::ReadYourWrites | Property::Regular => is_dotted && overlaps,
+        Property::MonotonicReads => {
+            is_dotted && overlaps && losses == 0 && cluster.read_repair == ReadRepair::Blocking
+        }
+        Property::Converges => cluster.anti_entropy || (misses_nothing && is_strict && is_fixed),
+        Property::AvailableWrites | Property::AvailableReads => is_available,
+        Property::Linearizable | Property::CanConverge => false,
+    };
+    let held = Vec::from_iter(Property::ALL.iter().copied().filter(holds));
+    scenario.expect = held.into_iter().map(|it| (it, Some(Expectation::Holds))).collect();
+    scenario
+}

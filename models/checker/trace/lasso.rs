@@ -1,0 +1,64 @@
+//! The shape of a counterexample of `converges`, and its words.
+
+use super::Trace;
+use crate::explore::{fair_run, stem};
+use crate::scenario::Property;
+use serde::{Deserialize, Serialize};
+
+/// A run that never ends in agreement: a stem, then a cycle that repeats for ever.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Lasso {
+    /// The number of steps before the cycle.
+    pub stem: usize,
+    /// The number of steps of the cycle. 0 if the run stays in its last state, because nothing has to happen there.
+    pub cycle: usize,
+}
+
+impl Trace {
+    /// The lasso, if the trace is one.
+    pub fn lasso(&self) -> Option<Lasso> {
+        self.property.filter(|property| *property == Property::Converges)?;
+        let states = Vec::from_iter((0..=self.steps.len()).map(|step| self.before(step)));
+        let actions = Vec::from_iter(self.steps.iter().map(|step| &step.action));
+        let stem = stem(&self.model, &states, &actions)?;
+        Some(Lasso { stem, cycle: self.steps.len() - stem })
+    }
+
+    /// The step, from 0, with which the cycle begins, and the words that stand before it.
+    pub fn cycle_mark(&self) -> Option<(usize, String)> {
+        let lasso = self.lasso().filter(|lasso| lasso.cycle > 0)?;
+        Some((lasso.stem, format!("cycle: {} for ever", lasso.repeats())))
+    }
+
+    /// Why `converges` is false at the end of the trace; `None` if it is not known to be.
+    pub(super) fn never_settles(&self) -> Option<String> {
+        let apart = |states: &[usize]| {
+            let all = states.iter().filter_map(|&step| self.model.disagreement(self.before(step)));
+            all.min().map(|why| why.words())
+        };
+        Some(match self.lasso() {
+            Some(Lasso { stem, cycle: 0 }) => {
+                format!("nothing has to happen any more, and {}", apart(&[stem])?)
+            }
+            Some(lasso) => format!(
+                "{} for ever; every message arrives and every timer fires, but again and again {}",
+                lasso.repeats(),
+                apart(&Vec::from_iter(lasso.stem..self.steps.len()))?
+            ),
+            None => {
+                fair_run(&self.model, self.last())?;
+                "a fair run without further faults follows, and does not end in agreement".into()
+            }
+        })
+    }
+}
+
+impl Lasso {
+    fn repeats(self) -> String {
+        match self.cycle {
+            1 => format!("step {} repeats", self.stem + 1),
+            _ => format!("steps {} to {} repeat", self.stem + 1, self.stem + self.cycle),
+        }
+    }
+}

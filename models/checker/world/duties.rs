@@ -1,0 +1,90 @@
+//! The fairness that `converges` assumes: which actions must happen once faults have stopped.
+//!
+//! | duty | in the model |
+//! |---|---|
+//! | every fault ends | nodes restart, partitions heal, full disks get room |
+//! | clients and operators finish | calls, orders and giving up; without anti-entropy also the final read |
+//! | messages arrive | a message does not stay in flight for ever |
+//! | timers that stay set fire | also those that the model holds back for a while, or leaves out where they change nothing |
+//! | timeouts stop | a premature timeout is a fault, and a reaper does not give up its round again and again before the answers |
+
+use super::faults::is_held_back;
+use super::state::{Envelope, Host};
+use super::{Action, ClusterModel};
+use crate::explore::Duty;
+use crate::seal::fingerprint;
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::{Message, SameLayout};
+
+impl ClusterModel {
+    /// The fairness that `converges` assumes, as a sentence.
+    pub(crate) fn fairness(&self) -> String {
+        let read = match self.owes_final_read() {
+            true => ", and the final read is made (without anti-entropy, its repair counts)",
+            false => "",
+        };
+        format!("faults end, scripts finish, messages arrive, timers that stay set fire{read}")
+    }
+
+    fn owes_final_read(&self) -> bool {
+        !self.scenario().cluster.anti_entropy && self.setup().is_empty()
+    }
+
+    pub(super) fn duty_of<'a>(
+        &self,
+        action: &Action,
+        mut network: impl Iterator<Item = &'a Envelope>,
+    ) -> Option<Duty> {
+        match action {
+            _ if action.is_fault() => None,
+            Action::Deliver(envelope) | Action::Lose(envelope) => Some(of_message(envelope)),
+            Action::Fire { node, timer: Timer::Reap, .. }
+                if network.any(|envelope| is_of_round(envelope, *node)) =>
+            {
+                None
+            }
+            Action::Fire { node, timer, .. } => Some(of_timer(*node, *timer)),
+            Action::Flush(_) => None,
+            Action::FinalRead { .. } => self.owes_final_read().then_some(Duty::Once),
+            _ => Some(Duty::Once),
+        }
+    }
+}
+
+/// The timers that are set, and that wait for messages in flight.
+pub(super) fn held_back<'a>(
+    hosts: impl Iterator<Item = &'a Host>,
+    network: impl Iterator<Item = &'a Envelope> + Clone,
+) -> Vec<Duty> {
+    let mut duties = Vec::new();
+    for (node, host) in (0..).map(NodeId).zip(hosts) {
+        let waits = |timer: &&Timer| {
+            network.clone().any(|envelope| {
+                is_held_back(node, **timer, envelope)
+                    || (**timer == Timer::Reap && is_of_round(envelope, node))
+            })
+        };
+        duties.extend(host.timers.iter().filter(waits).map(|timer| of_timer(node, *timer)));
+    }
+    duties
+}
+
+/// The marks that a message gets on its way do not make it another duty.
+pub(super) fn of_message(envelope: &Envelope) -> Duty {
+    let Envelope { from, to, view, message, .. } = envelope;
+    Duty::Recurring(fingerprint(&(from, to, view, message)))
+}
+
+fn of_timer(node: NodeId, timer: Timer) -> Duty {
+    Duty::Recurring(fingerprint(&(node, timer)))
+}
+
+/// Whether a message is a question of this reaper, or an answer to one.
+fn is_of_round(envelope: &Envelope, reaper: NodeId) -> bool {
+    match envelope.message {
+        Message::SameLayout(SameLayout::ReapAsk { .. }) => envelope.from == reaper,
+        Message::SameLayout(SameLayout::ReapYes { .. }) => envelope.to == reaper,
+        _ => false,
+    }
+}

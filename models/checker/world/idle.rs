@@ -1,0 +1,196 @@
+//! Leaves out timers and messages that change nothing. Each rule names candidates, and then runs them on the core: a step
+//! that changes its node, answers a client or causes further work is never left out.
+//!
+//! Two things are assumed. A message that changes nothing now does nothing new if it arrives later. And a node that lets a
+//! timer lapse sets it again when there is work. The generated scenarios (`models/checker/families.rs`) and
+//! `--reductions off` run without these rules, and so check both on the core.
+
+use super::ClusterModel;
+use super::memo::{Event, Handled};
+use super::network::{compares_trees, is_gossip};
+use super::state::{Envelope, Host, State};
+use crate::scenario::Fault;
+use crate::seal::Sealed;
+use dynamo_protocol::door::{Effect, Timer};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::{Message, SameLayout};
+use dynamo_protocol::policy::Wrong;
+use std::sync::Arc;
+
+/// The most messages that may follow one another between two nodes that they do not change.
+const LONGEST_CHAT: u8 = 3;
+
+impl ClusterModel {
+    /// Leaves nothing out: idle exchanges run, and messages that can have no effect any more stay in the network until they
+    /// arrive or are lost. Verdicts are the same. But the final read waits for an empty network, so it comes later.
+    #[must_use]
+    pub fn with_the_dead(mut self) -> ClusterModel {
+        self.keeps_the_dead = true;
+        self
+    }
+
+    /// Buries every candidate of [`Self::is_dead`] without running it, as earlier versions did. Only for their trace files.
+    #[must_use]
+    pub(crate) fn burying_unseen(mut self) -> ClusterModel {
+        self.buries_unseen = true;
+        self
+    }
+
+    pub(super) fn buries(&self) -> bool {
+        !self.keeps_the_dead && !self.may_begin_again()
+    }
+
+    /// Whether a finished put may be coordinated again by the same node. This takes a repeated message, and a
+    /// policy of the museum under which a node with an empty disk does not refuse old sessions.
+    fn may_begin_again(&self) -> bool {
+        let policy = self.config().policy();
+        self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
+            && (policy.has(Wrong::EmptyDiskFoundsCluster) || policy.has(Wrong::EmptyDiskIgnored))
+    }
+
+    /// Removes the dead messages, so that states which differ only in them become one.
+    pub(super) fn bury_the_dead(&self, state: &mut State) {
+        if self.buries() {
+            let mut network = std::mem::take(&mut state.network);
+            network.retain(|envelope| !self.is_dead(state, envelope));
+            state.network = network;
+        }
+    }
+
+    /// Whether a message can have no effect any more. The candidates:
+    ///
+    /// - answers to a finished request, and reads whose answer would be one. A finished request stays finished: a client
+    ///   sends a get only once, and a repeated put is recognised by its session, or refused by a node whose disk may have
+    ///   lost the session;
+    /// - comparisons of Merkle trees. If the trees differ later, the next exchange finds it;
+    /// - messages whose view makes them useless ([`ClusterModel::view_matters`]).
+    pub(super) fn is_dead(&self, state: &State, envelope: &Sealed<Envelope>) -> bool {
+        let is_outdated = || self.has_view(envelope) && !self.view_matters(state, envelope);
+        (is_of_finished_request(state, envelope) && self.is_only_answered(state, envelope))
+            || (compares_trees(&envelope.message) && self.is_idle(state, envelope, 0))
+            || (is_outdated() && self.is_idle(state, envelope, LONGEST_CHAT))
+            || (self.buries_unseen && (is_of_finished_request(state, envelope) || is_outdated()))
+    }
+
+    /// Whether a change of the layout can make a message useless.
+    pub(super) fn has_view(&self, Envelope { message, .. }: &Envelope) -> bool {
+        self.scenario().membership.is_some() && (message.is_bound() || is_gossip(message))
+    }
+
+    /// Whether the receiver of a message would do nothing but answer its request.
+    pub(super) fn is_only_answered(&self, state: &State, envelope: &Sealed<Envelope>) -> bool {
+        self.sends_only(state, envelope, |sent| {
+            sent.message.is_answer()
+                && (sent.to, sent.message.request()) == (envelope.from, envelope.message.request())
+        })
+    }
+
+    /// Whether a message would change neither node, and cause at most `replies` messages in a row between them.
+    fn is_idle(&self, state: &State, envelope: &Sealed<Envelope>, replies: u8) -> bool {
+        self.sends_only(state, envelope, |sent| {
+            replies > 0 && sent.to == envelope.from && self.is_idle(state, sent, replies - 1)
+        })
+    }
+
+    /// Whether a message would leave its receiver as it is, and cause only messages that are `allowed`. It may end the
+    /// suspicion of its sender, because the timer that retries a suspect can do that at any time.
+    fn sends_only(
+        &self,
+        state: &State,
+        envelope: &Sealed<Envelope>,
+        allowed: impl Fn(&Sealed<Envelope>) -> bool,
+    ) -> bool {
+        let (node, event) = self.deliver(state, envelope.clone());
+        let (host, retry) = (state.host(node), Timer::Retry(envelope.from));
+        let Some(after) = self.handled(host, &event) else { return true };
+        let is_retried = || {
+            let retried = self.fired(host, retry).filter(|_| host.timers.contains(&retry));
+            retried.is_some_and(|retried| retried.host == after.host)
+        };
+        (after.host == *host || is_retried()) && !replies(&after) && after.sent.iter().all(allowed)
+    }
+
+    fn fired(&self, host: &Sealed<Host>, timer: Timer) -> Option<Arc<Handled>> {
+        self.handled(host, &Event::Timer(timer))
+    }
+
+    /// Whether a timer does nothing but send to `peer`. If these messages cannot arrive or have to wait, the timer may as
+    /// well fire later.
+    pub(super) fn only_asks(&self, host: &Sealed<Host>, timer: Timer, peer: NodeId) -> bool {
+        self.fired(host, timer).is_none_or(|after| {
+            self.is_same(host, timer, &after)
+                && !replies(&after)
+                && after.sent.iter().all(|sent| sent.to == peer)
+        })
+    }
+
+    /// Whether a timer has left its node as it was, or has only lapsed.
+    fn is_same(&self, host: &Sealed<Host>, timer: Timer, after: &Handled) -> bool {
+        let has_lapsed = || {
+            let others = host.timers.iter().filter(|other| **other != timer);
+            after.sent.is_empty()
+                && others.eq(&after.host.timers)
+                && after.host.process == host.process
+        };
+        after.host == *host || (!self.keeps_the_dead && has_lapsed())
+    }
+
+    /// Whether a timer of background work has something to do, given what the node and its peer hold.
+    pub(super) fn has_work(&self, state: &State, node: NodeId, timer: Timer) -> bool {
+        match timer {
+            Timer::Exchange(peer) => self.keeps_the_dead || self.finds_something(state, node, peer),
+            Timer::Gossip(peer) => {
+                self.gossip_matters(state, node, peer)
+                    || self.causes(state, node, timer, LONGEST_CHAT)
+            }
+            Timer::Settle => self.settling_matters(state, node),
+            _ => true,
+        }
+    }
+
+    /// Whether an exchange that `node` starts now would change `peer`, or get an answer.
+    pub(super) fn finds_something(&self, state: &State, node: NodeId, peer: NodeId) -> bool {
+        self.causes(state, node, Timer::Exchange(peer), 0)
+    }
+
+    /// Whether a timer sends a message to its peer that is not idle.
+    fn causes(&self, state: &State, node: NodeId, timer: Timer, replies: u8) -> bool {
+        let is_busy = |sent: &Sealed<Envelope>| {
+            peer_of(timer) == Some(sent.to) && !self.is_idle(state, sent, replies)
+        };
+        self.fired(state.host(node), timer).is_some_and(|after| after.sent.iter().any(is_busy))
+    }
+
+    pub(super) fn settling_matters(&self, state: &State, node: NodeId) -> bool {
+        let host = state.host(node);
+        self.fired(host, Timer::Settle).is_some_and(|after| {
+            !self.is_same(host, Timer::Settle, &after) || !after.sent.is_empty() || replies(&after)
+        })
+    }
+}
+
+/// The node that a timer of background work sends to.
+pub(super) fn peer_of(timer: Timer) -> Option<NodeId> {
+    match timer {
+        Timer::Handoff(peer) | Timer::Exchange(peer) | Timer::Gossip(peer) => Some(peer),
+        _ => None,
+    }
+}
+
+/// The coordinator that waits for a read or an answer; `None` for other messages.
+pub(super) fn coordinator_of(envelope: &Envelope) -> Option<NodeId> {
+    match &envelope.message {
+        Message::SameLayout(SameLayout::Read { .. }) => Some(envelope.from),
+        message => message.request().filter(|_| message.is_answer()).map(|_| envelope.to),
+    }
+}
+
+pub(super) fn is_of_finished_request(state: &State, envelope: &Envelope) -> bool {
+    coordinator_of(envelope).zip(envelope.message.request()).is_some_and(|(node, id)| {
+        state.up(node).is_none_or(|coordinator| !coordinator.is_pending(id))
+    })
+}
+
+fn replies(step: &Handled) -> bool {
+    step.effects.0.iter().any(|effect| matches!(effect, Effect::Reply { .. }))
+}

@@ -1,0 +1,52 @@
+//! The generated scenarios. `dynamo check` tries many more, and `mistakes/` measures what they notice.
+
+use dynamo_models::check::Verdict;
+use dynamo_models::families::{FAMILIES, SCENARIOS, sample};
+use dynamo_models::scenario::{Fault, Property, Scenario};
+use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
+use std::collections::BTreeSet;
+
+#[test]
+fn they_are_scenario_files_with_every_fault_and_every_guarantee() {
+    let (mut faults, mut properties) = (BTreeSet::new(), BTreeSet::new());
+    for scenario in FAMILIES.iter().flat_map(|it| (0..SCENARIOS / 4).map(|seed| it.scenario(seed)))
+    {
+        assert_eq!(Scenario::parse(&scenario.to_toml(), "it").as_ref().ok(), Some(&scenario));
+        faults.extend(scenario.faults.budgets.iter().map(|(fault, _)| fault));
+        properties.extend(scenario.expect.iter().map(|(property, _)| *property));
+    }
+    properties.extend([Property::Linearizable, Property::CanConverge]);
+    assert_eq!((faults.len(), properties.len()), (Fault::ALL.len(), Property::ALL.len()));
+}
+
+#[test]
+fn the_same_seed_gives_the_same_runs_and_they_refute_nothing() {
+    for family in FAMILIES {
+        let [one, other] = [7, 7].map(|seed| family.sample(seed));
+        assert!(one.refuted.is_none() && one.steps > 0, "{}", family.name);
+        assert_eq!(one.steps, other.steps);
+    }
+}
+
+/// The canaries: known bugs, in scenarios that were not written for them.
+#[test]
+fn their_runs_find_bugs_of_the_museum() {
+    for (name, decision, choice, property) in [
+        ("quorums", "store", "overwrite", Property::OnlyMerges),
+        ("hints", "hint-index", "in-memory", Property::Converges),
+        ("lost-disks", "while-refilling", "answers", Property::Regular),
+    ] {
+        let family = FAMILIES.iter().find(|family| family.name == name).expect("a family");
+        let refutes = |seed| {
+            let mut scenario = family.scenario(seed);
+            assert!(scenario.cluster.policy.choose(decision, choice));
+            scenario.expect.retain(|(asked, _)| *asked == property);
+            sample(&scenario, seed).refuted
+        };
+        let report = (0..10 * SCENARIOS).find_map(refutes).unwrap_or_else(|| panic!("{decision}"));
+        let Verdict::Refuted(run) = &report.judgements[0].verdict else { panic!("{decision}") };
+        let file = TraceFile::of(&Trace::new(&report.model, Some(property), run));
+        assert_eq!(file.property.as_deref(), Some(property.name()));
+        assert!(replay_on_core(&file).expect("it replays").refutes());
+    }
+}

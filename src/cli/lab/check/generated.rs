@@ -1,0 +1,113 @@
+//! The generated scenarios of `dynamo check`: tries them, and prints what their runs have found.
+
+use super::{CheckArgs, Engine, json};
+use crate::cli::lab::colour::say_findings;
+use crate::cli::lab::columns::paragraph;
+use crate::cli::lab::{is_interrupted, judged, say};
+use dynamo_models::check::{Report, Verdict};
+use dynamo_models::explore::Crew;
+use dynamo_models::families::{FAMILIES, Family, SCENARIOS, Sample};
+use dynamo_models::numbers::grouped;
+use dynamo_models::trace::{Trace, text};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The name by which the command line asks for them alone.
+pub(super) const NAME: &str = "generated";
+
+pub(super) struct Tried {
+    scenarios: u64,
+    runs: u64,
+    steps: u64,
+    /// The first scenario in which a property is refuted, with its name.
+    refuted: Option<(String, Report)>,
+    pub(super) is_whole: bool,
+}
+
+pub(super) fn alone(args: &CheckArgs) -> anyhow::Result<ExitCode> {
+    let tried = tried(args);
+    match args.json {
+        true => say(tried.json(args))?,
+        false => say_findings(&(tried.surprise().unwrap_or_default() + &tried.sentence() + "\n"))?,
+    }
+    Ok(judged(tried.is_refuted(), tried.is_whole))
+}
+
+/// Tries them if the command checks the whole suite in the usual way.
+pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>> {
+    let is_suite = args.paths.is_empty() && args.question.scenario()?.is_none();
+    let is_whole = args.shard.is_none() && args.max_states.is_none() && args.timeout.is_none();
+    let is_usual = args.engine == Engine::Dynamo && !args.large.is_asked();
+    let tried = (is_suite && is_whole && is_usual && !is_interrupted()).then(|| tried(args));
+    if let Some(tried) = tried.as_ref().filter(|_| args.json) {
+        say(tried.json(args))?;
+    }
+    Ok(tried)
+}
+
+/// Tries the scenarios of all families in turn, up to the first refuted property.
+fn tried(args: &CheckArgs) -> Tried {
+    let first = args.seed.unwrap_or(0).wrapping_mul(SCENARIOS);
+    let seeds = (0..SCENARIOS).map(|number| first.wrapping_add(number));
+    let all = seeds.flat_map(|seed| FAMILIES.iter().map(move |family| (family, seed)));
+    let (all, last) = (Vec::from_iter((0..).zip(all)), AtomicU64::new(u64::MAX));
+    let sample = |(place, (family, seed)): (u64, (&Family, u64))| {
+        let is_due = place < last.load(Ordering::Relaxed) && !is_interrupted();
+        let sample = is_due.then(|| family.sample(seed))?;
+        last.fetch_min(if sample.refuted.is_some() { place } else { u64::MAX }, Ordering::Relaxed);
+        Some((format!("{NAME}-{}-{seed}", family.name), sample))
+    };
+    let mut tried = Tried { scenarios: 0, runs: 0, steps: 0, refuted: None, is_whole: true };
+    for sample in Crew::new(args.threads).share(all, sample) {
+        let Some((name, Sample { runs, steps, refuted })) = sample else {
+            return Tried { is_whole: false, ..tried };
+        };
+        tried.scenarios += 1;
+        tried.runs += runs;
+        tried.steps += steps;
+        if let Some(report) = refuted {
+            return Tried { refuted: Some((name, report)), ..tried };
+        }
+    }
+    tried
+}
+
+impl Tried {
+    pub(super) fn is_refuted(&self) -> bool {
+        self.refuted.is_some()
+    }
+
+    /// The object of the scenario with a refuted property, if there is one.
+    fn json(&self, args: &CheckArgs) -> String {
+        let line = |(name, report): &(String, Report)| json::of(name, report, args.engine);
+        self.refuted.iter().map(|refuted| format!("{}\n", line(refuted))).collect()
+    }
+
+    /// The counterexample with its scenario, if there is one. It stands before all other output.
+    pub(super) fn surprise(&self) -> Option<String> {
+        let (name, report) = self.refuted.as_ref()?;
+        let judgement = report.judgements.first()?;
+        let Verdict::Refuted(actions) = &judgement.verdict else { return None };
+        let trace = Trace::new(&report.model, Some(judgement.property), actions);
+        Some(format!(
+            "NOT AS EXPECTED in {name}: {} is refuted, although the settings guarantee it.\n\n{}\nThe scenario:\n\n{}",
+            judgement.property,
+            text::text(&trace),
+            report.model.scenario().to_bare_toml()
+        ))
+    }
+
+    pub(super) fn sentence(&self) -> String {
+        let result = match (self.is_refuted(), self.is_whole) {
+            (true, _) => "the last one refutes a promise",
+            (false, true) => "none refutes a promise that its settings guarantee",
+            (false, false) => "then came an interruption",
+        };
+        let [scenarios, runs, steps] = [self.scenarios, self.runs, self.steps].map(grouped);
+        let text = format!(
+            "{scenarios} larger scenarios were generated and tried in {runs} random runs of {steps} steps; {result}. \
+             That is a sample and no verdict; --seed draws another."
+        );
+        paragraph("", &text)
+    }
+}
