@@ -331,16 +331,6 @@ impl Report {
         }
     }
 
-    /// The report on a run that refutes one property.
-    pub(crate) fn of_run(model: &ClusterModel, property: Property, run: Vec<Action>) -> Report {
-        let refuted = vec![(property, shorten::shortened(model, property, run, &|| true))];
-        let stopped = Some(Stopped::AllRefuted);
-        let exploration = Exploration { refuted, stopped, ..Exploration::empty() };
-        let methods = vec![(property, Method::Narrowed)];
-        let decision = Decision { exploration, methods, no_abstraction: None };
-        Report::of(model, [Some(decision), None], |judged| judged == property)
-    }
-
     /// The search that decided a property; `None` if it is inconclusive.
     pub fn method(&self, property: Property) -> Option<Method> {
         self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)

@@ -4,7 +4,7 @@
 //! expects the properties that its settings guarantee (`guarantees.rs`). Seeded random runs try them (`runs.rs`). So a family
 //! can refute a property, and never shows that one holds.
 //!
-//! The families aim at the branches of the core that the written scenarios do not reach (`reports/coverage-of-the-core.md`).
+//! The families aim at the branches of the core that the written scenarios do not reach (`reports/mutation.md`).
 
 mod guarantees;
 mod runs;
@@ -15,7 +15,7 @@ use crate::scenario::{Fault, Scenario};
 use crate::seal::fingerprint;
 
 /// The scenarios of each family that `dynamo check` tries.
-pub const SCENARIOS: u64 = 200;
+pub const SCENARIOS: u64 = 160;
 
 /// A kind of scenario. Each list holds choices that are equally likely.
 pub struct Family {
@@ -30,8 +30,6 @@ pub struct Family {
     keys: &'static [usize],
     /// The orders of an operator. `J` is a node that is no founder, `M` a founder.
     orders: &'static [&'static str],
-    /// Whether every step is taken, also those that change nothing (`world/idle.rs`).
-    is_unreduced: bool,
 }
 
 const NETWORK: &[Fault] = &[
@@ -62,7 +60,6 @@ const PLAIN: Family = Family {
     operations: &["get", "get", "put", "get,put", "put-blind", "get,delete"],
     keys: &[1, 1, 2],
     orders: &[],
-    is_unreduced: false,
 };
 
 pub const FAMILIES: &[Family] = &[
@@ -89,6 +86,7 @@ pub const FAMILIES: &[Family] = &[
             "durability = 'one-durable'\nquorum = 'strict'",
         ],
         faults: &[Fault::Crash, Fault::Crash, Fault::Duplicate, Fault::Timeout],
+        keys: &[1, 2, 3],
         ..PLAIN
     },
     Family {
@@ -114,19 +112,37 @@ pub const FAMILIES: &[Family] = &[
         ..PLAIN
     },
     Family {
+        name: "reaping-and-disks",
+        settings: &[
+            "reap = 'on'\ndurability = 'buffered'",
+            "reap = 'on'",
+            "reap = 'on'\nquorum = 'strict'",
+        ],
+        faults: &[Fault::Crash, Fault::DiskLoss, Fault::Timeout],
+        operations: DELETES,
+        ..PLAIN
+    },
+    Family {
+        name: "layouts-and-disks",
+        settings: &[
+            STRICT,
+            STRICT,
+            "durability = 'buffered'",
+            "durability = 'one-durable'\nquorum = 'strict'",
+        ],
+        faults: &[Fault::Crash, Fault::Crash, Fault::DiskLoss],
+        disks: &["", "", "restored-disks = 'unnoticed'"],
+        keys: &[2, 3],
+        orders: &["join J", "leave M", "replace M J", "join J,down M,leave M"],
+        ..PLAIN
+    },
+    Family {
         name: "registers",
         settings: &[
             "versioning = 'last-writer-wins'",
             "versioning = 'last-writer-wins'\nquorum = 'strict'",
             "versioning = 'last-writer-wins'\nreap = 'on'",
         ],
-        ..PLAIN
-    },
-    Family {
-        name: "late-messages",
-        settings: &[STRICT, SLOPPY, "reap = 'on'"],
-        faults: &[Fault::Timeout, Fault::Duplicate, Fault::DiskLoss, Fault::Crash],
-        is_unreduced: true,
         ..PLAIN
     },
 ];

@@ -71,7 +71,7 @@ pub const MAX_STAGED: usize = 256;
 /// could use up all version numbers, and the cluster could never change again (bug F5).
 pub const MAX_LAYOUT_LEAD: u64 = 1 << 20;
 
-/// Tombstones that a node watches for other reapers at the same time.
+/// Tombstones that a node watches for other reapers at the same time, and removed ones that it remembers.
 pub const MAX_WATCHED: usize = 4096;
 
 /// How often a member may be declared down, and up again, during one change. A forged message could otherwise

@@ -55,7 +55,7 @@ impl Report {
 
     /// Adds the report on another placement, which was asked only what holds so far.
     fn add(&mut self, other: Report) {
-        for Judgement { property, verdict, .. } in &other.judgements {
+        for judgement @ Judgement { property, verdict, .. } in &other.judgements {
             let method = other.method(*property);
             if *verdict != Verdict::Holds || method == Some(Method::Abstraction) {
                 self.methods.retain(|(decided, _)| decided != property);
@@ -63,6 +63,10 @@ impl Report {
             }
             if let Verdict::Refuted(_) = verdict {
                 self.placed.refuting.push((*property, other.model.clone()));
+            }
+            // The broken premise of `premise.rs` may show only here.
+            if self.judgements.iter().all(|it| it.property != *property) {
+                self.judgements.push(judgement.clone());
             }
             let mine = self.judgements.iter_mut().filter(|it| it.property == *property);
             mine.for_each(|it| it.verdict = verdict.clone());

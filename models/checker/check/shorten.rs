@@ -1,9 +1,22 @@
 //! Shortens a counterexample that no breadth-first search of the whole model has found.
 
+use super::{Decision, Method, Report};
 use crate::clock::Instant;
-use crate::explore::{Known, Limits, cut_off_within, fair_run, stem};
+use crate::explore::{Exploration, Known, Limits, Stopped, cut_off_within, fair_run, stem};
 use crate::scenario::Property;
 use crate::world::{Action, ClusterModel, MOST_STATES_AHEAD, State};
+
+impl Report {
+    /// The report on a run that refutes one property.
+    pub(crate) fn of_run(model: &ClusterModel, property: Property, run: Vec<Action>) -> Report {
+        let refuted = vec![(property, shortened(model, property, run, &|| true))];
+        let stopped = Some(Stopped::AllRefuted);
+        let exploration = Exploration { refuted, stopped, ..Exploration::empty() };
+        let methods = vec![(property, Method::Narrowed)];
+        let decision = Decision { exploration, methods, no_abstraction: None };
+        Report::of(model, [Some(decision), None], |judged| judged == property)
+    }
+}
 
 /// Removes the actions that a counterexample does not need, one at a time. Faults stay. Ends early if
 /// `goes_on` returns false. A counterexample of `converges` then goes on until it is a lasso.

@@ -13,6 +13,7 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let losses = faults[Fault::DiskLoss] + if is_durable { 0 } else { faults[Fault::Crash] };
     let has_durable_copy = cluster.durability == Durability::OneDurable
         && cluster.w == cluster.n
+        && !faults.restored_disks
         && faults[Fault::DiskLoss] == 0;
     let keeps_writes = is_dotted && (losses < cluster.w || has_durable_copy);
     // A node that is declared down is not fetched from, and a buffer is lost without a refill.
@@ -42,6 +43,12 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         Property::ReadYourWrites | Property::Regular => is_dotted && overlaps,
         Property::MonotonicReads => {
             is_dotted && overlaps && losses == 0 && cluster.read_repair == ReadRepair::Blocking
+        }
+        // A lost disk can take an operator's order with it, and leave its joiner waiting.
+        Property::Converges
+            if !is_fixed && (faults[Fault::DiskLoss] > 0 || faults.restored_disks) =>
+        {
+            false
         }
         Property::Converges => cluster.anti_entropy || (misses_nothing && is_strict && is_fixed),
         Property::AvailableWrites | Property::AvailableReads => is_available,

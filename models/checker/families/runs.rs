@@ -26,10 +26,10 @@ pub struct Sample {
 }
 
 impl Family {
-    /// Tries the scenario with this number.
+    /// Tries the scenario with this number. Every fourth also takes the steps that change nothing (`world/idle.rs`).
     pub fn sample(&self, seed: u64) -> Sample {
         let model = model_of(&self.scenario(seed));
-        runs_of(&if self.is_unreduced { model.with_the_dead() } else { model }, seed)
+        runs_of(&if seed % 4 == 3 { model.with_the_dead() } else { model }, seed)
     }
 }
 

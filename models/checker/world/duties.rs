@@ -10,7 +10,7 @@
 
 use super::faults::is_held_back;
 use super::state::{Envelope, Host};
-use super::{Action, ClusterModel};
+use super::{Action, ClusterModel, Kind};
 use crate::explore::Duty;
 use crate::seal::fingerprint;
 use dynamo_protocol::door::Timer;
@@ -46,6 +46,10 @@ impl ClusterModel {
             }
             Action::Fire { node, timer, .. } => Some(of_timer(*node, *timer)),
             Action::Flush(_) => None,
+            // A core that refuses every disk would repeat these two.
+            Action::Recover(_) | Action::Wipe(_) if Kind::Wipe.is_allowed(self.scenario()) => {
+                Some(Duty::Recurring(fingerprint(action)))
+            }
             Action::FinalRead { .. } => self.owes_final_read().then_some(Duty::Once),
             _ => Some(Duty::Once),
         }
@@ -70,10 +74,9 @@ pub(super) fn held_back<'a>(
     duties
 }
 
-/// The marks that a message gets on its way do not make it another duty.
+/// A message that a reaper or a crash has marked is another one than its repetition: each has to arrive.
 pub(super) fn of_message(envelope: &Envelope) -> Duty {
-    let Envelope { from, to, view, message, .. } = envelope;
-    Duty::Recurring(fingerprint(&(from, to, view, message)))
+    Duty::Recurring(fingerprint(envelope))
 }
 
 fn of_timer(node: NodeId, timer: Timer) -> Duty {

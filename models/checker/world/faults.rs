@@ -4,6 +4,7 @@
 use super::ClusterModel;
 use super::action::Action;
 use super::idle::peer_of;
+use super::kind::Kind;
 use super::memo::{Event, Handled};
 use super::network;
 use super::plan::request_id;
@@ -27,7 +28,8 @@ impl ClusterModel {
     pub(super) fn actions_of(&self, state: &State, node: NodeId, actions: &mut Vec<Action>) {
         let (left, host) = (self.faults().left(state.spent), state.host(node));
         if host.up().is_some_and(|node| !node.is_started()) {
-            return actions.push(Action::Wipe(node));
+            return actions
+                .extend(Kind::Wipe.is_allowed(self.scenario()).then_some(Action::Wipe(node)));
         }
         for &timer in &host.timers {
             let premature = self.is_premature(state, node, timer);

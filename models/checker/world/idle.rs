@@ -1,9 +1,9 @@
 //! Leaves out timers and messages that change nothing. Each rule names candidates, and then runs them on the core: a step
 //! that changes its node, answers a client or causes further work is never left out.
 //!
-//! Two things are assumed. A message that changes nothing now does nothing new if it arrives later. And a node that lets a
-//! timer lapse sets it again when there is work. The generated scenarios (`models/checker/families.rs`) and
-//! `--reductions off` run without these rules, and so check both on the core.
+//! Two things are assumed. A message that changes nothing now, or whose receiver is down, does nothing new if it arrives
+//! later. And a node that lets a timer lapse sets it again when there is work. `--reductions off` and every fourth
+//! generated scenario (`families.rs`) keep these messages and fire these timers, and so check both on the core.
 
 use super::ClusterModel;
 use super::memo::{Event, Handled};

@@ -16,7 +16,7 @@
 //! takes a fresh epoch, and not even a late copy of the tombstone can cover it (bug B1).
 //!
 //! The owners do not remove a tombstone at the same moment. An exchange in between would bring it back, and that could
-//! happen after every round, for ever. So an owner remembers the tombstone until the reaper's next batch, and refuses it.
+//! happen after every round, for ever. So an owner remembers the tombstones that it has removed, and refuses them.
 
 use super::base::{Base, Place};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -41,8 +41,8 @@ pub(super) struct Reaper {
     /// Tombstones that this node has said yes to, by the hashes of their objects. Nothing else of their keys
     /// has passed here since.
     watched: BTreeMap<Key, Hash>,
-    /// The tombstones of each reaper's last batch that this owner has removed. Digests leave them out, so that the traces
-    /// of earlier versions replay.
+    /// The tombstones that this owner has removed, of many batches: otherwise two keys could come back in turns,
+    /// for ever. Digests leave them out, so that the traces of earlier versions replay.
     #[serde(skip)]
     pub(super) removed: BTreeMap<Key, Hash>,
 }
@@ -125,7 +125,8 @@ impl Reaping<'_> {
         if round == Round::First {
             // A reaper asks about one batch at a time: it has given up what it asked about before.
             self.reaper.watched.retain(|key, _| self.base.reaper(key) != Some(reaper));
-            self.reaper.removed.retain(|key, _| self.base.reaper(key) != Some(reaper));
+            // The reaper has forgotten that these were removed. Their owners must take them back to say yes.
+            tombstones.iter().for_each(|(key, _)| _ = self.reaper.removed.remove(key));
         }
         tombstones.retain(|(key, hash)| {
             let may = self.base.reaper(key) == Some(reaper)
@@ -157,9 +158,8 @@ impl Reaping<'_> {
             if self.base.owns(key) {
                 self.base.remove(Place::Own, key, Durability::Durable);
                 self.base.note(Note::Reaped);
-                let has_room = self.reaper.removed.len() < limits::MAX_WATCHED;
-                if self.base.config.settings().anti_entropy && has_room {
-                    self.reaper.removed.insert(key.clone(), *hash);
+                if self.base.config.settings().anti_entropy {
+                    self.reaper.remember(key, *hash);
                 }
             }
         }
@@ -180,6 +180,14 @@ impl Reaping<'_> {
 }
 
 impl Reaper {
+    /// At the limit it forgets the others. One of them may then come back and be reaped once more.
+    fn remember(&mut self, key: &Key, hash: Hash) {
+        if self.removed.len() >= limits::MAX_WATCHED {
+            self.removed.clear();
+        }
+        self.removed.insert(key.clone(), hash);
+    }
+
     /// Ends the present question: its round, and the tombstones that every voter has said yes to.
     fn agreed(&mut self, base: &Base) -> Option<(Round, Tombstones)> {
         let Question { round, tombstones } = self.asking.take()?;

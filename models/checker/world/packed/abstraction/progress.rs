@@ -2,7 +2,7 @@
 //! merges, and without faults and new requests a node never returns to an earlier state.
 //!
 //! The second leaves out the steps that store a new hint: a late copy of a put can bring back one that was released. That
-//! happens for ever only if a node sends copies for ever, and then the run to agreement in `judge.rs` does not end.
+//! happens for ever only if a node sends copies for ever. The run to agreement in `judge.rs` shows this for one order of steps.
 
 use super::Abstraction;
 use super::met::Met;
