@@ -7,8 +7,8 @@ mod reconcile;
 
 use crate::check::{CheckError, How, Outcome, Report, Verdict, check};
 use crate::explore::{Limits, Progress};
-use crate::scenario::{Enumerated, Exhibit};
-use crate::trace::Trace;
+use crate::scenario::{Enumerated, Exhibit, Property};
+use crate::trace::{self, Trace};
 use std::sync::LazyLock;
 
 /// The result of trying one rule on small cases, without a cluster.
@@ -66,13 +66,22 @@ pub fn show(
     let how = How::from(limits);
     let broken = check(&exhibit.broken, &how, report)?;
     let safe = check(&exhibit.safe, &how, report)?;
-    let counterexample = match &broken.judgements[0].verdict {
+    let mut counterexample = match &broken.judgements[0].verdict {
         Verdict::Refuted(actions) => {
             let property = exhibit.property;
             Some(Trace::new(&broken.model_of(property), Some(property), actions))
         }
         _ => None,
     };
+    // The lasso with the earliest point of no return shows a bug best. A livelock has no such point.
+    let weaker = Some(Property::CanConverge);
+    if exhibit.property == Property::Converges
+        && counterexample.is_some()
+        && let trace::Found::Trace(run) =
+            trace::counterexample(&exhibit.broken, weaker, limits, report)?
+    {
+        counterexample = Some(run.continued_to_lasso());
+    }
     Ok(Shown { counterexample, broken, safe })
 }
 

@@ -301,7 +301,7 @@ impl Told {
 fn asks(model: &ClusterModel, before: &State, action: &Action) -> Option<(usize, usize)> {
     let plan = model.plan();
     match action {
-        Action::Call { client, .. } => {
+        Action::Call { client, .. } | Action::LoseAnswer { client, .. } => {
             let step = plan.step(*client, before.run.clients[*client].done.into())?;
             Some((*client, plan.key(step)))
         }

@@ -68,15 +68,15 @@ fn counterexamples_are_printed_step_by_step() {
     let all = told(&kept);
     // One counterexample for each minimal set of faults in the table.
     let table = told(&["212-strict-off"]);
-    assert!(table.contains("d:2 c:3 p:3 l:6"), "{table}");
-    for (faults, steps) in [("lost message", 2), ("crash", 3), ("partition", 3), ("lost disk", 6)] {
+    assert!(table.contains("d:4 c:6 p:6 l:9"), "{table}");
+    for (faults, steps) in [("lost message", 4), ("crash", 6), ("partition", 6), ("lost disk", 9)] {
         let heading = format!("212-strict-off with one {faults} breaks converges\n");
         let (_, story) = all.split_once(&heading).unwrap_or_else(|| panic!("{heading}{all}"));
         let end = story.lines().find(|line| line.ends_with("converges is false."));
         assert_eq!(end, Some(format!("After {steps} actions converges is false.").as_str()));
     }
     assert_eq!(told(&kept), all, "what is kept is run again");
-    assert!(all.starts_with("212-strict-off converges: d:2 c:3 p:3 l:6\n\n"), "{all}");
+    assert!(all.starts_with("212-strict-off converges: d:4 c:6 p:6 l:9\n\n"), "{all}");
     let none = told(&["212-strict-off", "--trace", "no-lost-write"]);
     assert_eq!(none, "212-strict-off no-lost-write: holds\n\n");
     // The same run also violates `regular`, but only the requested property is reported.

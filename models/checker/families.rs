@@ -22,6 +22,7 @@ pub struct Family {
     pub name: &'static str,
     /// Lines of `[cluster]`, without N, R and W.
     settings: &'static [&'static str],
+    repairs: &'static [&'static str],
     /// Most of its faults are of these kinds.
     faults: &'static [Fault],
     /// A line of `[faults]`.
@@ -55,6 +56,7 @@ const DELETES: &[&str] = &["put", "get", "get,delete", "get,delete", "put,get,de
 const PLAIN: Family = Family {
     name: "quorums",
     settings: &[STRICT, "quorum = 'strict'\nanti-entropy = 'off'"],
+    repairs: &["async", "blocking", "off"],
     faults: NETWORK,
     disks: &[""],
     operations: &["get", "get", "put", "get,put", "put-blind", "get,delete"],
@@ -68,6 +70,37 @@ pub const FAMILIES: &[Family] = &[
         name: "hints",
         settings: &[SLOPPY, SLOPPY, "anti-entropy = 'off'"],
         faults: &[Fault::Crash, Fault::Timeout, Fault::Partition, Fault::Drop],
+        ..PLAIN
+    },
+    Family {
+        name: "blocking-reads",
+        settings: &["quorum = 'strict'\nanti-entropy = 'off'"],
+        repairs: &["blocking"],
+        operations: &["get", "get", "get", "get", "put"],
+        keys: &[1],
+        ..PLAIN
+    },
+    Family {
+        name: "suspects",
+        settings: &["anti-entropy = 'off'"],
+        faults: &[Fault::Timeout],
+        operations: &["put", "put", "put-blind", "get", "get,put"],
+        keys: &[1],
+        ..PLAIN
+    },
+    Family {
+        name: "repeated-puts",
+        settings: &[STRICT, "quorum = 'strict'\ndurability = 'buffered'", SLOPPY],
+        faults: &[
+            Fault::Duplicate,
+            Fault::Duplicate,
+            Fault::RepeatedPut,
+            Fault::Crash,
+            Fault::Crash,
+            Fault::DiskLoss,
+        ],
+        operations: &["put", "get,put"],
+        keys: &[1],
         ..PLAIN
     },
     Family { name: "many-keys", settings: &[STRICT, SLOPPY], keys: &[3, 4, 5], ..PLAIN },
@@ -92,7 +125,7 @@ pub const FAMILIES: &[Family] = &[
     Family {
         name: "backups",
         settings: &[STRICT, STRICT, SLOPPY],
-        faults: &[Fault::Crash, Fault::Crash, Fault::RepeatedPut, Fault::Partition],
+        faults: &[Fault::Crash, Fault::RepeatedPut, Fault::Duplicate],
         disks: &["restored-disks = 'on'", "restored-disks = 'unnoticed'"],
         ..PLAIN
     },
@@ -109,6 +142,14 @@ pub const FAMILIES: &[Family] = &[
             "join J,abort",
             "join J,down M,up M",
         ],
+        ..PLAIN
+    },
+    Family {
+        name: "layouts-and-hints",
+        settings: &[SLOPPY],
+        faults: &[Fault::Timeout, Fault::Timeout, Fault::Crash],
+        operations: &["put", "put", "get,put"],
+        orders: &["join J", "leave M", "replace M J"],
         ..PLAIN
     },
     Family {
@@ -159,6 +200,17 @@ impl Dice {
     fn one_of<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.below(choices.len())]
     }
+
+    fn weighted<T: Copy>(&mut self, choices: &[T], weight: impl Fn(T) -> usize) -> T {
+        let mut sum = 0;
+        let mut add = |choice: &T| {
+            sum += weight(*choice);
+            sum
+        };
+        let sums = Vec::from_iter(choices.iter().map(&mut add));
+        let drawn = self.below(sum);
+        choices[sums.partition_point(|sum| *sum <= drawn)]
+    }
 }
 
 impl Family {
@@ -185,7 +237,7 @@ impl Family {
             self.name,
             dice.one_of(&["shipped", "small"]),
             nodes.max(2),
-            dice.one_of(&["async", "blocking", "off"]),
+            dice.one_of(self.repairs),
             dice.one_of(&["partitions = 5", "partitions = 8", "strategy = 1\ntokens = 2"]),
             dice.one_of(self.settings),
             self.clients(dice),
@@ -227,8 +279,8 @@ impl Family {
     }
 
     fn budgets(&self, dice: &mut Dice) -> String {
-        let mut faults = Vec::from_iter((0..1 + dice.below(4)).map(|_| dice.one_of(self.faults)));
-        faults.extend((0..dice.below(3)).map(|_| dice.one_of(NETWORK)));
+        let mut faults = Vec::from_iter((0..1 + dice.below(5)).map(|_| dice.one_of(self.faults)));
+        faults.extend((0..dice.one_of(&[0, 0, 1, 2])).map(|_| dice.one_of(NETWORK)));
         let line = |fault: &Fault| {
             format!("{} = {}\n", fault.budget(), faults.iter().filter(|it| *it == fault).count())
         };

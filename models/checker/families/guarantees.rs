@@ -16,16 +16,19 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         && !faults.restored_disks
         && faults[Fault::DiskLoss] == 0;
     let keeps_writes = is_dotted && (losses < cluster.w || has_durable_copy);
+    let has_only = |kinds: &[Fault]| faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault));
+    // A node learns that its disk is old if all its neighbours answer.
+    let is_told = losses == 0
+        || (losses == 1 && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
     // A node that is declared down is not fetched from, and a buffer is lost without a refill.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
-        && !(faults.unnoticed && losses > 0);
+        && (!faults.unnoticed || is_told);
     let is_strict = cluster.quorum == Quorum::Strict;
     let overlaps =
         is_strict && cluster.r + cluster.w > cluster.n && knows_its_losses && losses < cluster.w;
-    let misses_nothing = faults.budgets.iter().all(|(fault, _)| {
-        matches!(fault, Fault::Duplicate | Fault::Timeout | Fault::LostAnswer | Fault::RepeatedPut)
-    });
+    let misses_nothing =
+        has_only(&[Fault::Duplicate, Fault::Timeout, Fault::LostAnswer, Fault::RepeatedPut]);
     let is_fixed = scenario.membership.is_none();
     let reachable = if is_strict { cluster.n } else { cluster.nodes };
     let spare_nodes = reachable - cluster.r.max(cluster.w);
@@ -50,7 +53,7 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         {
             false
         }
-        Property::Converges => cluster.anti_entropy || (misses_nothing && is_strict && is_fixed),
+        Property::Converges => cluster.anti_entropy || (misses_nothing && is_fixed),
         Property::AvailableWrites | Property::AvailableReads => is_available,
         Property::Linearizable | Property::CanConverge => false,
     };

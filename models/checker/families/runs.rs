@@ -2,14 +2,18 @@
 //! the search for `available-*` from there.
 //!
 //! Equal odds for all actions would spend the faults at once and delay nothing for long. So a run has phases, and in each
-//! some nodes, links and kinds of action are slow, as in swarm testing.
+//! some nodes, messages and kinds of action are slow, as in swarm testing. Half of the faults hit the node that has just
+//! acted, because that is where unfinished work is.
 
 use super::{Dice, Family};
 use crate::check::Report;
-use crate::explore::{Known, Limits, Space as _, fair_steps};
+use crate::clock::Instant;
+use crate::explore::{Agreement, Known, Limits, Marks, Space as _, fair_steps};
 use crate::scenario::{Property, Scenario};
-use crate::seal::fingerprint;
-use crate::world::{Action, ClusterModel, Kind, MOST_STATES_AHEAD, State};
+use crate::seal::{fingerprint, mixed};
+use crate::world::{
+    ClusterModel, Kind, MOST_STATES_AHEAD, Packed, PackedAction, PackedState, Violated,
+};
 
 /// The runs of one scenario.
 const RUNS: u64 = 4;
@@ -43,101 +47,112 @@ fn model_of(scenario: &Scenario) -> ClusterModel {
 }
 
 fn runs_of(model: &ClusterModel, seed: u64) -> Sample {
+    let (space, asked) = (model.packed(), Vec::from_iter(model.asked()));
     let mut sample = Sample { runs: 0, steps: 0, refuted: None };
     while sample.runs < RUNS && sample.refuted.is_none() {
-        let mut run = Run { model, state: model.initial(), actions: Vec::new() };
-        let refuted = run.go(&mut Dice(fingerprint(&(seed, sample.runs)))).err();
+        let mut run =
+            Run { space: &space, asked: &asked, state: space.initial(), actions: Vec::new() };
+        let dice = &mut Dice(fingerprint(&(seed, sample.runs)));
+        let mut result = run.wander(dice).and_then(|()| run.settle());
+        if sample.runs == 0 {
+            result = result.and_then(|()| run.look_ahead());
+        }
         sample.runs += 1;
         sample.steps += run.actions.len() as u64;
-        sample.refuted = refuted.map(|property| Report::of_run(model, property, run.actions));
+        let actions = run.actions.into_iter().map(|action| space.unpack_action(action));
+        sample.refuted = result.err().map(|it| Report::of_run(model, it, actions.collect()));
     }
     sample
 }
 
+/// Each part of a run ends with the first property that is false.
 struct Run<'a> {
-    model: &'a ClusterModel,
-    state: State,
-    actions: Vec<Action>,
+    space: &'a Packed,
+    asked: &'a [Property],
+    state: PackedState,
+    actions: Vec<PackedAction>,
 }
 
 impl Run<'_> {
-    /// Ends with the first property that is false.
-    fn go(&mut self, dice: &mut Dice) -> Result<(), Property> {
-        let (faults_in, phases_in) = (dice.one_of(&[6, 15, 40]), dice.one_of(&[8, 25, 80]));
-        let mut phase = dice.0;
-        while self.actions.len() < LONGEST && !self.is_over() {
+    fn wander(&mut self, dice: &mut Dice) -> Result<(), Property> {
+        let (faults_in, phases_in) = (dice.one_of(&[5, 12, 30]), dice.one_of(&[8, 25, 80]));
+        let (run, mut phase, mut has_read) = (dice.0, dice.0, false);
+        while self.actions.len() < LONGEST
+            && !(has_read && self.space.agreement(&self.state) != Agreement::Apart)
+        {
             if dice.below(phases_in) == 0 {
                 phase = dice.0;
             }
             let (faults, others): (Vec<_>, Vec<_>) =
-                self.model.actions(&self.state).into_iter().partition(Action::is_fault);
-            let is_fault = !faults.is_empty() && dice.below(faults_in) == 0;
-            let Some(action) =
-                (if is_fault { fault(faults, dice) } else { step(others, phase, dice) })
-            else {
-                break;
+                self.space.actions(&self.state).into_iter().partition(|it| self.space.is_fault(it));
+            let action = match !faults.is_empty() && dice.below(faults_in) == 0 {
+                true => self.fault(faults, dice),
+                false if others.is_empty() => break,
+                false => dice.weighted(&others, |action| self.speed(action, run, phase)),
             };
+            has_read |= action.kind == Kind::FinalRead;
             self.take(action)?;
         }
-        let (tail, is_lasso) = fair_steps(self.model, &self.state);
-        let stem = self.actions.len();
+        Ok(())
+    }
+
+    /// Each kind of fault is equally likely, however many actions it has.
+    fn fault(&self, mut faults: Vec<PackedAction>, dice: &mut Dice) -> PackedAction {
+        let mut kinds = Vec::from_iter(faults.iter().map(|action| action.kind));
+        kinds.sort();
+        kinds.dedup();
+        let (kind, last) = (dice.one_of(&kinds), self.actions.last().map(|action| action.node));
+        faults.retain(|action| action.kind == kind);
+        let others = faults.len();
+        dice.weighted(&faults, |action| if Some(action.node) == last { others } else { 1 })
+    }
+
+    /// The odds of an action that is no fault.
+    fn speed(&self, action: PackedAction, run: u64, phase: u64) -> usize {
+        let by = |time: u64, name: u64, speeds: [usize; 4]| {
+            speeds[(mixed([time, name]) >> 32) as usize % 4]
+        };
+        let (kind, node) = (action.kind as u64, u64::from(action.node) << 8);
+        match action.kind {
+            Kind::Deliver | Kind::Lose => {
+                let message = self.space.hash_of_message(action);
+                let time = if message.is_multiple_of(2) { run } else { phase };
+                by(phase, node + 0xff, [1, 64, 64, 64]) * by(time, message, [1, 64, 64, 64])
+            }
+            Kind::Call | Kind::FinalRead | Kind::Order => {
+                by(phase, kind, [32, 64, 128, 512]) * by(phase, node + kind, [1, 1, 2, 8])
+            }
+            Kind::Recover | Kind::Heal | Kind::MakeRoom => by(phase, kind, [4, 32, 256, 4096]),
+            Kind::Exchange | Kind::Handoff | Kind::Retry | Kind::Flush => {
+                by(run, kind, [1, 1, 32, 32]) * by(phase, node + kind, [1, 4, 16, 64])
+            }
+            _ => by(phase, node + kind, [16, 256, 1024, 4096]),
+        }
+    }
+
+    fn settle(&mut self) -> Result<(), Property> {
+        let (stem, (tail, is_lasso)) = (self.actions.len(), fair_steps(self.space, &self.state));
         tail.into_iter().try_for_each(|action| self.take(action))?;
-        let asked = Vec::from_iter(self.model.asked());
-        if is_lasso && asked.contains(&Property::Converges) {
+        if is_lasso && self.asked.contains(&Property::Converges) {
             self.actions.truncate(stem);
             return Err(Property::Converges);
         }
+        Ok(())
+    }
+
+    fn look_ahead(&self) -> Result<(), Property> {
         let (mut known, states) = (Known::default(), Some(MOST_STATES_AHEAD as u64));
-        known.keep_to(Limits { states, ..Limits::default() }, crate::clock::Instant::now());
-        let open = if dice.below(4) == 0 { &asked[..] } else { &[] };
-        let ahead = self.model.violated_ahead(&self.state, open, &mut known);
-        asked.into_iter().find(|property| ahead.has(*property)).map_or(Ok(()), Err)
+        known.keep_to(Limits { states, ..Limits::default() }, Instant::now());
+        self.none_of(self.space.violated_ahead(&self.state, self.asked, &mut known))
     }
 
-    /// Whether the clients are done, and the replicas agree.
-    fn is_over(&self) -> bool {
-        let reader = &self.state.run.clients[self.model.plan().clients()];
-        reader.done > 0 && self.model.disagreement(&self.state).is_none()
-    }
-
-    fn take(&mut self, action: Action) -> Result<(), Property> {
-        self.state = self.model.step(&self.state, &action);
+    fn take(&mut self, action: PackedAction) -> Result<(), Property> {
+        self.state = self.space.step(&self.state, &action, &mut Marks::default());
         self.actions.push(action);
-        self.model.asked().find(|property| self.state.violated.has(*property)).map_or(Ok(()), Err)
+        self.none_of(self.space.violated(&self.state))
     }
-}
 
-/// Each kind of fault is equally likely, however many actions it has.
-fn fault(mut faults: Vec<Action>, dice: &mut Dice) -> Option<Action> {
-    let mut kinds = Vec::from_iter(faults.iter().map(Kind::of));
-    kinds.sort();
-    kinds.dedup();
-    let kind = dice.one_of(&kinds);
-    faults.retain(|action| Kind::of(action) == kind);
-    Some(faults.swap_remove(dice.below(faults.len())))
-}
-
-fn step(actions: Vec<Action>, phase: u64, dice: &mut Dice) -> Option<Action> {
-    let speed = |what: &dyn Fn() -> u64, speeds: [usize; 4]| speeds[(what() % 4) as usize];
-    let weight = |action: &Action| {
-        let kind = Kind::of(action);
-        let of_kind = |speeds| speed(&|| fingerprint(&(phase, kind as u8)), speeds);
-        match action {
-            Action::Deliver(sent) | Action::Lose(sent) => {
-                let link = speed(&|| fingerprint(&(phase, sent.from, sent.to)), [1, 32, 32, 32]);
-                link * speed(&|| fingerprint(&(phase, sent)), [1, 16, 16, 16])
-            }
-            Action::Call { .. } | Action::FinalRead { .. } => of_kind([4, 16, 64, 128]),
-            Action::Recover(_) | Action::Heal | Action::MakeRoom(_) => of_kind([1, 4, 16, 256]),
-            _ => of_kind([1, 16, 64, 256]),
-        }
-    };
-    let weights = Vec::from_iter(actions.iter().map(weight));
-    let mut left = dice.below(weights.iter().sum::<usize>().max(1));
-    let is_chosen = |(_, weight): &(Action, usize)| {
-        let (rest, is_it) = left.overflowing_sub(*weight);
-        left = rest;
-        is_it
-    };
-    actions.into_iter().zip(weights).find(is_chosen).map(|(action, _)| action)
+    fn none_of(&self, violated: Violated) -> Result<(), Property> {
+        self.asked.iter().copied().find(|property| violated.has(*property)).map_or(Ok(()), Err)
+    }
 }

@@ -25,6 +25,14 @@ impl Trace {
         Some(Lasso { stem, cycle: self.steps.len() - stem })
     }
 
+    /// This counterexample of `can-converge`, continued by a fair run until it is one of `converges`.
+    #[doc(hidden)]
+    pub fn continued_to_lasso(mut self) -> Trace {
+        (self.property, self.ahead) = (Some(Property::Converges), Default::default());
+        fair_run(&self.model, self.last()).into_iter().flatten().for_each(|it| self.push(it));
+        self
+    }
+
     /// The step, from 0, with which the cycle begins, and the words that stand before it.
     pub fn cycle_mark(&self) -> Option<(usize, String)> {
         let lasso = self.lasso().filter(|lasso| lasso.cycle > 0)?;

@@ -318,7 +318,15 @@ fn a_report_names_what_differs_from_the_defaults_and_what_is_excluded() {
     assert!(plain.header().contains(versions), "{}", plain.header());
     assert_eq!(
         plain.excluded(),
-        ["lost disks", "partitions", "full disks", "repeated puts", "changes of the layout"]
+        [
+            "lost disks",
+            "partitions",
+            "full disks",
+            "repeated puts",
+            "one-way partitions",
+            "lost answers",
+            "changes of the layout"
+        ]
     );
     let skewed = GOOD.replace("[faults]\n", "[faults]\nskewed-clocks = \"on\"\n");
     let stamped = report(&skewed).bounds();

@@ -57,9 +57,9 @@ pub struct PackedState {
 /// An action as a number: that of its message if it has one, otherwise its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PackedAction {
-    kind: Kind,
+    pub(crate) kind: Kind,
     /// The node whose host it can change.
-    node: u8,
+    pub(crate) node: u8,
     number: u32,
 }
 
@@ -113,6 +113,11 @@ impl ClusterModel {
 }
 
 impl Packed {
+    /// The hash of the message of an action that has one. Unlike its number, it is the same in every process.
+    pub(crate) fn hash_of_message(&self, action: PackedAction) -> u64 {
+        self.envelope(action.number).short_hash()
+    }
+
     fn in_flight(&self, state: &PackedState) -> impl Iterator<Item = &Envelope> + Clone {
         state.network.iter().map(|letter| &**self.envelope(letter.number))
     }
