@@ -124,15 +124,17 @@ impl ClusterModel {
         })
     }
 
-    /// Whether a timer has left its node as it was, or has only lapsed.
+    /// Whether a timer has left its node as it was, or has only lapsed. A node that verifies its disk ignores timers
+    /// that do have work, so there a lapse counts.
     fn is_same(&self, host: &Sealed<Host>, timer: Timer, after: &Handled) -> bool {
+        let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {
             let others = host.timers.iter().filter(|other| **other != timer);
             after.sent.is_empty()
                 && others.eq(&after.host.timers)
                 && after.host.process == host.process
         };
-        after.host == *host || (!self.keeps_the_dead && has_lapsed())
+        after.host == *host || (!self.keeps_the_dead && serves && has_lapsed())
     }
 
     /// Whether a timer of background work has something to do, given what the node and its peer hold.
