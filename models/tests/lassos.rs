@@ -8,7 +8,8 @@ use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{
     Found, Lasso, Trace, TraceFile, counterexample, mermaid, replay_on_core, svg, text,
 };
-use dynamo_models::world::Violated;
+use dynamo_models::world::{ClusterModel, Violated};
+use dynamo_protocol::node::Node;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
@@ -208,4 +209,16 @@ fn the_final_read_counts_only_without_anti_entropy() {
     };
     assert!(fairness("converges-no-faults").contains("the final read"));
     assert!(!fairness("commit-crash-send").contains("the final read"));
+}
+
+/// Journals keep a node's memory. An audit from a checkpoint must refuse the same tombstones as the node did.
+#[test]
+fn a_recalled_node_remembers_the_tombstones_that_it_has_removed() {
+    let model = ClusterModel::new(&named("reap-two-keys")).expect("a model");
+    let run = Trace::random(&model, 100, |_| 0);
+    assert_eq!(run.last().run.ghost.reaped.len(), 2);
+    for node in run.steps.iter().flat_map(|step| &step.after.nodes).filter_map(|host| host.up()) {
+        let recalled = Node::recall(model.config().clone(), node.store().clone(), &node.memory());
+        assert_eq!(recalled.as_ref(), Some(node));
+    }
 }

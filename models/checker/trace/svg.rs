@@ -206,7 +206,7 @@ impl<'t> Picture<'t> {
              rx=\"8\" fill=\"none\" stroke=\"#c01c28\" stroke-dasharray=\"6 4\"/>",
             MARGIN / 2.0
         ));
-        self.text("word wrong", MARGIN, top + 4.0, "start", &words);
+        self.text("word wrong", MARGIN, top - 3.0, "start", &words);
     }
 
     /// Draws a rectangle behind each step, so that a page can mark the step.

@@ -171,7 +171,8 @@ impl Reaping<'_> {
         let hash = Hash::of_object(key, object);
         let is_back = self.reaper.removed.get(key) == Some(&hash)
             && self.base.copy(key).is_none()
-            && !self.base.policy().has(Wrong::ReapedTombstoneTaken);
+            && !self.base.policy().has(Wrong::ReapedTombstoneTaken)
+            && !self.base.policy().has(Wrong::ReapedAlone);
         if is_back && self.base.reaper(key) == Some(self.base.id) {
             self.base.send(from, SameLayout::Reap { tombstones: [(key.clone(), hash)].into() });
         }
