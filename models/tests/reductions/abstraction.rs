@@ -94,6 +94,11 @@ fn the_abstraction_misses_no_observation() {
         (sloppy, "put k@0,get k@0", "timeouts=1 duplicates=1"),
         (sloppy, "put k@0", "drops=1 disk-losses=1"),
         (sloppy, "put k@0,get k@1", "full-disks=1"),
+        (
+            "nodes=4 n=3 r=1 w=1 quorum='strict' anti-entropy='off'",
+            "put a@2,put b@0",
+            "one-way-partitions=1",
+        ),
     ] {
         let scenario = world(cluster, scripts, &format!("[faults]\n{}", faults.replace(' ', "\n")));
         assert!(compare(&scenario, usize::MAX) > Some(5), "{cluster}: {scripts}");

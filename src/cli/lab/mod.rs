@@ -31,6 +31,7 @@ use std::process::ExitCode;
 
 /// Verbs that search for runs in which a promise breaks, and those that simulate.
 #[derive(Subcommand)]
+#[allow(clippy::large_enum_variant)] // There is one in a process.
 pub(super) enum Ask {
     Web(web::WebArgs),
     Check(check::CheckArgs),

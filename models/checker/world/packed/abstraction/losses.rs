@@ -5,8 +5,9 @@
 //! earlier one explains the loss.
 //!
 //! The abstraction does not keep when a fault ends. A node that has crashed, lost its disk or had a full one may miss any
-//! message from then on, except the answers to its new requests. After a partition any message that it cuts off may
-//! be lost. Messages may also arrive during that time.
+//! message from then on, except the answers to its new requests. After a partition any message between the two sides may
+//! be lost. Messages may also arrive during that time. A one-way partition counts for both directions, because the loss of
+//! a question stands for that of its answer, too (`answers.rs`).
 
 use super::letters::Role;
 use super::{AbstractState, Abstraction, cached};
@@ -14,8 +15,6 @@ use crate::scenario::Fault;
 use crate::world::Kind;
 use crate::world::packed::cache::{Caches, key};
 use crate::world::packed::parts::Letter;
-use crate::world::state::{ONE_WAY, is_cut_off};
-use dynamo_protocol::ids::NodeId;
 
 /// The messages that faults have made free to lose.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,8 +37,8 @@ impl Lossy {
 
     #[must_use]
     fn with_partition(self, far_side: u8) -> Lossy {
-        let is_cut = |link: &u64| is_cut_off(far_side, NodeId(link / 8), NodeId(link % 8));
-        let links = (0..64).filter(is_cut).fold(0, |links, link| links | 1 << link);
+        let others = |node: u8| if far_side >> node & 1 == 1 { !far_side } else { far_side };
+        let links = u64::from_le_bytes(std::array::from_fn(|node| others(node as u8)));
         Lossy { links: self.links | links, ..self }
     }
 
@@ -119,15 +118,12 @@ impl Abstraction {
         if left[Fault::Crash] > 0 && role != Role::Answer {
             all.push((Fault::Crash, lossy.with_node(letter.to())));
         }
-        let (sets, [from, to]) = (1..1u8 << self.nodes().end, [letter.from(), letter.to()]);
-        let cuts = |far: &u8| is_cut_off(*far, NodeId(from.into()), NodeId(to.into()));
-        if left[Fault::Partition] > 0 {
-            let sides = sets.clone().filter(|far| far & 1 == 0).filter(cuts);
-            all.extend(sides.map(|far| (Fault::Partition, lossy.with_partition(far))));
-        }
-        if left[Fault::OneWayPartition] > 0 {
-            let sides = sets.map(|far| far | ONE_WAY).filter(cuts);
-            all.extend(sides.map(|far| (Fault::OneWayPartition, lossy.with_partition(far))));
+        for fault in
+            [Fault::Partition, Fault::OneWayPartition].into_iter().filter(|it| left[*it] > 0)
+        {
+            let sides = (0..1u8 << self.nodes().end).step_by(2);
+            let cuts = sides.filter(|far| (far >> letter.from() ^ far >> letter.to()) & 1 == 1);
+            all.extend(cuts.map(|far| (fault, lossy.with_partition(far))));
         }
         all
     }
