@@ -1,37 +1,38 @@
-//! Checks a scenario: runs the explorations that it needs, and turns them into verdicts and a report.
+//! Checks a scenario: [`Check`] runs the explorations that it needs, and turns them into a [`Report`].
 //!
 //! There are up to two models (*passes*). `linearizable` needs the order of all operations in the state, so it
 //! has its own; the first pass judges all other properties. `decide.rs` chooses the searches of a pass.
 
+mod builder;
 mod decide;
-mod engine;
+mod findings;
 mod header;
 mod part;
 mod pass;
+mod passes;
 mod placed;
 mod premise;
 pub mod repair;
 mod shorten;
+mod storage;
 
+pub use builder::{Check, Encoding, Engine};
 pub use decide::Method;
 #[doc(hidden)]
 pub use decide::{Decision, Strategy, decide};
+pub use findings::{Finding, Status};
 #[doc(hidden)]
 pub use part::refute_in_part;
 #[doc(hidden)]
 pub use shorten::refutes;
 
 use crate::SOURCES;
-use crate::clock::Instant;
 use crate::explore::{
-    CheckpointError, Coverage, Exploration, Limits, Marks, Progress, Spill, SpillError, Stopped,
-    Team, explore_in_team,
+    CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped, Team,
 };
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
-use crate::trace::model_for;
+use crate::trace::varied_model_for;
 use crate::world::{Action, ClusterModel, Kind, ModelError};
-use engine::Engine;
-use pass::{Pass, STAGES, Stage};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -69,6 +70,8 @@ pub struct Report {
     /// Why the abstraction could not decide a scenario that was large enough to need it.
     pub no_abstraction: Option<String>,
     placed: placed::Placed,
+    /// The results for the properties and goals of a user.
+    own: Vec<Finding>,
 }
 
 #[derive(Clone, Debug)]
@@ -108,6 +111,9 @@ pub enum CheckError {
     /// memory.
     #[error("Stateright does not tell how much memory it takes: limit that of the process")]
     Memory,
+    /// Two settings of a [`Check`] do not go together.
+    #[error("{0}")]
+    Unsupported(&'static str),
 }
 
 /// How a check ended, in the order of precedence of exit codes.
@@ -120,17 +126,16 @@ pub enum Outcome {
     Different,
 }
 
-/// Checks a scenario in memory, by the cheapest searches that decide its properties.
+/// [`Check`] with its defaults.
 pub fn check(
     scenario: &Scenario,
     how: &How,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    check_watched(scenario, how, None, report, &mut |_, _| ())
+    Check::new(scenario).how(how).progress(report).run()
 }
 
-/// Like [`check`]. A search that runs out of memory goes on in a new folder within `overflow`. In a large scenario,
-/// `found` gets each verdict that is known before the end.
+/// [`Check`] with [`Check::overflow`] and [`Check::early_verdicts`].
 pub fn check_watched(
     scenario: &Scenario,
     how: &How,
@@ -138,19 +143,11 @@ pub fn check_watched(
     report: &mut dyn FnMut(&Progress) -> bool,
     found: &mut dyn FnMut(&Judgement, Method),
 ) -> Result<Report, CheckError> {
-    let engine = how.checkpoints.as_deref().map_or(Engine::Memory(overflow), Engine::Kept);
-    placed::in_each(scenario, how, &mut |scenario, how, is_only| {
-        let mut found = |one: &Judgement, method| {
-            if is_only || one.verdict != Verdict::Holds {
-                found(one, method);
-            }
-        };
-        check_in_stages(scenario, how, engine, report, &mut found)
-    })
+    let check = Check::new(scenario).how(how).progress(report).early_verdicts(found);
+    overflow.into_iter().fold(check, Check::overflow).run()
 }
 
-/// Checks a scenario with the visited states in `folder`, and continues what it finds there. With a `team`, this is one of
-/// its workers, and only the whole model is searched. Without, each thread is one.
+/// [`Check`] with [`Check::on_disk`] and [`Check::team`].
 pub fn check_spilled(
     scenario: &Scenario,
     how: &How,
@@ -158,80 +155,18 @@ pub fn check_spilled(
     team: Option<&mut dyn Team>,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    let Some(team) = team else {
-        return placed::in_each(scenario, how, &mut |scenario, how, _| {
-            check_in_stages(scenario, how, Engine::Spilled(folder), report, &mut |_, _| ())
-        });
-    };
-    let pass = |model: &ClusterModel, asked: &[Property], limits| {
-        let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
-        Ok(packed.unpacked(explore_in_team(&packed, asked, limits, &spill, team, report)?))
-    };
-    check_by(scenario, how, |_| true, pass)
+    let check = Check::new(scenario).how(how).on_disk(folder).progress(report);
+    team.into_iter().fold(check, |check, team| check.team(team)).run()
 }
 
-/// Runs each stage for both passes before the next stage, so that a long search does not use up the time of a short one.
-fn check_in_stages(
-    scenario: &Scenario,
-    how: &How,
-    engine: Engine<'_>,
-    report: &mut dyn FnMut(&Progress) -> bool,
-    found: &mut dyn FnMut(&Judgement, Method),
-) -> Result<Report, CheckError> {
-    let (began, models) = (Instant::now(), models(scenario, how)?);
-    let asked = models.each_ref().map(|model| Vec::from_iter(model.asked()));
-    let strategy = Strategy::of(scenario, how.limits);
-    let mut passes = [0, 1].map(|pass| {
-        let (model, asked) = (&models[pass], &asked[pass]);
-        (!asked.is_empty()).then(|| Pass::new(model, asked, strategy, engine, began))
-    });
-    let stages = if how.reductions.is_on() { STAGES } else { &[Stage::Last] };
-    let report_of = |passes: &[Option<Pass<'_>>; 2]| {
-        Report::of(&models[0], passes.each_ref().map(|it| it.as_ref().map(Pass::decision)), |_| {
-            true
-        })
-    };
-    let is_open = |pass: &Option<Pass<'_>>| pass.as_ref().is_some_and(|pass| !pass.is_done());
-    let mut told = Vec::new();
-    for (&stage, pass) in stages.iter().flat_map(|stage| [(stage, 0), (stage, 1)]) {
-        if stage != stages[0] && is_open(&passes[pass]) {
-            let so_far = report_of(&passes);
-            for &(property, method) in so_far.methods.iter().filter(|it| !told.contains(*it)) {
-                so_far
-                    .judgements
-                    .iter()
-                    .filter(|it| it.property == property)
-                    .for_each(|it| found(it, method));
-            }
-            told = so_far.methods;
-        }
-        // The pass with history mostly ends early, and must not wait for the whole time of the main pass.
-        if (stage, pass) == (Stage::Last, 0) && is_open(&passes[0]) {
-            passes[1].iter_mut().try_for_each(|history| history.run(Stage::Half, report))?;
-        }
-        passes[pass].iter_mut().try_for_each(|pass| pass.run(stage, report))?;
-    }
-    Ok(report_of(&passes).with_premise(how.limits, report))
-}
-
-/// The models of the two passes.
-fn models(scenario: &Scenario, how: &How) -> Result<[ClusterModel; 2], ModelError> {
-    let model = ClusterModel::new(scenario)?;
-    let model = if how.reductions.is_on() { model.up_to_symmetry() } else { model.with_the_dead() };
-    Ok([model.clone(), model.with_history()])
-}
-
-/// Checks a scenario depth-first, which takes less memory. Counterexamples are not the shortest, `converges`
-/// is not judged, and no checkpoint is written.
+/// [`Check`] with [`Engine::DynamoDfs`]. It writes no checkpoint.
 pub fn check_depth_first(
     scenario: &Scenario,
     how: &How,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    let pass = |model: &ClusterModel, asked: &[Property], limits| {
-        Ok(model.search_depth_first(asked, limits, report))
-    };
-    check_by(scenario, how, can_judge_depth_first, pass)
+    let how = How { checkpoints: None, ..how.clone() };
+    Check::new(scenario).how(&how).engine(Engine::DynamoDfs).progress(report).run()
 }
 
 /// Whether the depth-first search can judge a property. `converges` needs the graph of all steps, which that
@@ -245,37 +180,6 @@ pub fn can_judge_depth_first(property: Property) -> bool {
 fn key(model: &ClusterModel, asked: &[Property]) -> String {
     let (scenario, variant) = (model.scenario().content_hash(), model.variant());
     format!("{SOURCES} {scenario} {asked:?} {variant:?}")
-}
-
-/// Checks a scenario with a given engine. `pass` explores one model for the given properties; `can_judge`
-/// says which properties the engine supports.
-pub(crate) fn check_by(
-    scenario: &Scenario,
-    how: &How,
-    can_judge: impl Fn(Property) -> bool,
-    mut pass: impl FnMut(&ClusterModel, &[Property], Limits) -> Result<Exploration<Action>, CheckError>,
-) -> Result<Report, CheckError> {
-    placed::in_each(scenario, how, &mut |it, how, _| passes_by(it, how, &can_judge, &mut pass))
-}
-
-fn passes_by(
-    scenario: &Scenario,
-    how: &How,
-    can_judge: impl Fn(Property) -> bool,
-    mut pass: impl FnMut(&ClusterModel, &[Property], Limits) -> Result<Exploration<Action>, CheckError>,
-) -> Result<Report, CheckError> {
-    let (began, models) = (Instant::now(), models(scenario, how)?);
-    let asked =
-        models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
-    let mut decisions = [None, None];
-    // The pass with history goes first, with half of the time: it mostly ends early, and leaves the rest.
-    for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
-        let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
-        let time = how.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);
-        let found = pass(&models[place], &asked[place], Limits { time, ..how.limits })?;
-        decisions[place] = Some(Decision::of(found, &asked[place]));
-    }
-    Ok(Report::of(&models[0], decisions, can_judge).with_premise(how.limits, &mut |_| true))
 }
 
 impl Verdict {
@@ -328,6 +232,7 @@ impl Report {
             methods,
             no_abstraction,
             placed: placed::Placed::default(),
+            own: Vec::new(),
         }
     }
 
@@ -345,8 +250,7 @@ impl Report {
             let theirs = smaller.judgements.iter().find(|other| other.property == property);
             if let (Verdict::Inconclusive, Some(Verdict::Refuted(trace))) =
                 (verdict, theirs.map(|it| &it.verdict))
-                && model_for(self.model.scenario(), Some(property))
-                    .is_ok_and(|model| refutes(&model, property, trace))
+                && asking(&self.model, property).is_ok_and(|model| refutes(&model, property, trace))
             {
                 self.judgements[place].verdict = Verdict::Refuted(trace.clone());
                 self.methods.push((property, Method::Narrowed));
@@ -360,7 +264,8 @@ impl Report {
             Some(_) if self.limited_by().is_some() => Outcome::Inconclusive,
             Some(_) => Outcome::Different,
         };
-        self.judgements.iter().map(Judgement::outcome).fold(reached, Ord::max)
+        let own = self.own.iter().map(|finding| finding.status.outcome());
+        self.judgements.iter().map(Judgement::outcome).chain(own).fold(reached, Ord::max)
     }
 
     pub fn reached(&self) -> impl Iterator<Item = Mechanism> {
@@ -434,8 +339,13 @@ impl Report {
         let model = self.placed_model(property).clone();
         match property {
             Property::Linearizable => model.with_history(),
-            Property::OnlyMerges => model_for(model.scenario(), Some(property)).unwrap_or(model),
+            Property::OnlyMerges => asking(&model, property).unwrap_or(model),
             _ => model,
         }
     }
+}
+
+/// The same cluster as a model that judges `property`.
+fn asking(model: &ClusterModel, property: Property) -> Result<ClusterModel, ModelError> {
+    varied_model_for(model.scenario(), model.protocol().clone(), Some(property))
 }

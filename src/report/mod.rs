@@ -1,5 +1,6 @@
 //! Results of the checker as tables, and the pages of `dynamo report`.
 
+pub(crate) mod actors;
 pub mod coverage;
 pub mod kept;
 pub mod museum;

@@ -12,8 +12,8 @@
 //! limit is met.
 
 use super::Verdict;
-use super::engine::Engine;
 use super::pass::{Pass, STAGES};
+use super::storage::Storage;
 use crate::clock::Instant;
 use crate::explore::{Exploration, Limits, Progress};
 use crate::scenario::{Property, Scenario};
@@ -110,7 +110,7 @@ pub fn decide(
     strategy: Strategy,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Decision {
-    let mut pass = Pass::new(model, asked, strategy, Engine::Memory(None), Instant::now());
+    let mut pass = Pass::new(model, asked, strategy, Storage::Memory(None), Instant::now());
     for &stage in STAGES {
         pass.run(stage, report).unwrap_or_else(|_| unreachable!("a search in memory uses no file"));
     }

@@ -4,7 +4,7 @@ mod candidates;
 
 use super::CheckError;
 use super::decide::{Decision, Method, Strategy};
-use super::engine::Engine;
+use super::storage::Storage;
 use crate::clock::Instant;
 use crate::explore::{Exploration, Limits, Progress, Space as _, Stopped};
 use crate::scenario::{FaultCounts, Property};
@@ -40,7 +40,7 @@ pub(super) struct Pass<'a> {
     model: &'a ClusterModel,
     asked: &'a [Property],
     strategy: Strategy,
-    engine: Engine<'a>,
+    storage: Storage<'a>,
     began: Instant,
     /// `None` when it has done its work, or cannot.
     abstraction: Option<Abstraction>,
@@ -63,14 +63,14 @@ impl<'a> Pass<'a> {
         model: &'a ClusterModel,
         asked: &'a [Property],
         strategy: Strategy,
-        engine: Engine<'a>,
+        storage: Storage<'a>,
         began: Instant,
     ) -> Pass<'a> {
         Pass {
             model,
             asked,
             strategy,
-            engine,
+            storage,
             began,
             abstraction: None,
             no_abstraction: None,
@@ -126,8 +126,9 @@ impl<'a> Pass<'a> {
         let factor = if refusal.is_some() { WITHOUT_ABSTRACTION } else { 1 };
         self.exhaust(self.limits(Some(factor * self.strategy.first_states)), true, report)?;
         if !self.is_done() {
-            self.abstraction = Abstraction::of(self.model).ok();
-            self.no_abstraction = refusal.map(String::from);
+            let abstraction = Abstraction::of(self.model);
+            self.no_abstraction = abstraction.as_ref().err().map(ToString::to_string);
+            self.abstraction = abstraction.ok();
         }
         Ok(())
     }
@@ -160,7 +161,7 @@ impl<'a> Pass<'a> {
         let limit = match done.stopped {
             Some(Stopped::Interrupted) => done.stopped,
             _ if !done.hit_limit() => None,
-            _ if left.time.is_some_and(|time| time.is_zero()) && !self.engine.continues() => {
+            _ if left.time.is_some_and(|time| time.is_zero()) && !self.storage.continues() => {
                 Some(Stopped::Time)
             }
             _ => (left.states == Some(0)).then_some(Stopped::States),
@@ -181,20 +182,20 @@ impl<'a> Pass<'a> {
         self.found.progress.unique -= self.exhausted.unique;
         self.found.progress.generated -= self.exhausted.generated;
         limits.states = limits.states.map(|states| states + self.exhausted.unique);
-        let (model, engine, every_way) = (self.model, self.engine, self.strategy.every_way);
+        let (model, storage, every_way) = (self.model, self.storage, self.strategy.every_way);
         // A search that is continued must be asked the same each time.
-        let asked = if engine.continues() || self.open.is_empty() {
+        let asked = if storage.continues() || self.open.is_empty() {
             self.asked.to_vec()
         } else {
             self.open.clone()
         };
-        if engine.continues() {
+        if storage.continues() {
             // Each command must get further, however long the other stages take.
             limits.time =
                 self.strategy.limits.time.map(|all| limits.time.unwrap_or(all).max(all / 4));
         }
         let done =
-            self.count(report, |report| engine.exhaust(model, &asked, every_way, limits, report))?;
+            self.count(report, |report| storage.exhaust(model, &asked, every_way, limits, report))?;
         let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = done;
         self.exhausted = progress;
         (self.found.stopped, self.found.coverage, self.found.unkept) = (stopped, coverage, unkept);

@@ -1,10 +1,9 @@
 //! The premise that a store only merges. The arguments for leaving out messages rest on it, so every search watches it at
 //! each step, whatever the scenario asks.
 
-use super::{Judgement, Method, Report, Verdict, decide};
+use super::{Judgement, Method, Report, Verdict, asking, decide};
 use crate::explore::{Limits, Progress, Space as _};
 use crate::scenario::{Expectation, Property};
-use crate::trace::model_for;
 
 impl Report {
     /// Adds a verdict on `only-merges`, which is expected to hold, if a step has violated it.
@@ -14,9 +13,9 @@ impl Report {
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Report {
         self.model.forget_steps();
-        let (scenario, property) = (self.model.scenario(), Property::OnlyMerges);
+        let property = Property::OnlyMerges;
         if self.model.is_broken(self.marks())
-            && let Ok(model) = model_for(scenario, Some(property))
+            && let Ok(model) = asking(&self.model, property)
         {
             let decision = decide(&model, &[property], limits.into(), report);
             let verdict = match decision.verdict(property) {

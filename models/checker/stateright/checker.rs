@@ -1,24 +1,26 @@
 //! Checks scenarios with Stateright's own checkers. They give a second opinion on verdicts and counts, and a
 //! baseline for the speed of our engine.
 
+use super::actor_model::ActorCluster;
 use super::encoding::Encoded;
-use super::model::properties;
-use crate::check::{CheckError, How, Report, check_by};
+use super::model::{EXPLORE_EVERYTHING, properties};
+use super::numbered::{MAX_PROPERTIES, Numbered, numbered};
+use crate::check::{Check, CheckError, Engine, Report};
 use crate::clock::Instant;
-use crate::explore::{Coverage, Exploration, Limits, Marks, Progress, Space, Stopped};
+use crate::explore::{Exploration, Limits, Marks, Progress, Space, Stopped};
 use crate::scenario::{Property as Question, Scenario, Switch};
 use crate::world::{ClusterModel, Violated};
-use ::stateright::{Checker, Model, Property};
+use ::stateright::{Checker, Expectation, Model, Property};
+use std::collections::HashMap;
 use std::hash::Hash;
 use std::panic::resume_unwind;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::thread::sleep;
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// `spawn_bfs`. In version 0.31 its counterexamples are not the shortest.
     BreadthFirst,
     DepthFirst,
 }
@@ -61,15 +63,48 @@ impl Judged for Encoded {
     }
 }
 
-/// A model that can be stopped. Stateright 0.31 ignores a time limit when it runs with one thread, and has no
-/// limit on unique states.
-struct Watched<M> {
-    model: M,
-    asked: Vec<Question>,
-    /// While it is set, no state has actions, so the search runs out of work.
-    has_ended: Arc<AtomicBool>,
-    marks: Arc<AtomicU32>,
+impl Judged for ActorCluster {
+    fn false_at(&self, state: &Self::State) -> Violated {
+        self.violated(state)
+    }
+
+    fn after(
+        &self,
+        state: &Self::State,
+        action: Self::Action,
+        marks: &mut Marks,
+    ) -> Option<Self::State> {
+        Some(self.step(state, &action, marks))
+    }
 }
+
+/// When a search ends, unless it meets a limit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Until {
+    Exhausted,
+    /// Also as soon as each property has a counterexample, and each goal an example.
+    Decided,
+}
+
+/// A model that can be stopped, and that keeps the first discovery for each property. Stateright 0.31 ignores a time limit
+/// when it runs with one thread, has no limit on unique states, and replaces a discovery by each later one.
+struct Watched<M: Model> {
+    model: M,
+    properties: Vec<Property<M>>,
+    until: Until,
+    signals: Arc<Signals>,
+}
+
+#[derive(Default)]
+struct Signals {
+    /// While it is set, no state has actions, so the search runs out of work.
+    has_ended: AtomicBool,
+    marks: AtomicU32,
+    /// One bit for each property that has a discovery.
+    discovered: AtomicU64,
+}
+
+const _: () = assert!(MAX_PROPERTIES <= u64::BITS as usize);
 
 impl<M: Judged> Model for Watched<M> {
     type State = M::State;
@@ -80,7 +115,7 @@ impl<M: Judged> Model for Watched<M> {
     }
 
     fn actions(&self, state: &M::State, actions: &mut Vec<M::Action>) {
-        if !self.has_ended.load(Ordering::Relaxed) {
+        if !self.signals.has_ended.load(Relaxed) {
             self.model.actions(state, actions);
         }
     }
@@ -89,29 +124,40 @@ impl<M: Judged> Model for Watched<M> {
         let mut marks = Marks::default();
         let after = self.model.after(state, action, &mut marks);
         if marks != Marks::default() {
-            self.marks.fetch_or(marks.0, Ordering::Relaxed);
+            self.signals.marks.fetch_or(marks.0, Relaxed);
         }
         after
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        properties(self.asked.iter().copied())
+        let mut all = numbered(self.properties.iter().map(|it| (it.expectation.clone(), it.name)));
+        all.push(Property::always(EXPLORE_EVERYTHING, |_, _| true));
+        all
     }
 }
 
-impl<M: Judged> Judged for Watched<M> {
-    fn false_at(&self, state: &M::State) -> Violated {
-        self.model.false_at(state)
+impl<M: Judged> Numbered for Watched<M> {
+    fn is_true(&self, number: usize, state: &M::State) -> bool {
+        let (property, Signals { discovered, has_ended, .. }) =
+            (&self.properties[number], &*self.signals);
+        let usual = property.expectation == Expectation::Always;
+        if discovered.load(Relaxed) >> number & 1 == 1
+            || (property.condition)(&self.model, state) == usual
+        {
+            return usual;
+        }
+        let count = discovered.fetch_or(1 << number, Relaxed).count_ones() as usize + 1;
+        has_ended.fetch_or(self.until == Until::Decided && count == self.properties.len(), Relaxed);
+        !usual
     }
 }
 
-/// Whether Stateright can judge a property. It cannot judge properties of the continuations.
+/// Whether Stateright can judge a property of the cluster model. It cannot judge properties of the continuations.
 pub fn can_judge(property: Question) -> bool {
     !property.is_about_continuations()
 }
 
-/// Checks a scenario with one of Stateright's checkers, in the same two passes as [`crate::check::check`]. It
-/// judges only the properties that Stateright can judge, and always explores the whole space.
+/// [`Check`] with one of Stateright's checkers on the cluster model.
 pub fn check(
     scenario: &Scenario,
     reductions: Switch,
@@ -119,20 +165,16 @@ pub fn check(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    if limits.memory_bytes.is_some() {
-        return Err(CheckError::Memory);
-    }
-    let how = How { reductions, limits, checkpoints: None };
-    let pass = |model: &ClusterModel, asked: &[Question], limits| {
-        Ok(run(model.clone(), asked, order, limits, report))
+    let engine = match order {
+        Order::BreadthFirst => Engine::StaterightBfs,
+        Order::DepthFirst => Engine::StaterightDfs,
     };
-    check_by(scenario, &how, can_judge, pass)
+    Check::new(scenario).engine(engine).reductions(reductions).limits(limits).progress(report).run()
 }
 
-/// Explores a model with Stateright. It uses one thread, because with more the traces and limits would differ
-/// from run to run. A trace leads to the violation that Stateright met last. Stateright does not report its
-/// memory or the actions taken, so the result has no coverage, and only the memory limit of the process
-/// applies.
+/// Explores the whole of a model with Stateright. It uses one thread, because with more the traces and limits would differ
+/// from run to run. Stateright does not report its memory or the actions taken, so the result has no coverage, and only the
+/// memory limit of the process applies.
 pub fn run<M: Judged + Send + Sync + 'static>(
     model: M,
     asked: &[Question],
@@ -140,63 +182,79 @@ pub fn run<M: Judged + Send + Sync + 'static>(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Exploration<M::Action> {
-    let (has_ended, marks) = (Arc::default(), Arc::default());
-    let watched = Watched { model, asked: asked.to_vec(), has_ended, marks };
-    let (has_ended, marks) = (watched.has_ended.clone(), watched.marks.clone());
+    let properties = properties(asked.iter().copied());
+    search(model, properties, Until::Exhausted, order, limits, report).exploration(asked)
+}
+
+/// The result of one of Stateright's checkers.
+pub(super) struct Searched<A> {
+    /// It has no counterexamples yet.
+    effort: Exploration<A>,
+    /// The first counterexample or example of each property, by its name.
+    pub(super) runs: HashMap<&'static str, Vec<A>>,
+}
+
+impl<A> Searched<A> {
+    pub(super) fn exploration(mut self, asked: &[Question]) -> Exploration<A> {
+        let refuted = asked.iter().filter_map(|&it| Some((it, self.runs.remove(it.name())?)));
+        Exploration { refuted: refuted.collect(), ..self.effort }
+    }
+}
+
+pub(super) fn search<M: Judged + Send + Sync + 'static>(
+    model: M,
+    properties: Vec<Property<M>>,
+    until: Until,
+    order: Order,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Searched<M::Action> {
     let started = Instant::now();
+    let signals = Arc::<Signals>::default();
+    signals.has_ended.store(until == Until::Decided && properties.is_empty(), Relaxed);
     let mut watch = |progress: &Progress, is_done: bool| {
         let interrupted = || (!is_done && !report(progress)).then_some(Stopped::Interrupted);
         limits.met(progress, 0, started.elapsed()).or_else(interrupted)
     };
-    let checker = watched.checker().threads(1);
-    let (progress, stopped, refuted) = match order {
-        Order::BreadthFirst => follow(checker.spawn_bfs(), asked, &has_ended, &mut watch),
-        Order::DepthFirst => follow(checker.spawn_dfs(), asked, &has_ended, &mut watch),
+    let checker =
+        Watched { model, properties, until, signals: signals.clone() }.checker().threads(1);
+    let Searched { effort, runs } = match order {
+        Order::BreadthFirst => follow(checker.spawn_bfs(), &signals.has_ended, &mut watch),
+        Order::DepthFirst => follow(checker.spawn_dfs(), &signals.has_ended, &mut watch),
     };
-    Exploration {
-        unkept: None,
-        progress,
-        stopped,
-        elapsed: started.elapsed(),
-        refuted,
-        marks: Marks(marks.load(Ordering::Relaxed)),
-        coverage: Coverage::default(),
-    }
+    let (elapsed, marks) = (started.elapsed(), Marks(signals.marks.load(Relaxed)));
+    Searched { effort: Exploration { elapsed, marks, ..effort }, runs }
 }
-
-type Followed<A> = (Progress, Option<Stopped>, Vec<(Question, Vec<A>)>);
 
 /// Waits until a checker has finished, and stops it early if `watch` returns a reason.
 fn follow<M: Judged>(
     mut checker: impl Checker<Watched<M>>,
-    asked: &[Question],
     has_ended: &AtomicBool,
     watch: &mut dyn FnMut(&Progress, bool) -> Option<Stopped>,
-) -> Followed<M::Action> {
+) -> Searched<M::Action> {
     let (started, handles) = (Instant::now(), checker.handles());
     let mut stopped = None;
     while !handles.iter().all(|handle| handle.is_finished()) {
         // The pause is short enough to measure the time within a few per cent, and long enough not to slow the
         // search.
         sleep((started.elapsed() / 32).clamp(SHORTEST_LOOK, LONGEST_LOOK));
-        if stopped.is_none() {
+        if !has_ended.load(Relaxed) {
             stopped = watch(&progress(&checker), false);
-            has_ended.store(stopped.is_some(), Ordering::Relaxed);
+            has_ended.fetch_or(stopped.is_some(), Relaxed);
         }
     }
     for handle in handles {
         handle.join().unwrap_or_else(|panic| resume_unwind(panic));
     }
     let progress = progress(&checker);
-    let stopped = stopped.or_else(|| watch(&progress, true));
     // Allow actions again: Stateright rebuilds the traces by walking their paths once more.
-    has_ended.store(false, Ordering::Relaxed);
-    let mut found = checker.discoveries();
-    let refuted = asked.iter().filter_map(|&property| {
-        let path = found.remove(property.name())?;
-        Some((property, path.into_actions()))
-    });
-    (progress, stopped, refuted.collect())
+    let is_decided = has_ended.swap(false, Relaxed).then_some(Stopped::AllRefuted);
+    let stopped = stopped.or_else(|| watch(&progress, true)).or(is_decided);
+    let runs = checker.discoveries().into_iter().map(|(name, path)| (name, path.into_actions()));
+    Searched {
+        effort: Exploration { progress, stopped, ..Exploration::empty() },
+        runs: runs.collect(),
+    }
 }
 
 /// Bounds of the pause between two looks at a checker's progress.

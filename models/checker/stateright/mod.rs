@@ -1,28 +1,30 @@
-//! Lets Stateright check the same cluster, in two encodings.
+//! Dynamo for Stateright, in two encodings. `docs/stateright.md` is the manual.
 //!
-//! | encoding | what it is | what it is for |
+//! | encoding | model | a step of a node is run by |
 //! |---|---|---|
-//! | cluster | `Model` for [`ClusterModel`](crate::world::ClusterModel) | the Explorer, and a second opinion |
-//! | actor | [`ActorEncoding`]: nodes and scripted clients as [`Participant`]s | the same nodes under a foreign network |
+//! | actor | [`ActorCluster`], of [`NodeActor`]s | Stateright's `ActorModel` |
+//! | cluster | [`ClusterModel`](crate::world::ClusterModel) | the model itself, with a cache |
 //!
-//! [`check`] judges a scenario with Stateright's own checkers. The verdicts of this project come from
-//! [`crate::explore`] instead, because Stateright 0.31 has these defects:
-//!
-//! - Its traces are not the shortest.
-//! - It skips states that differ only in whose timer is set.
-//! - It holds messages to crashed actors until they are back.
-//! - It limits only how many actors are down at the same time, not the number of crashes.
-//!
-//! `models/tests/stateright_defects.rs` and `models/tests/stateright_actor_defects.rs` show each of them.
-//! `models/tests/encodings.rs` shows that both encodings reach the same node states and answers if no timer is set.
+//! [`ActorEncoding`] is a third, smaller model: a bare `ActorModel` without the wrapper, in which clients are actors, too. It
+//! takes only strict quorums without background work. It shares no bounds with the other two, so `models/tests/encodings.rs`
+//! compares the states that it reaches with theirs.
 
+mod actor;
+mod actor_model;
 mod actors;
 mod checker;
 mod encoding;
 mod explorer;
 mod front;
+mod history;
+pub mod json;
 mod model;
+mod numbered;
+mod passes;
+mod properties;
 
+pub use actor::{LocalEvent, NodeActor, NodeState};
+pub use actor_model::{ActorCluster, ActorState};
 pub use actors::{Msg, OwnedTimer, Participant, ParticipantState, Saved};
 pub use checker::{Judged, Order, can_judge, check, run};
 pub use encoding::{
@@ -33,3 +35,6 @@ pub use explorer::{
     free_address, serve,
 };
 pub use model::EXPLORE_EVERYTHING;
+pub(crate) use passes::{on_actors, own_on_actors};
+pub(crate) use properties::Own;
+pub use properties::{Snapshot, Stored};

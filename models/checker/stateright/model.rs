@@ -39,16 +39,17 @@ impl Model for ClusterModel {
     }
 
     fn as_svg(&self, path: Path<State, Action>) -> Option<String> {
-        Some(svg::diagram(&Trace::new(self, None, &path.into_actions())))
+        Some(diagram(self, &path.into_actions()))
     }
 }
 
-/// The Stateright properties for those of `asked` that Stateright can judge, and [`EXPLORE_EVERYTHING`].
+pub(super) fn diagram(model: &ClusterModel, actions: &[Action]) -> String {
+    svg::diagram(&Trace::new(model, None, actions))
+}
+
+/// The Stateright properties for those of `asked` that Stateright can judge.
 pub(super) fn properties<M: Judged>(asked: impl Iterator<Item = Question>) -> Vec<Property<M>> {
-    asked
-        .filter_map(|asked| Some(Property::always(asked.name(), condition(asked)?)))
-        .chain([Property::always(EXPLORE_EVERYTHING, |_, _| true)])
-        .collect()
+    asked.filter_map(|asked| Some(Property::always(asked.name(), condition(asked)?))).collect()
 }
 
 type Condition<M> = fn(&M, &<M as Model>::State) -> bool;

@@ -36,7 +36,7 @@ pub use why::copies;
 
 use crate::numbers::counted;
 use crate::scenario::{Property, Scenario, Subject};
-use crate::world::{Action, ClusterModel, Host, ModelError, Process, State};
+use crate::world::{Action, ClusterModel, Host, ModelError, Process, State, Variant};
 use dynamo_protocol::door::{Effects, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
@@ -102,13 +102,21 @@ pub fn model_for(
     scenario: &Scenario,
     property: Option<Property>,
 ) -> Result<ClusterModel, ModelError> {
+    varied_model_for(scenario, Variant::default(), property)
+}
+
+pub(crate) fn varied_model_for(
+    scenario: &Scenario,
+    variant: Variant,
+    property: Option<Property>,
+) -> Result<ClusterModel, ModelError> {
     let mut scenario = scenario.clone();
     if let Some(property) = property
         && scenario.expect.iter().all(|&(asked, _)| asked != property)
     {
         scenario.expect.push((property, None));
     }
-    let model = ClusterModel::new(&scenario)?;
+    let model = ClusterModel::varied(&scenario, variant)?;
     let history = property == Some(Property::Linearizable);
     Ok(if history { model.with_history() } else { model })
 }
@@ -291,5 +299,12 @@ impl fmt::Display for Length {
         write!(f, " ({}", counted(self.operations, "client operation"))?;
         write!(f, ", {}", counted(self.faults, "fault"))?;
         write!(f, ", {})", counted(self.background, "background exchange"))
+    }
+}
+
+/// The trace as [`text::text`] prints it.
+impl fmt::Display for Trace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&text::text(self))
     }
 }

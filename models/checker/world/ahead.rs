@@ -18,7 +18,7 @@
 use super::ClusterModel;
 use super::Sealed;
 use super::action::Action;
-use super::client::Answers;
+use super::driver::Driver;
 use super::memo::Event;
 use super::plan::request_id;
 use super::state::{Client, Envelope, Host, Network, Run, State, Violated, Waiting};
@@ -277,7 +277,7 @@ impl ClusterModel {
     fn go_on(&self, before: &State, action: &Action) -> (State, Option<bool>) {
         let mut after = before.clone();
         // Answers to other requests are not judged here.
-        match self.tell(&mut after, action, &mut Answers::new(), &mut |_, _| {}) {
+        match self.event_of(&mut after, action) {
             Some((node, event)) => self.let_handle(after, node, event.later()),
             None => (after, None),
         }
@@ -311,7 +311,7 @@ impl ClusterModel {
     fn let_handle(&self, mut state: State, node: NodeId, event: Event) -> (State, Option<bool>) {
         let fresh = self.fresh_id(&state);
         let mut answered = None;
-        self.handle(&mut state, node, &event, &mut |_, effects: &Effects| {
+        let mut watch = |_, effects: &Effects| {
             for effect in &effects.0 {
                 if let Effect::Reply { id, answer } = effect
                     && *id == fresh
@@ -319,7 +319,8 @@ impl ClusterModel {
                     answered = Some(is_good(answer));
                 }
             }
-        });
+        };
+        self.handle(&mut state, node, &event, &mut Driver::cached(&mut watch));
         let State { nodes, network, .. } = &mut state;
         network.retain(|envelope| nodes[envelope.to.0 as usize].up().is_some());
         self.bury_the_dead(&mut state);

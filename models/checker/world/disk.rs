@@ -16,7 +16,7 @@ pub struct Disk {
     goes_back: bool,
     /// Whether a crash took it back and a write was lost. The first write after that ends it.
     is_older: bool,
-    pub(super) is_full: bool,
+    pub(crate) is_full: bool,
     /// Whether a leaf of a Merkle tree holds one key. Not part of the hash either.
     has_small_leaves: bool,
 }

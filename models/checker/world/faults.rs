@@ -3,6 +3,7 @@
 
 use super::ClusterModel;
 use super::action::Action;
+use super::driver::Driver;
 use super::idle::peer_of;
 use super::kind::Kind;
 use super::memo::{Event, Handled};
@@ -11,7 +12,7 @@ use super::plan::request_id;
 use super::state::{Client, Envelope, Host, Process, State};
 use crate::scenario::Fault;
 use crate::seal::Sealed;
-use dynamo_protocol::door::{Effects, Start, Timer};
+use dynamo_protocol::door::{Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store::Store;
@@ -113,24 +114,25 @@ impl ClusterModel {
     }
 
     /// A node crashes, or loses its disk as well.
-    pub(super) fn go_down(&self, state: &mut State, node: NodeId, event: &Event) {
-        self.befall(state, node, event);
-        state.orphan(node);
-    }
-
-    pub(super) fn recover(
+    pub(super) fn go_down(
         &self,
         state: &mut State,
         node: NodeId,
-        watch: &mut dyn FnMut(NodeId, &Effects),
+        event: &Event,
+        driver: &mut Driver<'_>,
     ) {
+        self.befall(state, node, event, driver);
+        state.orphan(node);
+    }
+
+    pub(super) fn recover(&self, state: &mut State, node: NodeId, driver: &mut Driver<'_>) {
         let start = self.next_start(state, node);
         let verify = self.verify(state);
-        if let Some(handled) = self.befall(state, node, &Event::Start(node, start)) {
-            watch(node, &handled.effects);
+        if let Some(handled) = self.befall(state, node, &Event::Start(node, start), driver) {
+            (driver.watch)(node, &handled.effects);
         }
         if let Some(verify) = verify {
-            self.handle(state, node, &verify, watch);
+            self.handle(state, node, &verify, driver);
         }
     }
 
@@ -170,8 +172,9 @@ impl ClusterModel {
         state: &mut State,
         node: NodeId,
         event: &Event,
+        driver: &mut Driver<'_>,
     ) -> Option<Arc<Handled>> {
-        let handled = self.handled(state.host(node), event)?;
+        let handled = driver.run(self, state, node, event)?;
         state.nodes[node.0 as usize] = handled.host.clone();
         Some(handled)
     }

@@ -8,10 +8,12 @@ use super::disk::Disk;
 use super::network;
 use super::state::{Envelope, Host, Process};
 use super::table::{Table, shared};
+use super::variant::Variant;
 use crate::seal::{Sealed, fingerprint, mixed};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
+use dynamo_protocol::membership::Command;
 use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::{Incarnation, Object};
@@ -20,13 +22,15 @@ use std::sync::Arc;
 
 /// An event at a host: an input for its node, or something that happens to the machine.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub(super) enum Event {
+pub(crate) enum Event {
     Request(Request, Ambient),
     Message(Sealed<Envelope>, Ambient),
     Timer(Timer),
     Start(NodeId, Start),
     Verify(Incarnation, ClientId),
     Mark,
+    /// The commands of one order of an operator.
+    Commands(Vec<Command>),
     /// The node merges an object. Only the abstraction gives this event.
     Import(Key, Object),
     /// The node crashes and keeps what is durable on its disk.
@@ -37,16 +41,24 @@ pub(super) enum Event {
     Full(bool),
 }
 
-pub(super) struct Handled {
+pub(crate) struct Handled {
     pub(super) host: Sealed<Host>,
     pub(super) effects: Effects,
     /// The messages among the effects, sealed, in the same order.
     pub(super) sent: Vec<Sealed<Envelope>>,
 }
 
+#[cfg(feature = "stateright")]
+impl Handled {
+    pub(crate) fn new(node: NodeId, host: Host, effects: Effects) -> Handled {
+        Handled { host: Sealed::new(host), sent: network::sent(&effects, node).collect(), effects }
+    }
+}
+
 /// The cache, for one configuration of the cluster.
 #[derive(Debug, Default)]
 pub(super) struct Memo {
+    pub(super) variant: Variant,
     steps: Table<(Sealed<Host>, Event), Option<Arc<Handled>>>,
     hosts: Table<Sealed<Host>, Sealed<Host>>,
     envelopes: Table<Sealed<Envelope>, Sealed<Envelope>>,
@@ -57,6 +69,10 @@ pub(super) struct Memo {
 const STEP_BYTES: u64 = 4096;
 
 impl Memo {
+    pub(super) fn of(variant: Variant) -> Memo {
+        Memo { variant, ..Memo::default() }
+    }
+
     /// The result of an event at `host`. `None` if the event is impossible: it needs a running node and this
     /// one is down, or the reverse.
     pub(super) fn handle(
@@ -72,7 +88,7 @@ impl Memo {
     }
 
     fn work_out(&self, config: &Arc<Config>, host: &Host, event: &Event) -> Option<Handled> {
-        let (host, effects) = host.after(config, event)?;
+        let (host, effects) = host.after_in(&self.variant, config, event)?;
         let from = host.up().map(|node| node.id());
         let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
         let sent = sent.map(|sealed| shared(&self.envelopes, sealed)).collect();
@@ -102,8 +118,17 @@ impl Memo {
 }
 
 impl Host {
-    /// The host after an event, and the effects; `None` if the event is impossible.
+    /// The host after an event in the shipped protocol, and the effects; `None` if the event is impossible.
     pub(super) fn after(&self, config: &Arc<Config>, event: &Event) -> Option<(Host, Effects)> {
+        self.after_in(&Variant::default(), config, event)
+    }
+
+    fn after_in(
+        &self,
+        variant: &Variant,
+        config: &Arc<Config>,
+        event: &Event,
+    ) -> Option<(Host, Effects)> {
         let timers = self.timers.clone();
         let mut host = match (event, &self.process) {
             (Event::Crash, _) => {
@@ -128,7 +153,8 @@ impl Host {
         if let Event::Timer(timer) = event {
             host.timers.remove(timer);
         }
-        let effects = process.handle(event.input()?);
+        let inputs = event.inputs().into_iter();
+        let effects = Effects(inputs.flat_map(|input| variant.handle(process, input)).collect());
         network::set_timers(&effects, &mut host.timers);
         Some((host, effects))
     }
@@ -148,8 +174,12 @@ impl Host {
 }
 
 impl Event {
-    pub(super) fn input(&self) -> Option<Input> {
-        Some(match self {
+    /// The inputs that the node gets, in order.
+    pub(super) fn inputs(&self) -> Vec<Input> {
+        vec![match self {
+            Event::Commands(commands) => {
+                return commands.iter().cloned().map(Input::Operator).collect();
+            }
             Event::Request(request, ambient) => {
                 Input::Client { request: request.clone(), ambient: *ambient }
             }
@@ -164,8 +194,8 @@ impl Event {
             Event::Import(key, object) => {
                 Input::Import { key: key.clone(), object: object.clone() }
             }
-            Event::Crash | Event::LoseDisk | Event::Flush | Event::Full(_) => return None,
-        })
+            Event::Crash | Event::LoseDisk | Event::Flush | Event::Full(_) => return Vec::new(),
+        }]
     }
 
     /// A hash for the cache. Messages are frequent and have their hash already.

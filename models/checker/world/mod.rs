@@ -22,6 +22,7 @@ mod ahead;
 mod client;
 mod describe;
 mod disk;
+mod driver;
 mod duties;
 mod faults;
 mod founding;
@@ -41,6 +42,7 @@ mod space;
 mod state;
 mod symmetry;
 mod table;
+mod variant;
 
 pub use action::Action;
 pub(crate) use action::names_of;
@@ -48,8 +50,11 @@ pub use ahead::Unanswered;
 #[cfg(feature = "stateright")]
 pub(crate) use describe::write_node;
 pub use disk::Disk;
+#[cfg(feature = "stateright")]
+pub(crate) use driver::Hosts;
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
 pub use kind::Kind;
+pub(crate) use memo::{Event, Handled};
 pub use observe::Seen;
 #[doc(hidden)]
 pub use packed::{Abstraction, Doubt};
@@ -60,19 +65,21 @@ pub(crate) use space::reached;
 pub use state::{
     Client, Envelope, Host, Memory, Network, Nodes, Process, Run, State, Violated, Waiting,
 };
+pub(crate) use variant::Variant;
 
 use crate::scenario::{
     Batches, Faults, Placement, Problem, Property, Scenario, Schedule, Settings, Subject,
 };
 use crate::seal::Sealed;
 use client::Answers;
+use driver::Driver;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Note};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::ring::{Layout, LayoutError, Member, Ring};
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
-use memo::{Event, Handled, Memo};
+use memo::Memo;
 use shown::Views;
 use state::ONE_WAY;
 use std::sync::Arc;
@@ -116,6 +123,14 @@ pub enum ModelError {
 impl ClusterModel {
     /// The cluster of a scenario. This model judges every property but `linearizable`.
     pub fn new(scenario: &Scenario) -> Result<ClusterModel, ModelError> {
+        ClusterModel::varied(scenario, Variant::default())
+    }
+
+    /// The cluster of a scenario, with a variant of the protocol on every node.
+    pub(crate) fn varied(
+        scenario: &Scenario,
+        variant: Variant,
+    ) -> Result<ClusterModel, ModelError> {
         let plan = Plan::new(scenario);
         let mut model = ClusterModel {
             scenario: Arc::new(scenario.clone()),
@@ -130,7 +145,7 @@ impl ClusterModel {
             buries_unseen: false,
             setup: Arc::default(),
             reached: None,
-            memo: Arc::default(),
+            memo: Arc::new(Memo::of(variant)),
             views: Arc::default(),
         };
         model.check_past(&model.founded())?;
@@ -164,6 +179,10 @@ impl ClusterModel {
 
     pub fn config(&self) -> &Arc<Config> {
         &self.config
+    }
+
+    pub(crate) fn protocol(&self) -> &Variant {
+        &self.memo.variant
     }
 
     pub fn plan(&self) -> &Plan {
@@ -248,7 +267,7 @@ impl ClusterModel {
         watch: &mut dyn FnMut(NodeId, &Effects),
     ) -> State {
         let mut after = before.clone();
-        self.act(before, action, &mut after, watch);
+        self.act(before, action, &mut after, &mut Driver::cached(watch));
         self.tidy_up(before, &mut after);
         self.judge_stores(before, &mut after);
         after
@@ -256,21 +275,15 @@ impl ClusterModel {
 
     /// The first half of a step: the action itself, and the judgement of its answers. `after` may be any state of this
     /// model: parts that are equal are not copied again.
-    fn act(
-        &self,
-        before: &State,
-        action: &Action,
-        after: &mut State,
-        watch: &mut dyn FnMut(NodeId, &Effects),
-    ) {
+    fn act(&self, before: &State, action: &Action, after: &mut State, driver: &mut Driver<'_>) {
         after.clone_from(before);
         if let Some(fault) = action.fault() {
             after.spent[fault] += 1;
         }
-        let mut answers = Answers::new();
-        if let Some((node, event)) = self.tell(after, action, &mut answers, watch) {
-            answers = self.handle(after, node, &event, watch);
-        }
+        let answers = match self.tell(after, action, driver) {
+            Some((node, event)) => self.handle(after, node, &event, driver),
+            None => Answers::new(),
+        };
         self.judge_answers(after, &answers);
         if let Action::GiveUp { .. } = action {
             self.judge_lost_request(after);
@@ -288,14 +301,12 @@ impl ClusterModel {
     }
 
     /// Applies what an action changes outside the nodes. If a node must then handle an event, returns both
-    /// for [`ClusterModel::handle`]. Crashes, restarts, flushes and operators' orders are applied here
-    /// completely.
+    /// for [`ClusterModel::handle`]. Crashes, restarts and flushes are applied here completely.
     fn tell(
         &self,
         after: &mut State,
         action: &Action,
-        answers: &mut Answers,
-        watch: &mut dyn FnMut(NodeId, &Effects),
+        driver: &mut Driver<'_>,
     ) -> Option<(NodeId, Event)> {
         match action {
             Action::Call { client, node, .. } => return Some(self.call(after, *client, *node)),
@@ -314,23 +325,23 @@ impl ClusterModel {
             }
             Action::Duplicate(envelope) => return Some(self.deliver(after, envelope.clone())),
             Action::Fire { node, timer, .. } => return Some((*node, Event::Timer(*timer))),
-            Action::Crash(node) => self.go_down(after, *node, &Event::Crash),
-            Action::Recover(node) => self.recover(after, *node, watch),
+            Action::Crash(node) => self.go_down(after, *node, &Event::Crash, driver),
+            Action::Recover(node) => self.recover(after, *node, driver),
             Action::LoseDisk(node) | Action::Wipe(node) => {
-                self.go_down(after, *node, &Event::LoseDisk)
+                self.go_down(after, *node, &Event::LoseDisk, driver)
             }
             Action::Flush(node) => {
-                self.befall(after, *node, &Event::Flush);
+                self.befall(after, *node, &Event::Flush, driver);
                 // A backup has been made. From now on it counts as old.
                 return self.faults().unnoticed.then_some((*node, Event::Mark));
             }
-            Action::Fill(node) => _ = self.befall(after, *node, &Event::Full(true)),
-            Action::MakeRoom(node) => _ = self.befall(after, *node, &Event::Full(false)),
+            Action::Fill(node) => _ = self.befall(after, *node, &Event::Full(true), driver),
+            Action::MakeRoom(node) => _ = self.befall(after, *node, &Event::Full(false), driver),
             Action::Repeat { client, node } => return Some(self.repeat(after, *client, *node)),
             Action::Partition(far) => after.far_side = *far,
             Action::OneWayPartition(unheard) => after.far_side = *unheard | ONE_WAY,
             Action::Heal => after.far_side = 0,
-            Action::Order { operator, .. } => *answers = self.order(after, *operator, watch),
+            Action::Order { operator, .. } => return Some(self.order(after, *operator)),
             Action::GiveUp { client, .. } => self.give_up(after, *client),
         }
         None
@@ -343,10 +354,10 @@ impl ClusterModel {
         state: &mut State,
         node: NodeId,
         event: &Event,
-        watch: &mut dyn FnMut(NodeId, &Effects),
+        driver: &mut Driver<'_>,
     ) -> Answers {
-        let Some(handled) = self.handled(state.host(node), event) else { return Answers::new() };
-        watch(node, &handled.effects);
+        let Some(handled) = driver.run(self, state, node, event) else { return Answers::new() };
+        (driver.watch)(node, &handled.effects);
         if handled.effects.0.contains(&Effect::Note(Note::Reaped)) {
             let host = state.host(node).clone();
             self.count_reaped(&mut state.run.ghost, host.disk(), handled.host.disk());

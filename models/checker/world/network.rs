@@ -74,18 +74,6 @@ pub(super) fn is_exchange(message: &Message) -> bool {
 /// The answers that a step gives to clients. A change of the layout can finish several requests at once.
 pub(super) type Replies<'a> = SmallVec<[(RequestId, &'a Answer); 1]>;
 
-/// Applies the effects of a step, and returns the answers to clients.
-pub(super) fn apply<'a>(
-    effects: &'a Effects,
-    from: NodeId,
-    timers: &mut BTreeSet<Timer>,
-    state: &mut State,
-) -> Replies<'a> {
-    set_timers(effects, timers);
-    let sent: Vec<_> = sent(effects, from).collect();
-    release(effects, &sent, from, state)
-}
-
 pub(super) fn set_timers(effects: &Effects, timers: &mut BTreeSet<Timer>) {
     for effect in &effects.0 {
         match effect {

@@ -3,11 +3,11 @@
 
 use super::ClusterModel;
 use super::action::Action;
-use super::client::Answers;
+use super::memo::Event;
 use super::network;
-use super::state::{Envelope, Host, Process, State};
+use super::state::{Envelope, State};
 use crate::scenario::{Fault, Move, Order, Placement};
-use dynamo_protocol::door::{Effects, Input};
+use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
 use dynamo_protocol::message::{AnyLayout, Message};
@@ -25,7 +25,7 @@ impl ClusterModel {
     pub(super) fn next_order(&self, state: &State, operator: usize) -> Option<Action> {
         let order = self.operators()[operator].get(usize::from(state.run.ordered[operator]))?;
         let contact = NodeId(order.contact.into());
-        obey(&mut state.up(contact)?.clone(), order, &self.scenario().placement, &mut |_, _| ())?;
+        self.commands(state.up(contact)?, order)?;
         Some(Action::Order { operator, node: contact, what: order.to_string() })
     }
 
@@ -33,26 +33,26 @@ impl ClusterModel {
         self.scenario().membership.as_ref().map_or(&[], |membership| &membership.operators)
     }
 
-    /// An operator's contact carries out the next order. If the order declares a node down, requests that
-    /// wait for this node may finish: their answers are returned.
-    pub(super) fn order(
-        &self,
-        state: &mut State,
-        operator: usize,
-        watch: &mut dyn FnMut(NodeId, &Effects),
-    ) -> Answers {
+    /// Gives an operator's next order to its contact. If the order declares a node down, requests that wait for this node
+    /// may finish.
+    pub(super) fn order(&self, state: &mut State, operator: usize) -> (NodeId, Event) {
         let order = &self.operators()[operator][usize::from(state.run.ordered[operator])];
         state.run.ordered[operator] += 1;
-        let id = NodeId(order.contact.into());
-        let mut host: Host = (**state.host(id)).clone();
-        let Process::Up(node) = &mut host.process else { return Answers::new() };
-        let mut all = Effects::default();
-        let placement = &self.scenario().placement;
-        let _ = obey(node, order, placement, &mut |_, effects| all.0.extend(effects.0));
-        watch(id, &all);
-        let replies = network::apply(&all, id, &mut host.timers, state);
-        state.set_host(id, host);
-        self.answer_all(state, replies)
+        let contact = NodeId(order.contact.into());
+        let commands = state.up(contact).and_then(|node| self.commands(node, order));
+        (contact, Event::Commands(commands.unwrap_or_default()))
+    }
+
+    /// The commands that make up an order; `None` if the node would refuse one.
+    fn commands(&self, node: &Node<Disk>, order: &Order) -> Option<Vec<Command>> {
+        let mut commands = Vec::new();
+        obey(&mut node.clone(), order, &self.scenario().placement, &mut |node, command| {
+            node.check_command(&command).ok()?;
+            let _ = self.protocol().handle(node, Input::Operator(command.clone()));
+            commands.push(command);
+            Some(())
+        })?;
+        Some(commands)
     }
 
     pub(super) fn begins_gossips(&self, node: NodeId, peer: NodeId) -> bool {
@@ -113,18 +113,13 @@ fn hears(hearer: &Node<Disk>, of: &Node<Disk>) -> bool {
     hearer.awaited().contains(&of.id()) && of.has_done()
 }
 
-/// Lets a node carry out an order; `None` if it refuses. `watch` gets each command and its effects.
-pub(super) fn obey(
+/// Lets a node carry out an order; `None` if it refuses. `tell` gives it one command.
+fn obey(
     node: &mut Node<Disk>,
     order: &Order,
     placement: &Placement,
-    watch: &mut dyn FnMut(&Command, Effects),
+    tell: &mut impl FnMut(&mut Node<Disk>, Command) -> Option<()>,
 ) -> Option<()> {
-    let mut tell = |node: &mut Node<Disk>, command: Command| {
-        node.check_command(&command).ok()?;
-        watch(&command, node.handle(Input::Operator(command.clone())));
-        Some(())
-    };
     match order.what[..] {
         [Move::Down(other)] => return tell(node, Command::Down(NodeId(other.into()))),
         [Move::Up(other)] => return tell(node, Command::Up(NodeId(other.into()))),

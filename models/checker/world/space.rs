@@ -4,12 +4,13 @@
 use super::ClusterModel;
 use super::action::Action;
 use super::ahead::looks_ahead;
+use super::driver::{Driver, Hosts};
 use super::duties;
 use super::kind::Kind;
 use super::state::{State, Violated};
 use crate::explore::{Agreement, Duty, Known, Marks, Space};
 use crate::scenario::{FaultCounts, Mechanism, Property};
-use dynamo_protocol::door::{Effect, Ignored, Note};
+use dynamo_protocol::door::{Effect, Effects, Ignored, Note};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
@@ -38,7 +39,7 @@ impl Space for ClusterModel {
     }
 
     fn step_into(&self, after: &mut State, state: &State, action: &Action, marks: &mut Marks) {
-        self.act_and_mark(after, state, action, marks, &mut |_| {});
+        self.act_and_mark(after, state, action, marks, None, &mut |_| {});
         self.tidy_up(state, after);
     }
 
@@ -109,6 +110,23 @@ impl Space for ClusterModel {
 }
 
 impl ClusterModel {
+    /// A step in which `hosts` run the nodes. `watch` gets their effects.
+    #[cfg(feature = "stateright")]
+    pub(crate) fn step_on(
+        &self,
+        hosts: &mut dyn Hosts,
+        before: &State,
+        action: &Action,
+        marks: &mut Marks,
+        watch: &mut dyn FnMut(&Effect),
+    ) -> State {
+        let mut after = before.clone();
+        self.act_and_mark(&mut after, before, action, marks, Some(hosts), watch);
+        self.tidy_up(before, &mut after);
+        self.judge_stores(before, &mut after);
+        after
+    }
+
     /// [`ClusterModel::act`], which also adds the mechanisms that it reaches to `marks`.
     pub(super) fn act_and_mark(
         &self,
@@ -116,6 +134,7 @@ impl ClusterModel {
         state: &State,
         action: &Action,
         marks: &mut Marks,
+        hosts: Option<&mut dyn Hosts>,
         watch: &mut dyn FnMut(&Effect),
     ) {
         if let Action::Crash(node) | Action::LoseDisk(node) = action
@@ -128,10 +147,12 @@ impl ClusterModel {
         {
             marks.add(Mechanism::DeclaredDown as u32);
         }
-        self.act(state, action, after, &mut |_, effects| {
+        let watch = &mut |_, effects: &Effects| {
             effects.0.iter().for_each(&mut *watch);
             effects.0.iter().filter_map(reached).for_each(|it| marks.add(it as u32));
-        });
+        };
+        let hosts = hosts.map(|hosts| hosts as &mut dyn Hosts);
+        self.act(state, action, after, &mut Driver { hosts, watch });
         if !self.only_merges(state, action, after) {
             marks.add(COPY_SHRANK);
         }

@@ -15,7 +15,7 @@
 //!
 //! The reduction is off if the order of names matters. A node that has lost its disk refuses sessions up to
 //! the latest one (see `Start`), so the order of client ids matters. It also matters for two last-writer-wins
-//! puts at the same time, for truncated vector clocks, and for policies of the museum. The order of keys
+//! puts at the same time, for truncated vector clocks, for policies of the museum, and perhaps for a variant. The order of keys
 //! matters for pages, batches and hints. In a sequential scenario the clients take turns anyway.
 
 use super::ClusterModel;
@@ -37,7 +37,8 @@ impl ClusterModel {
     pub fn up_to_symmetry(mut self) -> ClusterModel {
         let clients = self.scenario.clients.len();
         let before = |client| (0..client).rev().find(|&other| self.are_alike(other, client));
-        self.begins_after = match can_have_symmetry(&self.scenario) {
+        self.begins_after = match can_have_symmetry(&self.scenario) && self.protocol().is_shipped()
+        {
             true => (0..clients).map(before).collect(),
             false => Vec::new(),
         };

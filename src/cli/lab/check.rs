@@ -12,7 +12,7 @@ mod summary;
 mod table;
 mod verdicts;
 
-pub(super) use engine::Engine;
+pub(super) use engine::Encoding;
 pub(super) use json::merged;
 
 use super::colour::say_findings;
@@ -26,6 +26,7 @@ use dynamo_models::check::{How, Judgement, Outcome, Report};
 use dynamo_models::explore::{Crew, Limits, ProcessMemory, Progress, Stopped};
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
 use dynamo_sim::Shard;
+use engine::Search;
 use generated::Tried;
 use indicatif::HumanBytes;
 use large::Large;
@@ -53,7 +54,8 @@ first), 64 bad usage or input.
 Examples:
   dynamo check
   dynamo check --n 3 --r 2 --w 2 --faults crashes=1
-  dynamo check hints --table")]
+  dynamo check hints --table
+  dynamo check hint --encoding actor")]
 pub(crate) struct CheckArgs {
     /// Scenarios or topics of the suite by their names, files, or folders [default: the whole suite]
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
@@ -67,9 +69,8 @@ pub(crate) struct CheckArgs {
     /// If a limit ends the search, the output names parts that make it large
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     without: Vec<Part>,
-    /// The search: dynamo and dynamo-dfs are ours, the others are Stateright's, over the same model
-    #[arg(long, value_enum, default_value_t = Engine::Dynamo)]
-    engine: Engine,
+    #[command(flatten)]
+    search: Search,
     /// Leave out what no verdict depends on, and search large scenarios in an abstraction. `off` explores
     /// every run, and gives the same verdicts after many more states [default: on]
     #[arg(long, value_name = "on|off")]
@@ -137,7 +138,7 @@ pub(crate) fn run(args: CheckArgs) -> anyhow::Result<ExitCode> {
 type Tell<'a> = dyn FnMut(&Named, &mut Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let how = format!("{:?} {:?}", args.engine, args.how().reductions);
+    let how = format!("{:?} {:?}", args.search, args.how().reductions);
     let name = |named: &Named| format!("{} {} {how}", named.name, named.scenario.content_hash());
     let share = shards::share(args.scenarios()?, args.shard, name);
     let (parts, scenarios): (Vec<_>, Vec<_>) = share.into_iter().unzip();
@@ -157,7 +158,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         if !args.json || is_silent {
             return Ok(());
         }
-        let mut line = json::of(&named.name, report, args.engine);
+        let mut line = json::of(&named.name, report, args.search);
         if let Some(answerable) = answerable {
             line["smaller"] = answerable.json();
         }
@@ -226,7 +227,7 @@ pub(super) fn check_all<'a>(
                 meters.hidden(|| crate::cli::tell(verdicts::early(one, method, began.elapsed())));
             }
         };
-        let checked = args.engine.check(&named.scenario, &how(place), &mut report, &mut found);
+        let checked = args.search.check(&named.scenario, &how(place), &mut report, &mut found);
         meter.finish();
         let checked = checked.with_context(|| named.name.clone()).and_then(|mut report| {
             if !failed.load(Ordering::Relaxed) {
@@ -248,6 +249,11 @@ impl CheckArgs {
     pub(super) fn of(path: PathBuf, limits: Limits) -> CheckArgs {
         let Limits { states: max_states, time: timeout, .. } = limits;
         CheckArgs { paths: vec![path], max_states, timeout, ..CheckArgs::default() }
+    }
+
+    pub(super) fn encoded(mut self, encoding: Encoding) -> CheckArgs {
+        self.search.encoding = encoding;
+        self
     }
 
     /// Whether a check that a limit ends goes on with smaller questions. They would keep other scenarios, shards and
@@ -275,12 +281,12 @@ impl CheckArgs {
 
     fn refuse_what_an_engine_has_not(&self) -> anyhow::Result<()> {
         anyhow::ensure!(
-            self.engine == Engine::Dynamo || self.checkpoint.is_none(),
+            self.search.is_usual() || self.checkpoint.is_none(),
             "only our breadth-first engine can go on with an exploration: use --checkpoint with \
-             --engine dynamo"
+             --engine dynamo and --encoding cluster"
         );
         anyhow::ensure!(
-            !self.engine.is_stateright() || !self.coverage,
+            !self.search.is_stateright() || !self.coverage,
             "Stateright does not tell which steps found a new state: use --coverage with --engine \
              dynamo"
         );
@@ -326,16 +332,14 @@ impl CheckArgs {
             None => ", three quarters of what was available",
         };
         let failures = reports.iter().filter_map(|(_, report)| report.unkept());
-        let disk = match (
-            self.large.is_asked(),
-            self.checkpoint.is_some() || self.engine != Engine::Dynamo,
-        ) {
-            (true, _) => String::new(),
-            (false, true) => "--spill FOLDER searches on disk.\n".into(),
-            (false, false) => {
-                failures.map(|why| format!("{why}; --spill names another folder.\n")).collect()
-            }
-        };
+        let disk =
+            match (self.large.is_asked(), self.checkpoint.is_some() || !self.search.is_usual()) {
+                (true, _) => String::new(),
+                (false, true) => "--spill FOLDER searches on disk.\n".into(),
+                (false, false) => {
+                    failures.map(|why| format!("{why}; --spill names another folder.\n")).collect()
+                }
+            };
         let limit = HumanBytes(memory.limit_bytes);
         Some(format!("The limit of memory is {limit}{origin}; --max-memory sets another.\n{disk}"))
     }

@@ -1,12 +1,12 @@
 //! `dynamo report`: the results of the checker and the simulator as tables.
 
 use super::check::question::duration;
-use super::check::{CheckArgs, check_all};
+use super::check::{CheckArgs, Encoding, check_all};
 use super::{cores, heed_interruptions, interruptible, is_interrupted, museum};
 use crate::experiments::{self, Lab};
 use crate::report::museum::Record;
 use crate::report::suite::FOLDER;
-use crate::report::{self, commit, coverage, machine, verdicts, write};
+use crate::report::{self, actors, commit, coverage, machine, verdicts, write};
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use dynamo_models::explore::Limits;
@@ -55,6 +55,8 @@ enum PartName {
     Suite,
     /// The kinds of action that the suite takes
     Coverage,
+    /// The scenarios as Stateright actors, beside the cluster model
+    Actors,
     /// The figures of earlier work, simulated again
     Seeds,
 }
@@ -80,7 +82,10 @@ fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     let started = Instant::now();
     let limits = Limits { states: args.max_states, time: args.timeout, ..interruptible() };
     let checks = CheckArgs::of(args.scenarios.clone(), limits);
-    let scenarios = match args.has(PartName::Suite) || args.has(PartName::Coverage) {
+    let scenarios = match [PartName::Suite, PartName::Coverage, PartName::Actors]
+        .iter()
+        .any(|it| args.has(*it))
+    {
         true => checks.scenarios()?,
         false => Vec::new(),
     };
@@ -92,6 +97,13 @@ fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     }
     if args.has(PartName::Coverage) {
         pages.push(("coverage.md", coverage::page(&reports)));
+    }
+    if args.has(PartName::Actors) {
+        let time = args.timeout.unwrap_or(actors::TIME);
+        let checks = CheckArgs::of(args.scenarios.clone(), Limits { time: Some(time), ..limits });
+        let as_actors =
+            check_all(&scenarios, &checks.encoded(Encoding::Actor), &mut |_, _| Ok(()))?;
+        pages.push(("actors.md", actors::page(&as_actors, &reports, time)));
     }
     if args.has(PartName::Museum) && !is_interrupted() {
         let kept = args.resume.as_ref().map(|folder| folder.join("museum.jsonl"));

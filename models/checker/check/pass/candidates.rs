@@ -34,15 +34,16 @@ const WALKED_STEPS: u64 = 2_000_000;
 impl Pass<'_> {
     pub(super) fn abstracted(&mut self, states: Option<u64>, report: Report<'_>) {
         let Some(mut abstraction) = self.abstraction.take() else { return };
-        let (open, engine, every_way) = (self.open.clone(), self.engine, self.strategy.every_way);
+        let (open, storage, every_way) = (self.open.clone(), self.storage, self.strategy.every_way);
         abstraction.judge_only(&open);
         let mut limits = self.limits(states);
         // The rest of the time is for the candidates, or for a search that the next command continues.
-        limits.time = limits.time.map(|time| time - time / if engine.continues() { 2 } else { 10 });
+        limits.time =
+            limits.time.map(|time| time - time / if storage.continues() { 2 } else { 10 });
         let asked = BTreeSet::from_iter(open.iter().copied().map(Abstraction::stand_in));
         let asked = Vec::from_iter(asked);
         let Ok(done) = self.count(report, |report| {
-            Ok::<_, Infallible>(engine.explore(&abstraction, &asked, every_way, limits, report))
+            Ok::<_, Infallible>(storage.explore(&abstraction, &asked, every_way, limits, report))
         });
         let mut doubtful = Vec::new();
         for (refuted, candidate) in &done.refuted {

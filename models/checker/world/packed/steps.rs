@@ -247,7 +247,7 @@ impl Packed {
             _ => {}
         };
         let whole = self.unpack_action(action);
-        self.model.act_and_mark(&mut after, &before, &whole, &mut marks, &mut watch);
+        self.model.act_and_mark(&mut after, &before, &whole, &mut marks, None, &mut watch);
         let (node, parts) = (usize::from(action.node), &self.parts);
         let (old, new) = (&before.nodes[node], &after.nodes[node]);
         let host = if old.is(new) { state.hosts[node] } else { self.pack_host(node, new) };

@@ -1,17 +1,34 @@
-//! The searches that `--engine` chooses from.
+//! The model and the search that `--encoding` and `--engine` choose.
 
-use clap::ValueEnum;
-use dynamo_models::check::{
-    How, Judgement, Method, Report, can_judge_depth_first, check_depth_first, check_watched,
-};
+use clap::{Args, ValueEnum};
+use dynamo_models::check::{self, Check, How, Judgement, Method, Report, can_judge_depth_first};
 use dynamo_models::explore::Progress;
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::stateright::{self, Order};
+use dynamo_models::stateright;
+
+#[derive(Args, Clone, Copy, Debug, Default)]
+pub(in crate::cli::lab) struct Search {
+    /// The model. Both have the same runs and the same verdicts
+    #[arg(long, value_enum, default_value_t)]
+    pub(in crate::cli::lab) encoding: Encoding,
+    /// The search: dynamo and dynamo-dfs are ours, the others are Stateright's [default: dynamo, and
+    /// stateright-bfs for actors]
+    #[arg(long, value_enum)]
+    engine: Option<Engine>,
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(in crate::cli::lab) enum Encoding {
+    /// The cluster model: the fast one
+    #[default]
+    Cluster,
+    /// Each node is an actor in Stateright's ActorModel
+    Actor,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(in crate::cli::lab) enum Engine {
     /// Ours: breadth-first, the cheapest search first
-    #[default]
     Dynamo,
     /// Ours: depth-first, in a fraction of the memory, one thread per scenario
     DynamoDfs,
@@ -21,26 +38,73 @@ pub(in crate::cli::lab) enum Engine {
     StaterightDfs,
 }
 
-impl Engine {
-    pub(super) fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().into()).unwrap_or_default()
+impl From<Encoding> for check::Encoding {
+    fn from(encoding: Encoding) -> check::Encoding {
+        match encoding {
+            Encoding::Cluster => check::Encoding::Cluster,
+            Encoding::Actor => check::Encoding::Actor,
+        }
+    }
+}
+
+pub(super) fn name(value: impl ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().into()).unwrap_or_default()
+}
+
+impl Search {
+    pub(super) fn engine(self) -> Engine {
+        self.engine.unwrap_or(match self.encoding {
+            Encoding::Cluster => Engine::Dynamo,
+            Encoding::Actor => Engine::StaterightBfs,
+        })
     }
 
-    pub(in crate::cli::lab) fn is_stateright(self) -> bool {
-        matches!(self, Engine::StaterightBfs | Engine::StaterightDfs)
+    /// Whether it is our breadth-first engine on the cluster model.
+    pub(super) fn is_usual(self) -> bool {
+        (self.encoding, self.engine()) == (Encoding::Cluster, Engine::Dynamo)
     }
 
-    /// Whether the counterexample of a property is known to be a shortest one.
+    pub(super) fn is_stateright(self) -> bool {
+        matches!(self.engine(), Engine::StaterightBfs | Engine::StaterightDfs)
+    }
+
+    /// Whether the counterexample of a property is known to be a shortest one. Stateright looks only for runs that end, so
+    /// a livelock may be shorter than its counterexample of `converges`.
     pub(super) fn is_shortest(self, report: &Report, property: Property) -> bool {
-        self == Engine::Dynamo && report.method(property) == Some(Method::Exhaustive)
+        let is_breadth_first = match self.engine() {
+            Engine::Dynamo => true,
+            Engine::StaterightBfs => property != Property::Converges,
+            Engine::DynamoDfs | Engine::StaterightDfs => false,
+        };
+        is_breadth_first && report.method(property) == Some(Method::Exhaustive)
     }
 
     pub(super) fn can_judge(self, property: Property) -> bool {
-        match self {
+        match self.engine() {
             Engine::Dynamo => true,
             Engine::DynamoDfs => can_judge_depth_first(property),
-            Engine::StaterightBfs | Engine::StaterightDfs => stateright::can_judge(property),
+            _ => self.encoding == Encoding::Actor || stateright::can_judge(property),
         }
+    }
+
+    /// Says which checker has judged the actors for which properties; `None` for the cluster model.
+    pub(super) fn about_actors(self, properties: &[Property]) -> Option<String> {
+        let has = |property| self.is_stateright() && properties.contains(&property);
+        let ahead = properties.iter().filter(|it| it.is_about_continuations() && has(**it));
+        let ahead: Vec<&str> =
+            ahead.filter(|it| **it != Property::Converges).map(|it| it.name()).collect();
+        let mut text =
+            format!("The nodes ran as Stateright actors, searched by {}.", name(self.engine()));
+        if has(Property::Converges) {
+            text += " Stateright checks converges in the states in which nothing is left to do; if it finds no violation, our engine searches the same actors for livelocks.";
+        }
+        if !ahead.is_empty() {
+            text += &format!(" Our engine decides {}.", ahead.join(", "));
+        }
+        if properties.contains(&Property::Linearizable) {
+            text += " Stateright's LinearizabilityTester decides linearizable.";
+        }
+        (self.encoding == Encoding::Actor).then_some(text)
     }
 
     pub(super) fn check(
@@ -50,15 +114,14 @@ impl Engine {
         report: &mut dyn FnMut(&Progress) -> bool,
         found: &mut dyn FnMut(&Judgement, Method),
     ) -> anyhow::Result<Report> {
-        let mut by =
-            |order| stateright::check(scenario, how.reductions, order, how.limits, &mut *report);
-        Ok(match self {
-            Engine::Dynamo => {
-                check_watched(scenario, how, Some(&std::env::temp_dir()), report, found)
-            }
-            Engine::DynamoDfs => check_depth_first(scenario, how, report),
-            Engine::StaterightBfs => by(Order::BreadthFirst),
-            Engine::StaterightDfs => by(Order::DepthFirst),
-        }?)
+        let engine = match self.engine() {
+            Engine::Dynamo => check::Engine::Dynamo,
+            Engine::DynamoDfs => check::Engine::DynamoDfs,
+            Engine::StaterightBfs => check::Engine::StaterightBfs,
+            Engine::StaterightDfs => check::Engine::StaterightDfs,
+        };
+        let overflow = std::env::temp_dir();
+        let check = Check::new(scenario).encoding(self.encoding.into()).engine(engine).how(how);
+        Ok(check.overflow(&overflow).progress(report).early_verdicts(found).run()?)
     }
 }

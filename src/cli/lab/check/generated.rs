@@ -1,6 +1,6 @@
 //! The generated scenarios of `dynamo check`: tries them, and prints what their runs have found.
 
-use super::{CheckArgs, Engine, json};
+use super::{CheckArgs, json};
 use crate::cli::lab::colour::say_findings;
 use crate::cli::lab::columns::paragraph;
 use crate::cli::lab::{is_interrupted, judged, say};
@@ -37,7 +37,7 @@ pub(super) fn alone(args: &CheckArgs) -> anyhow::Result<ExitCode> {
 pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>> {
     let is_suite = args.paths.is_empty() && args.question.scenario()?.is_none();
     let is_whole = args.shard.is_none() && args.max_states.is_none() && args.timeout.is_none();
-    let is_usual = args.engine == Engine::Dynamo && !args.large.is_asked();
+    let is_usual = args.search.is_usual() && !args.large.is_asked();
     let tried = (is_suite && is_whole && is_usual && !is_interrupted()).then(|| tried(args));
     if let Some(tried) = tried.as_ref().filter(|_| args.json) {
         say(tried.json(args))?;
@@ -79,7 +79,7 @@ impl Tried {
 
     /// The object of the scenario with a refuted property, if there is one.
     fn json(&self, args: &CheckArgs) -> String {
-        let line = |(name, report): &(String, Report)| json::of(name, report, args.engine);
+        let line = |(name, report): &(String, Report)| json::of(name, report, args.search);
         self.refuted.iter().map(|refuted| format!("{}\n", line(refuted))).collect()
     }
 

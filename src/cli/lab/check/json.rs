@@ -1,6 +1,6 @@
 //! `--json`: prints one object for each scenario, and sums up such objects for `dynamo merge`.
 
-use super::Engine;
+use super::engine::{Search, name as name_of};
 use crate::cli::lab::columns::paragraph;
 use crate::report::coverage;
 use crate::report::tally::Tally;
@@ -18,7 +18,7 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
     trace.ok().and_then(|file| serde_json::to_value(file).ok()).unwrap_or_default()
 }
 
-pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
+pub(super) fn of(name: &str, report: &Report, search: Search) -> Value {
     let property = |judgement: &Judgement| {
         let mut object = json!({
             "name": judgement.property.name(),
@@ -32,16 +32,17 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
             if let Some(placement) = report.model_of(judgement.property).placement() {
                 object["placement"] = placement.into();
             }
-            object["shortest"] = engine.is_shortest(report, judgement.property).into();
+            object["shortest"] = search.is_shortest(report, judgement.property).into();
         }
         object
     };
     let scenario = report.model.scenario();
-    let unasked = scenario.expect.iter().filter(|(property, _)| !engine.can_judge(*property));
+    let unasked = scenario.expect.iter().filter(|(property, _)| !search.can_judge(*property));
     let progress = report.main.as_ref().map(|pass| pass.progress).unwrap_or_default();
     json!({
         "scenario": name,
-        "engine": engine.name(),
+        "engine": name_of(search.engine()),
+        "encoding": name_of(search.encoding),
         "title": scenario.title,
         "content-hash": scenario.content_hash(),
         "unique": report.unique(),
@@ -58,7 +59,7 @@ pub(super) fn of(name: &str, report: &Report, engine: Engine) -> Value {
         "agreed": progress.agreed,
         "agreed-on-something": progress.agreed_on_something,
         "unreached": report.unreached().map(Mechanism::name).collect::<Vec<_>>(),
-        "coverage": (!engine.is_stateright()).then(|| coverage::json(report)),
+        "coverage": (!search.is_stateright()).then(|| coverage::json(report)),
         "not-asked-of-engine": unasked.map(|(property, _)| property.name()).collect::<Vec<_>>(),
         "properties": report.judgements.iter().map(property).collect::<Vec<_>>(),
     })

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 #[derive(Args, Default)]
-#[group(id = "Large", multiple = true, conflicts_with_all = ["checkpoint", "engine", "jobs"])]
+#[group(id = "Large", multiple = true, conflicts_with_all = ["checkpoint", "encoding", "engine", "jobs"])]
 pub(super) struct Large {
     /// Keep the visited states in this folder, from the start of a search. The same command continues it
     #[arg(long, visible_alias = "resume", value_name = "FOLDER")]

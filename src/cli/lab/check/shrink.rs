@@ -70,7 +70,7 @@ pub(super) fn answerable<'a>(
                 !is_interrupted()
             };
             let how = How { limits, ..args.how() };
-            let smaller = args.engine.check(scenario, &how, &mut show, &mut |_, _| ())?;
+            let smaller = args.search.check(scenario, &how, &mut show, &mut |_, _| ())?;
             report.adopt(&smaller);
             anyhow::Ok(match smaller.limited_by() {
                 None => Tried::Done(Box::new(smaller)),

@@ -1,7 +1,8 @@
 //! Prints verdicts as sentences: what each promise means, whether it holds, and the command that shows what
 //! breaks it.
 
-use super::{CheckArgs, Engine, commands};
+use super::engine::{Engine, name};
+use super::{CheckArgs, commands};
 use crate::cli::lab::columns::paragraph;
 use crate::report::suite::{Checked, Named, names};
 use crate::report::tally::{Tally, effort};
@@ -19,7 +20,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     let mut parts =
         vec![format!("{}{}\n{}", scenario.title, args.question.assumption(), headline(report))];
     parts.extend(unreached(report));
-    let refuted = match args.engine {
+    let refuted = match args.search.engine() {
         Engine::Dynamo => "Refuted, each after the shortest run that breaks it:",
         _ => "Refuted:",
     };
@@ -52,6 +53,8 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     };
     parts.extend(report.no_abstraction.as_ref().map(without));
     parts.extend(unjudged(args, scenario));
+    let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
+    parts.extend(args.search.about_actors(&asked).map(|text| paragraph("", &text)));
     parts.push(question(args, report));
     parts.push(paragraph("", &effort(std::slice::from_ref(checked), Some(elapsed))));
     parts.extend(counterexample(report));
@@ -173,9 +176,9 @@ pub(super) fn unreached(report: &Report) -> Option<String> {
 
 pub(super) fn unjudged(args: &CheckArgs, scenario: &Scenario) -> Option<String> {
     let asked = scenario.expect.iter().map(|(property, _)| property);
-    let beyond = asked.filter(|&&property| !args.engine.can_judge(property));
+    let beyond = asked.filter(|&&property| !args.search.can_judge(property));
     let beyond: Vec<&str> = beyond.map(|property| property.name()).collect();
-    let engine = args.engine.name();
+    let engine = name(args.search.engine());
     (!beyond.is_empty()).then(|| format!("Engine {engine} does not judge: {}", beyond.join(", ")))
 }
 

@@ -121,8 +121,7 @@ impl Abstraction {
     fn event(&self, state: &AbstractState, action: PackedAction) -> Option<Event> {
         let mut whole = self.real.unpack_without_network(&state.real);
         let action = self.real.unpack_action(action);
-        let told = self.model().tell(&mut whole, &action, &mut Default::default(), &mut |_, _| {});
-        told.map(|(_, event)| event)
+        self.model().event_of(&mut whole, &action).map(|(_, event)| event)
     }
 }
 

@@ -129,6 +129,9 @@ impl Abstraction {
         if let Some(reason) = Abstraction::refusal(scenario) {
             return Err(reason);
         }
+        if !model.protocol().is_shipped() {
+            return Err("the nodes run a variant of the protocol");
+        }
         if model.reached.is_some() {
             return Err("the search continues a run");
         }

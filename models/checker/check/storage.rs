@@ -11,7 +11,7 @@ use crate::world::{Action, ClusterModel};
 use std::path::Path;
 
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Engine<'a> {
+pub(super) enum Storage<'a> {
     /// In memory. When memory ends, the search begins again on disk, in a new folder within this one.
     Memory(Option<&'a Path>),
     /// In memory, with checkpoints in this folder.
@@ -20,10 +20,10 @@ pub(super) enum Engine<'a> {
     Spilled(&'a Path),
 }
 
-impl Engine<'_> {
+impl Storage<'_> {
     /// Whether a later search of the whole model continues an earlier one.
     pub(super) fn continues(self) -> bool {
-        !matches!(self, Engine::Memory(_))
+        !matches!(self, Storage::Memory(_))
     }
 
     /// Searches the whole model.
@@ -37,15 +37,15 @@ impl Engine<'_> {
     ) -> Result<Exploration<Action>, CheckError> {
         let packed = model.packed();
         Ok(packed.unpacked(match self {
-            Engine::Memory(_) => self.explore(&packed, asked, every_way, limits, report),
-            Engine::Kept(folder) => explore_kept(
+            Storage::Memory(_) => self.explore(&packed, asked, every_way, limits, report),
+            Storage::Kept(folder) => explore_kept(
                 &packed,
                 asked,
                 limits,
                 &Checkpoint::new(folder, &key(model, asked)),
                 report,
             )?,
-            Engine::Spilled(folder) => explore_spilled(
+            Storage::Spilled(folder) => explore_spilled(
                 &packed,
                 asked,
                 limits,
@@ -69,7 +69,7 @@ impl Engine<'_> {
         }
         let began = Instant::now();
         let mut found = explore(space, asked, limits, report);
-        let (Engine::Memory(Some(within)) | Engine::Spilled(within)) = self else { return found };
+        let (Storage::Memory(Some(within)) | Storage::Spilled(within)) = self else { return found };
         if found.stopped != Some(Stopped::Memory) {
             return found;
         }

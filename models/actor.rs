@@ -1,0 +1,255 @@
+//! Dynamo's node as a Stateright actor. The same actor is checked (`actor_model.rs`), explored, and spawned over UDP.
+//!
+//! The actor has no rule of the protocol. It gives each event to [`Node::handle`], saves what is durable, and then turns
+//! the effects into Stateright's commands.
+
+use super::{Msg, OwnedTimer};
+use crate::scenario::Scenario;
+use crate::world::{ClusterModel, Disk, ModelError, Variant};
+use ::stateright::actor::{Actor, Id, Out};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::door::{Ambient, Delay, Effect, Effects, Input, Start};
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::membership::Command;
+use dynamo_protocol::node::Node;
+use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::hash::{Hash, Hasher};
+use std::net::SocketAddrV4;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime};
+
+/// One node of a cluster.
+#[derive(Clone, Debug)]
+pub struct NodeActor {
+    config: Arc<Config>,
+    variant: Variant,
+    id: NodeId,
+    /// The address of each node, n0 first.
+    nodes: Arc<[Id]>,
+    pub(super) machine: Machine,
+}
+
+/// The source of what the core must not make itself: time, fresh epochs, and the kind of a start.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Machine {
+    /// The wall clock of a spawned actor.
+    Real,
+    /// The model sets these before each step.
+    Model(Ambient, Start),
+}
+
+/// The memory of a [`NodeActor`].
+#[derive(Clone, Debug)]
+pub struct NodeState {
+    pub(super) node: Node<Disk>,
+    /// The address of the client of each open request.
+    pub(super) callers: BTreeMap<RequestId, Id>,
+    /// The effects of the last step. The model reads their notes. They do not distinguish states.
+    pub(super) effects: Effects,
+}
+
+/// An event on a node's own machine. The model gives it to the actor as one of Stateright's random choices.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum LocalEvent {
+    /// Buffered writes reach the disk.
+    Flush,
+    /// The disk becomes full, or has room again.
+    Full(bool),
+    /// See [`Input::Verify`].
+    Verify(Incarnation, ClientId),
+    /// See [`Input::Mark`].
+    Mark,
+    /// An operator gives these commands.
+    Commands(Vec<Command>),
+}
+
+impl Actor for NodeActor {
+    type Msg = Msg;
+    type Timer = OwnedTimer;
+    type State = NodeState;
+    type Storage = Disk;
+    type Random = LocalEvent;
+
+    fn on_start(&self, _: Id, disk: &Option<Disk>, out: &mut Out<Self>) -> NodeState {
+        let node = Node::new(self.config.clone(), self.id, disk.clone().unwrap_or_default());
+        let mut state = NodeState::of(node);
+        self.handle(&mut state, [Input::Start(self.machine.start(disk.is_some()))], out);
+        state
+    }
+
+    fn on_msg(&self, _: Id, state: &mut Cow<NodeState>, src: Id, msg: Msg, out: &mut Out<Self>) {
+        let ambient = self.machine.ambient();
+        let input = match (msg, self.nodes.iter().position(|node| *node == src)) {
+            (Msg::Ask(request), _) => {
+                state.to_mut().callers.insert(request.id, src);
+                Input::Client { request, ambient }
+            }
+            (Msg::Peer(view, message), Some(from)) => {
+                Input::Peer { from: NodeId(from as u64), view, message, ambient }
+            }
+            (Msg::Peer(..), None) | (Msg::Answer(..), _) => return,
+        };
+        self.handle(state.to_mut(), [input], out);
+    }
+
+    fn on_timeout(
+        &self,
+        _: Id,
+        state: &mut Cow<NodeState>,
+        timer: &OwnedTimer,
+        out: &mut Out<Self>,
+    ) {
+        self.handle(state.to_mut(), [Input::Timer(timer.1)], out);
+    }
+
+    fn on_random(
+        &self,
+        _: Id,
+        state: &mut Cow<NodeState>,
+        event: &LocalEvent,
+        out: &mut Out<Self>,
+    ) {
+        let state = state.to_mut();
+        let inputs = match event.clone() {
+            LocalEvent::Flush => {
+                *state.node.store_mut() = state.node.store().flushed();
+                out.save(state.node.store().after_crash());
+                Vec::new()
+            }
+            LocalEvent::Full(is_full) => {
+                state.node.store_mut().is_full = is_full;
+                Vec::new()
+            }
+            LocalEvent::Verify(life, latest) => vec![Input::Verify { life, latest }],
+            LocalEvent::Mark => vec![Input::Mark],
+            LocalEvent::Commands(commands) => commands.into_iter().map(Input::Operator).collect(),
+        };
+        self.handle(state, inputs, out);
+    }
+
+    fn name(&self) -> String {
+        self.id.to_string()
+    }
+}
+
+impl NodeActor {
+    /// The nodes of a scenario's cluster, for [`stateright::actor::spawn`]: n0 at `first`, the others at the next ports.
+    ///
+    /// # Panics
+    /// If a port would be above 65535.
+    pub fn at(
+        scenario: &Scenario,
+        first: SocketAddrV4,
+    ) -> Result<Vec<(Id, NodeActor)>, ModelError> {
+        let address = |node: u8| {
+            let port = first.port().checked_add(node.into()).expect("a port up to 65535");
+            Id::from(SocketAddrV4::new(*first.ip(), port))
+        };
+        let nodes: Arc<[Id]> = (0..scenario.cluster.nodes).map(address).collect();
+        let actors = NodeActor::all(&ClusterModel::new(scenario)?, &nodes);
+        Ok(nodes.iter().copied().zip(actors).collect())
+    }
+
+    pub(super) fn all(model: &ClusterModel, nodes: &Arc<[Id]>) -> Vec<NodeActor> {
+        let actor = |id| NodeActor {
+            config: model.config().clone(),
+            variant: model.protocol().clone(),
+            id: NodeId(id),
+            nodes: nodes.clone(),
+            machine: Machine::Real,
+        };
+        (0..nodes.len() as u64).map(actor).collect()
+    }
+
+    fn handle(
+        &self,
+        state: &mut NodeState,
+        inputs: impl IntoIterator<Item = Input>,
+        out: &mut Out<Self>,
+    ) {
+        let NodeState { node, callers, effects } = state;
+        let before = node.store().clone();
+        effects.0 = inputs.into_iter().flat_map(|input| self.variant.handle(node, input)).collect();
+        // Stateright runs commands in order, so nothing leaves the node before its writes are saved.
+        if *node.store() != before {
+            out.save(node.store().after_crash());
+        }
+        for effect in effects.0.iter().cloned() {
+            match effect {
+                Effect::Send { to, view, message } => {
+                    if let Some(&to) = self.nodes.get(to.0 as usize) {
+                        out.send(to, Msg::Peer(view, message));
+                    }
+                }
+                Effect::Reply { id, answer } => {
+                    if let Some(&caller) = callers.get(&id) {
+                        out.send(caller, Msg::Answer(id, answer));
+                    }
+                }
+                Effect::SetTimer { timer, delay } => {
+                    out.set_timer((self.id, timer), duration(delay)..2 * duration(delay));
+                }
+                Effect::CancelTimer(timer) => out.cancel_timer((self.id, timer)),
+                Effect::Note(_) => {}
+            }
+        }
+        callers.retain(|id, _| node.is_pending(*id));
+    }
+}
+
+/// The least time that a spawned actor waits. The model ignores it.
+fn duration(delay: Delay) -> Duration {
+    Duration::from_millis(match delay {
+        Delay::Settle => 10,
+        Delay::Request | Delay::Straggler => 500,
+        Delay::Handoff | Delay::Retry | Delay::Exchange | Delay::Gossip => 2_000,
+        Delay::Reap => 60_000,
+    })
+}
+
+impl Machine {
+    fn ambient(self) -> Ambient {
+        match self {
+            Machine::Model(ambient, _) => ambient,
+            Machine::Real => Ambient { stamp: Stamp(now()), epoch: Epoch(now()) },
+        }
+    }
+
+    fn start(self, has_disk: bool) -> Start {
+        match self {
+            Machine::Model(_, start) => start,
+            Machine::Real if has_disk => Start::Restart { latest: ClientId(now()) },
+            Machine::Real => Start::Bootstrap { incarnation: Incarnation(now()) },
+        }
+    }
+}
+
+/// Microseconds since 1970. Each call in a process gives a higher number.
+pub(super) fn now() -> u64 {
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    let clock = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_micros() as u64);
+    LAST.fetch_max(clock, Ordering::Relaxed);
+    LAST.fetch_add(1, Ordering::Relaxed)
+}
+
+impl NodeState {
+    pub(super) fn of(node: Node<Disk>) -> NodeState {
+        NodeState { node, callers: BTreeMap::new(), effects: Effects::default() }
+    }
+}
+
+impl PartialEq for NodeState {
+    fn eq(&self, other: &NodeState) -> bool {
+        (&self.node, &self.callers) == (&other.node, &other.callers)
+    }
+}
+
+impl Hash for NodeState {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.node, &self.callers).hash(hasher);
+    }
+}

@@ -1,0 +1,389 @@
+//! A cluster of [`NodeActor`]s as a Stateright model: Stateright's `ActorModel`, in a thin wrapper.
+//!
+//! | who | does what |
+//! |---|---|
+//! | `ActorModel` | runs every step of a node: it delivers messages, keeps timers and storage, crashes and restarts |
+//! | the wrapper | says which actions are within the scenario's bounds, plays the clients, loses messages and disks |
+//!
+//! `ActorModel` alone has no budgets of faults, no partitions and no end of background work. The wrapper takes these bounds,
+//! the clients and the checks of properties from the cluster model (`cluster_model.rs`). So both encodings have the same
+//! actions, and a counterexample of one replays in the other.
+
+use super::actor::{LocalEvent, Machine, NodeActor, NodeState};
+use super::history::History;
+use super::properties::Claim;
+use super::{Msg, OwnedTimer};
+use crate::explore::{Agreement, Duty, Known, Marks, Space};
+use crate::scenario::{FaultCounts, Property, Scenario};
+use crate::seal::Sealed;
+use crate::world::{
+    Action, ClusterModel, Envelope, Event, Handled, Host, Hosts, ModelError, Process, State,
+    Violated, client_of,
+};
+use ::stateright::actor::{self, ActorModel, ActorModelAction, ActorModelState, Id, Network};
+use ::stateright::{Model, Path};
+use dynamo_protocol::door::{Ambient, Effect, Effects, Start};
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::message::Request;
+use dynamo_protocol::node::Node;
+use std::collections::HashMap;
+use std::fmt;
+use std::hash::{BuildHasher, Hash, Hasher};
+use std::sync::Arc;
+
+type Actors = ActorModel<NodeActor, (), Sealed<History>>;
+type ActorsState = ActorModelState<NodeActor, Sealed<History>>;
+type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
+
+/// The actor encoding of a scenario. It is a [`stateright::Model`]: call `checker()` on it.
+///
+/// Its properties are those that the scenario asks, and one `sometimes` for each mechanism that it `reaches`. `converges` is
+/// an invariant of the states in which nothing is left to do, so it misses a livelock. `can-converge` and `available-*` are
+/// left out. [`Check`](crate::check::Check) with [`Encoding::Actor`](crate::check::Encoding::Actor) decides these, too.
+#[derive(Clone)]
+pub struct ActorCluster {
+    pub(super) cluster: ClusterModel,
+    pub(super) claims: Vec<Claim>,
+    actors: Actors,
+}
+
+/// A state of an [`ActorCluster`].
+#[derive(Clone)]
+pub struct ActorState {
+    pub(super) actors: ActorsState,
+    /// The nodes and messages of `actors` in the form that properties are checked on, with clients and spent faults.
+    pub(super) cluster: State,
+    /// The mechanisms of `reaches` that the last step has reached.
+    pub(super) reached: Marks,
+}
+
+impl ActorCluster {
+    /// The actors of a scenario. `linearizable` needs a model of its own: `ActorCluster::new(cluster.with_history())`.
+    pub fn of(scenario: &Scenario) -> Result<ActorCluster, ModelError> {
+        Ok(ActorCluster::new(ClusterModel::new(scenario)?))
+    }
+
+    /// The actors of a cluster model, with its bounds and reductions.
+    pub fn new(cluster: ClusterModel) -> ActorCluster {
+        let nodes = (0..cluster.scenario().cluster.nodes).map(|node| address(NodeId(node.into())));
+        let actors = ActorModel::new((), Sealed::new(History::of(&cluster)))
+            .actors(NodeActor::all(&cluster, &nodes.collect()))
+            .init_network(Network::new_unordered_nonduplicating([]));
+        ActorCluster { claims: Claim::all_of(&cluster), cluster, actors }
+    }
+
+    /// The cluster model that has the bounds.
+    pub fn cluster(&self) -> &ClusterModel {
+        &self.cluster
+    }
+
+    /// Keeps the clients' answers in the state. There are more states then.
+    pub(super) fn keep_answers(&mut self) {
+        self.actors.init_history.answers.get_or_insert_default();
+    }
+
+    /// The actors of the founded cluster, which may hold a past.
+    fn founded(&self) -> ActorState {
+        let cluster = self.cluster.founded();
+        let (nodes, config) = (cluster.nodes.len(), self.cluster.config());
+        let node = |(id, host): (u64, &Sealed<Host>)| {
+            let empty = || Node::new(config.clone(), NodeId(id), host.disk().clone());
+            Arc::new(NodeState::of(host.up().cloned().unwrap_or_else(empty)))
+        };
+        let mut actors = ActorsState {
+            actor_states: (0..).zip(&cluster.nodes).map(node).collect(),
+            actor_storages: cluster.nodes.iter().map(|it| Some(it.disk().after_crash())).collect(),
+            network: self.actors.init_network.clone(),
+            timers_set: vec![Default::default(); nodes],
+            random_choices: vec![Default::default(); nodes],
+            crashed: vec![false; nodes],
+            history: self.actors.init_history.clone(),
+        };
+        for ((id, host), timers) in (0..).zip(&cluster.nodes).zip(&mut actors.timers_set) {
+            host.timers.iter().for_each(|timer| _ = timers.set((NodeId(id), *timer)));
+        }
+        ActorState { actors, cluster, reached: Marks::default() }
+    }
+
+    fn after(&self, before: &ActorState, action: &Action, marks: &mut Marks) -> ActorState {
+        let mut step = Step { model: self, actors: before.actors.clone(), asked: None };
+        if let Action::Duplicate(envelope) = action {
+            step.post(addressed(envelope));
+        }
+        let (mut reached, mut answers) = (Marks::default(), Vec::new());
+        let mut watch = |effect: &Effect| {
+            if let Effect::Reply { id, answer } = effect {
+                answers.push((*id, answer.clone()));
+            }
+        };
+        let mut cluster =
+            self.cluster.step_on(&mut step, &before.cluster, action, &mut reached, &mut watch);
+        let Step { mut actors, asked, .. } = step;
+        // Clients have taken their answers. Other messages are lost, or can have no effect any more.
+        in_flight(&mut actors).retain(|message, count| {
+            *count = cluster.network.iter().filter(|it| is_same(it, message)).count();
+            *count > 0
+        });
+        if actors.history.is_kept() {
+            let asked = asked.filter(|_| !matches!(action, Action::Repeat { .. }));
+            answers.retain(|(id, _)| is_received(*id, &before.cluster, action, &cluster));
+            answers.dedup_by_key(|(id, _)| *id);
+            if asked.is_some() || !answers.is_empty() {
+                actors.history.record(asked, answers);
+            }
+            cluster.violated.judge(Property::Linearizable, actors.history.is_linearizable);
+        }
+        *marks = marks.with(reached);
+        ActorState { actors, cluster, reached: Marks(reached.0 & self.cluster.wanted().0) }
+    }
+}
+
+/// One step of the actors.
+struct Step<'a> {
+    model: &'a ActorCluster,
+    actors: ActorsState,
+    /// The request that a client has sent in this step.
+    asked: Option<Request>,
+}
+
+impl Hosts for Step<'_> {
+    fn handle(&mut self, node: NodeId, event: &Event) -> Option<Handled> {
+        let (id, place) = (address(node), node.0 as usize);
+        let local = |random| ActorsAction::SelectRandom { actor: id, key: String::new(), random };
+        let deliver = |actor::Envelope { src, dst, msg }| ActorsAction::Deliver { src, dst, msg };
+        let (mut ambient, mut start) = (Ambient::default(), Start::Restart { latest: ClientId(0) });
+        let action = match event {
+            Event::Request(request, given) => {
+                let (src, msg) = (self.client(request.id), Msg::Ask(request.clone()));
+                (ambient, self.asked) = (*given, Some(request.clone()));
+                self.post(actor::Envelope { src, dst: id, msg: msg.clone() });
+                ActorsAction::Deliver { src, dst: id, msg }
+            }
+            Event::Message(envelope, given) => {
+                ambient = *given;
+                deliver(addressed(envelope))
+            }
+            Event::Timer(timer) => ActorsAction::Timeout(id, (node, *timer)),
+            Event::Start(_, given) => {
+                start = *given;
+                ActorsAction::Recover(id)
+            }
+            Event::Crash => ActorsAction::Crash(id),
+            Event::LoseDisk => {
+                let disk = &mut self.actors.actor_storages[place];
+                *disk = disk.as_ref().map(|disk| disk.replaced());
+                ActorsAction::Crash(id)
+            }
+            Event::Flush => local(LocalEvent::Flush),
+            Event::Full(is_full) => local(LocalEvent::Full(*is_full)),
+            Event::Verify(life, latest) => local(LocalEvent::Verify(*life, *latest)),
+            Event::Mark => local(LocalEvent::Mark),
+            Event::Commands(commands) => local(LocalEvent::Commands(commands.clone())),
+            Event::Import(..) => unreachable!("only the abstraction imports"),
+        };
+        let mut actors = self.model.actors.clone();
+        actors.actors[place].machine = Machine::Model(ambient, start);
+        self.actors = actors.next_state(&self.actors, action)?;
+        Some(self.result(node))
+    }
+}
+
+impl Step<'_> {
+    /// Reads a node back from Stateright's state. A message or an answer counts only if it is in Stateright's network.
+    fn result(&mut self, node: NodeId) -> Handled {
+        let place = node.0 as usize;
+        let timers = self.actors.timers_set[place].iter().map(|(_, timer)| *timer).collect();
+        if self.actors.crashed[place] {
+            let disk = self.actors.actor_storages[place].clone().unwrap_or_default();
+            let host = Host { process: Process::Down(disk), timers };
+            return Handled::new(node, host, Effects::default());
+        }
+        let state = self.actors.actor_states[place].clone();
+        let mut effects = state.effects.clone();
+        effects.0.retain(|effect| {
+            let (dst, msg) = match effect.clone() {
+                Effect::Send { to, view, message } => (address(to), Msg::Peer(view, message)),
+                Effect::Reply { id, answer } => (self.client(id), Msg::Answer(id, answer)),
+                _ => return true,
+            };
+            in_flight(&mut self.actors).contains_key(&actor::Envelope {
+                src: address(node),
+                dst,
+                msg,
+            })
+        });
+        Handled::new(node, Host { process: Process::Up(state.node.clone()), timers }, effects)
+    }
+
+    fn post(&mut self, message: actor::Envelope<Msg>) {
+        *in_flight(&mut self.actors).entry(message).or_default() += 1;
+    }
+
+    /// The address of a request's client. Clients come after the nodes.
+    fn client(&self, request: RequestId) -> Id {
+        Id::from(self.actors.crashed.len() + client_of(request.client))
+    }
+}
+
+fn address(node: NodeId) -> Id {
+    Id::from(node.0 as usize)
+}
+
+fn addressed(Envelope { from, to, view, message, .. }: &Envelope) -> actor::Envelope<Msg> {
+    actor::Envelope {
+        src: address(*from),
+        dst: address(*to),
+        msg: Msg::Peer(*view, message.clone()),
+    }
+}
+
+fn is_same(ours: &Envelope, theirs: &actor::Envelope<Msg>) -> bool {
+    (address(ours.from), address(ours.to)) == (theirs.src, theirs.dst)
+        && matches!(&theirs.msg, Msg::Peer(view, message) if (view, message) == (&ours.view, &ours.message))
+}
+
+/// Stateright's network: each message, and the number of its copies.
+fn in_flight(
+    actors: &mut ActorsState,
+) -> &mut HashMap<actor::Envelope<Msg>, usize, impl BuildHasher + use<>> {
+    match &mut actors.network {
+        Network::UnorderedNonDuplicating(messages) => &mut **messages,
+        _ => unreachable!("`ActorCluster::new` has chosen the network"),
+    }
+}
+
+/// Whether a client has taken the answer to `id` in a step.
+fn is_received(id: RequestId, before: &State, action: &Action, after: &State) -> bool {
+    let done = |state: &State| u64::from(state.run.clients[client_of(id.client)].done);
+    (done(before) + 1, done(after)) == (id.sequence, id.sequence)
+        && !matches!(action, Action::LoseAnswer { client, .. } if *client == client_of(id.client))
+}
+
+impl Model for ActorCluster {
+    type State = ActorState;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<ActorState> {
+        vec![self.initial()]
+    }
+
+    fn actions(&self, state: &ActorState, actions: &mut Vec<Action>) {
+        actions.extend(self.cluster.actions(&state.cluster));
+    }
+
+    fn next_state(&self, state: &ActorState, action: Action) -> Option<ActorState> {
+        Some(self.after(state, &action, &mut Marks::default()))
+    }
+
+    fn properties(&self) -> Vec<::stateright::Property<Self>> {
+        self.stateright_properties()
+    }
+
+    fn format_action(&self, action: &Action) -> String {
+        self.cluster.format_action(action)
+    }
+
+    fn format_step(&self, state: &ActorState, action: Action) -> Option<String> {
+        Some(self.cluster.describe(&self.next_state(state, action)?.cluster))
+    }
+
+    fn as_svg(&self, path: Path<ActorState, Action>) -> Option<String> {
+        Some(super::model::diagram(&self.cluster, &path.into_actions()))
+    }
+}
+
+/// Lets our own engine search the actors, for what Stateright's checker cannot decide.
+impl Space for ActorCluster {
+    type State = ActorState;
+    type Action = Action;
+
+    fn initial(&self) -> ActorState {
+        let step = |state, action| self.after(&state, action, &mut Marks::default());
+        let mut state = self.cluster.setup().iter().fold(self.founded(), step);
+        // A property that a step of the setup has violated is violated here.
+        state.cluster.violated = self.cluster.initial().violated;
+        state.cluster.violated.judge(Property::Linearizable, state.actors.history.is_linearizable);
+        ActorState { reached: Marks::default(), ..state }
+    }
+
+    fn actions(&self, state: &ActorState) -> Vec<Action> {
+        self.cluster.actions(&state.cluster)
+    }
+
+    fn step(&self, state: &ActorState, action: &Action, marks: &mut Marks) -> ActorState {
+        self.after(state, action, marks)
+    }
+
+    fn violated(&self, state: &ActorState) -> Violated {
+        state.cluster.violated
+    }
+
+    fn violated_ahead(&self, state: &ActorState, open: &[Property], known: &mut Known) -> Violated {
+        self.cluster.violated_ahead(&state.cluster, open, known)
+    }
+
+    fn wanted(&self) -> Marks {
+        self.cluster.wanted()
+    }
+
+    fn is_broken(&self, marks: Marks) -> bool {
+        self.cluster.is_broken(marks)
+    }
+
+    fn is_fault(&self, action: &Action) -> bool {
+        action.is_fault()
+    }
+
+    fn duty(&self, state: &ActorState, action: &Action) -> Option<Duty> {
+        self.cluster.duty(&state.cluster, action)
+    }
+
+    fn held_back(&self, state: &ActorState) -> Vec<Duty> {
+        self.cluster.held_back(&state.cluster)
+    }
+
+    fn kind(&self, action: &Action) -> u8 {
+        self.cluster.kind(action)
+    }
+
+    fn spent(&self, state: &ActorState) -> FaultCounts {
+        state.cluster.spent
+    }
+
+    fn agreement(&self, state: &ActorState) -> Agreement {
+        self.cluster.agreement(&state.cluster)
+    }
+}
+
+impl ActorState {
+    /// The state as the cluster model has it.
+    pub fn cluster(&self) -> &State {
+        &self.cluster
+    }
+
+    /// All that distinguishes states. Stateright's own hash would count the memory of a crashed actor.
+    fn identity(&self) -> impl Hash + PartialEq + '_ {
+        let actors = self.actors.actor_states.iter().zip(&self.actors.crashed);
+        let running = actors.filter(|(_, crashed)| !**crashed);
+        let callers: Vec<_> = running.map(|(state, _)| &state.callers).collect();
+        (&self.cluster, callers, &self.actors.history, self.reached)
+    }
+}
+
+impl Hash for ActorState {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.identity().hash(hasher);
+    }
+}
+
+impl PartialEq for ActorState {
+    fn eq(&self, other: &ActorState) -> bool {
+        self.identity() == other.identity()
+    }
+}
+
+impl fmt::Debug for ActorState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.cluster.fmt(f)
+    }
+}

@@ -1,0 +1,279 @@
+//! [`Check`], the one way to check a scenario.
+
+use super::storage::Storage;
+use super::{
+    CheckError, How, Judgement, Method, Report, can_judge_depth_first, key, passes, placed,
+};
+use crate::explore::{Exploration, Limits, Progress, Spill, Team, explore_in_team};
+use crate::scenario::{Property, Scenario, Switch};
+#[cfg(feature = "stateright")]
+use crate::stateright::{self, Order, Own, Snapshot};
+use crate::world::{Action, ClusterModel, Disk, Variant};
+use dynamo_protocol::door::{Effects, Input};
+use dynamo_protocol::node::Node;
+use std::path::Path;
+
+/// The model that a [`Check`] searches. Both have the same actions and the same verdicts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Encoding {
+    /// The cluster model. It is the fast one.
+    #[default]
+    Cluster,
+    /// Stateright actors: [`ActorCluster`](crate::stateright::ActorCluster).
+    #[cfg(feature = "stateright")]
+    Actor,
+}
+
+/// The search that a [`Check`] runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Engine {
+    /// Our engine, breadth-first. The default for the cluster model.
+    Dynamo,
+    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and `converges` is not judged.
+    DynamoDfs,
+    /// Stateright's breadth-first checker. The default for actors.
+    #[cfg(feature = "stateright")]
+    StaterightBfs,
+    /// Stateright's depth-first checker.
+    #[cfg(feature = "stateright")]
+    StaterightDfs,
+}
+
+/// Checks a scenario. `Check::new(&scenario).run()` decides its properties by the cheapest search that can, in memory and
+/// without a limit. The other methods change that.
+#[must_use]
+pub struct Check<'a> {
+    scenario: &'a Scenario,
+    how: How,
+    encoding: Encoding,
+    engine: Option<Engine>,
+    variant: Variant,
+    #[cfg(feature = "stateright")]
+    own: Vec<Own>,
+    overflow: Option<&'a Path>,
+    disk: Option<&'a Path>,
+    team: Option<&'a mut dyn Team>,
+    progress: Box<dyn FnMut(&Progress) -> bool + 'a>,
+    early: Box<EarlyVerdicts<'a>>,
+}
+
+type EarlyVerdicts<'a> = dyn FnMut(&Judgement, Method) + 'a;
+
+impl<'a> Check<'a> {
+    pub fn new(scenario: &'a Scenario) -> Check<'a> {
+        Check {
+            scenario,
+            how: How::default(),
+            encoding: Encoding::default(),
+            engine: None,
+            variant: Variant::default(),
+            #[cfg(feature = "stateright")]
+            own: Vec::new(),
+            overflow: None,
+            disk: None,
+            team: None,
+            progress: Box::new(|_| true),
+            early: Box::new(|_, _| ()),
+        }
+    }
+
+    /// Chooses the model: the cluster model, or Stateright actors.
+    pub fn encoding(self, encoding: Encoding) -> Self {
+        Check { encoding, ..self }
+    }
+
+    /// Chooses the search: ours, or Stateright's.
+    pub fn engine(self, engine: Engine) -> Self {
+        Check { engine: Some(engine), ..self }
+    }
+
+    /// Sets limits of states, time and memory. A property that is open at a limit is inconclusive.
+    pub fn limits(mut self, limits: Limits) -> Self {
+        self.how.limits = limits;
+        self
+    }
+
+    /// With [`Switch::Off`], the search leaves out no run, and takes many more states.
+    pub fn reductions(mut self, reductions: Switch) -> Self {
+        self.how.reductions = reductions;
+        self
+    }
+
+    /// Sets limits, reductions and the folder for checkpoints at once.
+    pub fn how(self, how: &How) -> Self {
+        Check { how: how.clone(), ..self }
+    }
+
+    /// Runs a variant of the protocol: every node calls `handle` in place of [`Node::handle`].
+    ///
+    /// `handle` usually calls `node.handle(input)`, and changes the input, the effects or the disk. Its result must depend
+    /// on its arguments alone, because the search caches it. The search of a variant uses no symmetry and no abstraction.
+    pub fn variant(
+        self,
+        handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,
+    ) -> Self {
+        Check { variant: Variant::new(handle), ..self }
+    }
+
+    /// Adds a property that must be true in every state. Stateright checks it on the actors, in a search of its own with the
+    /// same limits. [`Check::run`] panics if a name is used twice, or with more than 16 properties and goals.
+    #[cfg(feature = "stateright")]
+    pub fn always(
+        mut self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.own.push(Own { name, is_goal: false, condition: std::sync::Arc::new(condition) });
+        self
+    }
+
+    /// Adds a goal that must be true in some state. It is checked like [`Check::always`].
+    #[cfg(feature = "stateright")]
+    pub fn sometimes(
+        mut self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.own.push(Own { name, is_goal: true, condition: std::sync::Arc::new(condition) });
+        self
+    }
+
+    /// A search that runs out of memory goes on in a new folder within this one.
+    pub fn overflow(self, folder: &'a Path) -> Self {
+        Check { overflow: Some(folder), ..self }
+    }
+
+    /// Keeps the visited states in `folder`, and continues a search that is there.
+    pub fn on_disk(self, folder: &'a Path) -> Self {
+        Check { disk: Some(folder), ..self }
+    }
+
+    /// Makes this check one worker of a search [on disk](Check::on_disk). Only the whole model is searched then.
+    pub fn team(self, team: &'a mut dyn Team) -> Self {
+        Check { team: Some(team), ..self }
+    }
+
+    /// Calls `progress` from time to time. The search stops if it returns false.
+    pub fn progress(self, progress: impl FnMut(&Progress) -> bool + 'a) -> Self {
+        Check { progress: Box::new(progress), ..self }
+    }
+
+    /// In a large scenario, calls `found` with each verdict that is known before the end.
+    pub fn early_verdicts(self, found: impl FnMut(&Judgement, Method) + 'a) -> Self {
+        Check { early: Box::new(found), ..self }
+    }
+
+    pub fn run(mut self) -> Result<Report, CheckError> {
+        self.refuse_conflicts()?;
+        let (scenario, how) = (self.scenario, self.how.clone());
+        let mut each =
+            |placed: &Scenario, how: &How, is_only| self.run_placed(placed, how, is_only);
+        let report = placed::in_each(scenario, &how, &mut each)?;
+        #[cfg(feature = "stateright")]
+        let report = report.with_own(&self.own, &how, &mut self.progress)?;
+        Ok(report)
+    }
+
+    fn chosen_engine(&self) -> Engine {
+        self.engine.unwrap_or(match self.encoding {
+            Encoding::Cluster => Engine::Dynamo,
+            #[cfg(feature = "stateright")]
+            Encoding::Actor => Engine::StaterightBfs,
+        })
+    }
+
+    fn refuse_conflicts(&self) -> Result<(), CheckError> {
+        let (engine, is_cluster) = (self.chosen_engine(), self.encoding == Encoding::Cluster);
+        let is_saved = self.how.checkpoints.is_some() || self.disk.is_some();
+        let conflicts = [
+            (
+                is_saved && (engine != Engine::Dynamo || !is_cluster),
+                "only our breadth-first engine on the cluster model can save a search",
+            ),
+            (
+                is_saved && !self.variant.is_shipped(),
+                "the search of a variant cannot be saved: a later one could not tell whether the variant is the same",
+            ),
+            (self.team.is_some() && self.disk.is_none(), "a team needs a search on disk"),
+            (
+                engine == Engine::DynamoDfs && !is_cluster,
+                "our depth-first engine does not search actors: choose Stateright's",
+            ),
+        ];
+        if let Some((_, why)) = conflicts.into_iter().find(|(applies, _)| *applies) {
+            return Err(CheckError::Unsupported(why));
+        }
+        let is_ours = matches!(engine, Engine::Dynamo | Engine::DynamoDfs);
+        if !is_ours && self.how.limits.memory_bytes.is_some() {
+            return Err(CheckError::Memory);
+        }
+        Ok(())
+    }
+
+    /// Checks one placement of the keys. `is_only` says that there is no other.
+    fn run_placed(
+        &mut self,
+        scenario: &Scenario,
+        how: &How,
+        is_only: bool,
+    ) -> Result<Report, CheckError> {
+        let models = passes::models(scenario, &self.variant, how)?;
+        let (encoding, engine) = (self.encoding, self.chosen_engine());
+        if (encoding, engine) != (Encoding::Cluster, Engine::Dynamo) || self.team.is_some() {
+            let can_judge = |property: Property| match engine {
+                _ if encoding != Encoding::Cluster => true,
+                Engine::Dynamo => true,
+                Engine::DynamoDfs => can_judge_depth_first(property),
+                #[cfg(feature = "stateright")]
+                Engine::StaterightBfs | Engine::StaterightDfs => stateright::can_judge(property),
+            };
+            let search = |model: &ClusterModel, asked: &[Property], limits| {
+                self.search(model, asked, limits)
+            };
+            return passes::one_by_one(&models, how, can_judge, search);
+        }
+        let in_memory =
+            how.checkpoints.as_deref().map_or(Storage::Memory(self.overflow), Storage::Kept);
+        let storage = self.disk.map_or(in_memory, Storage::Spilled);
+        let mut early = |one: &Judgement, method| {
+            if is_only || one.verdict != super::Verdict::Holds {
+                (self.early)(one, method);
+            }
+        };
+        passes::in_stages(&models, how, storage, &mut self.progress, &mut early)
+    }
+
+    /// One search of the whole model.
+    fn search(
+        &mut self,
+        model: &ClusterModel,
+        asked: &[Property],
+        limits: Limits,
+    ) -> Result<Exploration<Action>, CheckError> {
+        let (engine, report) = (self.chosen_engine(), &mut *self.progress);
+        if let (Some(team), Some(folder)) = (&mut self.team, self.disk) {
+            let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
+            return Ok(
+                packed.unpacked(explore_in_team(&packed, asked, limits, &spill, *team, report)?)
+            );
+        }
+        #[cfg(feature = "stateright")]
+        {
+            let order = match engine {
+                Engine::StaterightBfs => Some(Order::BreadthFirst),
+                Engine::StaterightDfs => Some(Order::DepthFirst),
+                Engine::Dynamo | Engine::DynamoDfs => None,
+            };
+            if self.encoding == Encoding::Actor {
+                return Ok(stateright::on_actors(model, asked, order, limits, report));
+            }
+            if let Some(order) = order {
+                return Ok(stateright::run(model.clone(), asked, order, limits, report));
+            }
+        }
+        assert_eq!(engine, Engine::DynamoDfs, "our breadth-first engine searches in stages");
+        Ok(model.search_depth_first(asked, limits, report))
+    }
+}

@@ -1,0 +1,134 @@
+//! The results of a [`Report`] by name, each with its trace: the scenario's properties, and those of a user.
+
+use super::{Judgement, Report, Verdict};
+use crate::numbers::counted;
+use crate::trace::Trace;
+use std::fmt;
+
+/// The result for one property or goal.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Finding {
+    pub name: &'static str,
+    pub status: Status,
+    /// The counterexample of a property that is refuted, or the run to a goal that is reached.
+    pub trace: Option<Trace>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Status {
+    /// The property is true in every run within the bounds.
+    Holds,
+    /// A run violates the property.
+    Refuted,
+    /// A run reaches the goal.
+    Reached,
+    /// No run within the bounds reaches the goal.
+    Unreachable,
+    /// A limit came first.
+    Inconclusive,
+}
+
+impl Report {
+    /// The results for the scenario's properties, then those for your own properties and goals.
+    pub fn findings(&self) -> impl Iterator<Item = Finding> {
+        self.judgements.iter().map(|one| self.finding_of(one)).chain(self.own.iter().cloned())
+    }
+
+    /// The result for the property or goal of this name, such as `no-lost-write`; `None` if it was not asked.
+    pub fn finding(&self, name: &str) -> Option<Finding> {
+        let judged = self.judgements.iter().find(|one| one.property.name() == name);
+        let own = || self.own.iter().find(|one| one.name == name).cloned();
+        judged.map(|one| self.finding_of(one)).or_else(own)
+    }
+
+    fn finding_of(&self, &Judgement { property, ref verdict, .. }: &Judgement) -> Finding {
+        let (status, trace) = match verdict {
+            Verdict::Holds => (Status::Holds, None),
+            Verdict::Inconclusive => (Status::Inconclusive, None),
+            Verdict::Refuted(actions) => (
+                Status::Refuted,
+                Some(Trace::new(&self.model_of(property), Some(property), actions)),
+            ),
+        };
+        Finding { name: property.name(), status, trace }
+    }
+
+    /// Adds the results for a user's properties and goals, from every placement of the keys. Symmetry reduction is off,
+    /// because a condition may name a client.
+    #[cfg(feature = "stateright")]
+    pub(super) fn with_own(
+        mut self,
+        own: &[crate::stateright::Own],
+        how: &super::How,
+        report: &mut dyn FnMut(&crate::explore::Progress) -> bool,
+    ) -> Result<Report, super::CheckError> {
+        use crate::{placements::Placements, stateright::own_on_actors, world::ClusterModel};
+        if own.is_empty() {
+            return Ok(self);
+        }
+        let (mut traces, mut is_limited) = (vec![None; own.len()], false);
+        for placed in Placements::of(self.model.scenario())?.scenarios {
+            let model = ClusterModel::varied(&placed, self.model.protocol().clone())?;
+            let model = if how.reductions.is_on() { model } else { model.with_the_dead() };
+            let (runs, hit_limit) = own_on_actors(&model, own, how.limits, report);
+            for (trace, run) in traces.iter_mut().zip(runs).filter(|(trace, _)| trace.is_none()) {
+                *trace = run.map(|actions| Trace::new(&model, None, &actions));
+            }
+            is_limited |= hit_limit;
+        }
+        for (own, trace) in own.iter().zip(traces) {
+            let status = match (own.is_goal, trace.is_some()) {
+                (false, true) => Status::Refuted,
+                (true, true) => Status::Reached,
+                _ if is_limited => Status::Inconclusive,
+                (false, false) => Status::Holds,
+                (true, false) => Status::Unreachable,
+            };
+            self.own.push(Finding { name: own.name, status, trace });
+        }
+        Ok(self)
+    }
+}
+
+impl Status {
+    pub(super) fn outcome(self) -> super::Outcome {
+        match self {
+            Status::Holds | Status::Reached => super::Outcome::AsExpected,
+            Status::Inconclusive => super::Outcome::Inconclusive,
+            Status::Refuted | Status::Unreachable => super::Outcome::Different,
+        }
+    }
+}
+
+/// One line, without the trace.
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let status = match self.status {
+            Status::Holds => "holds",
+            Status::Refuted => "refuted",
+            Status::Reached => "reached",
+            Status::Unreachable => "unreachable",
+            Status::Inconclusive => "inconclusive",
+        };
+        write!(f, "{}: {status}", self.name)?;
+        let length = self.trace.as_ref().map(|trace| counted(trace.steps.len(), "action"));
+        length.into_iter().try_for_each(|length| write!(f, " after {length}"))
+    }
+}
+
+impl fmt::Debug for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// One line for each finding, then the bounds.
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.findings().try_for_each(|finding| writeln!(f, "{finding}"))?;
+        self.unreached().try_for_each(|mechanism| writeln!(f, "{mechanism}: not reached"))?;
+        write!(f, "bounds: {}", self.bounds())
+    }
+}

@@ -1,0 +1,86 @@
+//! Orders the searches of the two passes of a scenario, and shares the time between them.
+
+use super::pass::{Pass, STAGES, Stage};
+use super::storage::Storage;
+use super::{CheckError, Decision, How, Judgement, Method, Report, Strategy};
+use crate::clock::Instant;
+use crate::explore::{Exploration, Limits, Progress};
+use crate::scenario::{Property, Scenario};
+use crate::world::{Action, ClusterModel, ModelError, Variant};
+
+/// The models of the two passes.
+pub(super) fn models(
+    scenario: &Scenario,
+    variant: &Variant,
+    how: &How,
+) -> Result<[ClusterModel; 2], ModelError> {
+    let model = ClusterModel::varied(scenario, variant.clone())?;
+    let model = if how.reductions.is_on() { model.up_to_symmetry() } else { model.with_the_dead() };
+    Ok([model.clone(), model.with_history()])
+}
+
+/// Runs each stage for both passes before the next stage, so that a long search does not use up the time of a short one.
+pub(super) fn in_stages(
+    models: &[ClusterModel; 2],
+    how: &How,
+    storage: Storage<'_>,
+    report: &mut dyn FnMut(&Progress) -> bool,
+    found: &mut dyn FnMut(&Judgement, Method),
+) -> Result<Report, CheckError> {
+    let began = Instant::now();
+    let asked = models.each_ref().map(|model| Vec::from_iter(model.asked()));
+    let strategy = Strategy::of(models[0].scenario(), how.limits);
+    let mut passes = [0, 1].map(|pass| {
+        let (model, asked) = (&models[pass], &asked[pass]);
+        (!asked.is_empty()).then(|| Pass::new(model, asked, strategy, storage, began))
+    });
+    let stages = if how.reductions.is_on() { STAGES } else { &[Stage::Last] };
+    let report_of = |passes: &[Option<Pass<'_>>; 2]| {
+        Report::of(&models[0], passes.each_ref().map(|it| it.as_ref().map(Pass::decision)), |_| {
+            true
+        })
+    };
+    let is_open = |pass: &Option<Pass<'_>>| pass.as_ref().is_some_and(|pass| !pass.is_done());
+    let mut told = Vec::new();
+    for (&stage, pass) in stages.iter().flat_map(|stage| [(stage, 0), (stage, 1)]) {
+        if stage != stages[0] && is_open(&passes[pass]) {
+            let so_far = report_of(&passes);
+            for &(property, method) in so_far.methods.iter().filter(|it| !told.contains(*it)) {
+                so_far
+                    .judgements
+                    .iter()
+                    .filter(|it| it.property == property)
+                    .for_each(|it| found(it, method));
+            }
+            told = so_far.methods;
+        }
+        // The pass with history mostly ends early, and must not wait for the whole time of the main pass.
+        if (stage, pass) == (Stage::Last, 0) && is_open(&passes[0]) {
+            passes[1].iter_mut().try_for_each(|history| history.run(Stage::Half, report))?;
+        }
+        passes[pass].iter_mut().try_for_each(|pass| pass.run(stage, report))?;
+    }
+    Ok(report_of(&passes).with_premise(how.limits, report))
+}
+
+/// Runs one search for each pass. `pass` explores a model for the given properties; `can_judge` says which properties it
+/// supports.
+pub(super) fn one_by_one(
+    models: &[ClusterModel; 2],
+    how: &How,
+    can_judge: impl Fn(Property) -> bool,
+    mut pass: impl FnMut(&ClusterModel, &[Property], Limits) -> Result<Exploration<Action>, CheckError>,
+) -> Result<Report, CheckError> {
+    let began = Instant::now();
+    let asked =
+        models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
+    let mut decisions = [None, None];
+    // The pass with history goes first, with half of the time: it mostly ends early, and leaves the rest.
+    for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
+        let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
+        let time = how.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);
+        let found = pass(&models[place], &asked[place], Limits { time, ..how.limits })?;
+        decisions[place] = Some(Decision::of(found, &asked[place]));
+    }
+    Ok(Report::of(&models[0], decisions, can_judge).with_premise(how.limits, &mut |_| true))
+}

@@ -1,0 +1,182 @@
+//! The history of the actors: the clients' calls and answers, for Stateright's `LinearizabilityTester` and for properties of
+//! users.
+//!
+//! The verdict on `linearizable` shares no code with `dynamo_judge`. It is more lenient in one case: with `reap = "on"` it
+//! ignores every tombstone, and `dynamo_judge` only those that are reaped.
+
+use crate::scenario::Versioning;
+use crate::world::{ClusterModel, client_of, request_id};
+use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
+use dynamo_protocol::ids::{ClientId, Key, RequestId};
+use dynamo_protocol::message::{Answer, Operation, Request};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Puts and deletes, each named by its request.
+type Writes = BTreeSet<RequestId>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct History {
+    /// Sorted by client, then by step. `None` if no property reads them.
+    pub(super) answers: Option<Vec<(RequestId, Answer)>>,
+    /// `None` unless the model judges `linearizable`.
+    operations: Option<Operations>,
+    pub(super) is_linearizable: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Operations {
+    /// Each request is a thread of its own, because it may stay open for ever.
+    tester: LinearizabilityTester<RequestId, Siblings>,
+    open: BTreeMap<RequestId, Key>,
+    /// For each write, the writes that it replaces, directly or through others.
+    replaces: BTreeMap<RequestId, Writes>,
+    /// The result of each session's last get of each key.
+    read: BTreeMap<(ClientId, Key), Writes>,
+}
+
+/// The sequential specification: each key holds a set of writes.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Siblings {
+    keys: BTreeMap<Key, Writes>,
+    /// Whether a put replaces all writes (last-writer-wins).
+    is_register: bool,
+    /// The deletes that a get need not show.
+    invisible: Writes,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Op {
+    Put { key: Key, id: RequestId, replaces: Writes },
+    Get(Key),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Ret {
+    Stored,
+    /// The operation has no effect.
+    Refused,
+    Found(Writes),
+}
+
+impl SequentialSpec for Siblings {
+    type Op = Op;
+    type Ret = Ret;
+
+    fn invoke(&mut self, op: &Op) -> Ret {
+        match op {
+            Op::Get(key) => Ret::Found(self.keys.get(key).cloned().unwrap_or_default()),
+            Op::Put { key, id, replaces } => {
+                let writes = self.keys.entry(key.clone()).or_default();
+                writes.retain(|write| !self.is_register && !replaces.contains(write));
+                writes.insert(*id);
+                Ret::Stored
+            }
+        }
+    }
+
+    fn is_valid_step(&mut self, op: &Op, ret: &Ret) -> bool {
+        if *ret == Ret::Refused {
+            return true;
+        }
+        match (self.invoke(op), ret) {
+            (Ret::Found(held), Ret::Found(found)) => {
+                held.symmetric_difference(found).all(|write| self.invisible.contains(write))
+            }
+            (result, ret) => result == *ret,
+        }
+    }
+}
+
+impl History {
+    /// The history before the first step: the scenario's past.
+    pub(super) fn of(cluster: &ClusterModel) -> History {
+        let operations = cluster.has_history().then(|| Operations::of(cluster));
+        History { answers: None, operations, is_linearizable: true }
+    }
+
+    pub(super) fn is_kept(&self) -> bool {
+        self.answers.is_some() || self.operations.is_some()
+    }
+
+    /// Records one step: a call, if there is one, and then the answers.
+    pub(super) fn record(&mut self, asked: Option<Request>, answers: Vec<(RequestId, Answer)>) {
+        if let Some(operations) = &mut self.operations {
+            asked.into_iter().for_each(|request| operations.call(request));
+            answers.iter().for_each(|(id, answer)| operations.answer(*id, answer));
+            self.is_linearizable = answers.is_empty() || operations.tester.is_consistent();
+        }
+        if let Some(all) = &mut self.answers {
+            all.extend(answers);
+            all.sort_by_key(|(id, _)| (client_of(id.client), id.sequence));
+        }
+    }
+}
+
+impl Operations {
+    fn of(cluster: &ClusterModel) -> Operations {
+        let (scenario, plan) = (cluster.scenario(), cluster.plan());
+        let deletes =
+            (0..plan.puts()).filter(|&put| scenario.cluster.reap && plan.value(put).is_none());
+        // The session of a step is not known beforehand: any earlier step may have begun it.
+        let names =
+            |(client, step)| (0..=step as u8).map(move |first| request_id(client, first, step));
+        let siblings = Siblings {
+            keys: BTreeMap::new(),
+            is_register: scenario.cluster.versioning == Versioning::LastWriterWins,
+            invisible: deletes.filter_map(|put| plan.place_of(put)).flat_map(names).collect(),
+        };
+        let mut operations = Operations {
+            tester: LinearizabilityTester::new(siblings),
+            open: BTreeMap::new(),
+            replaces: BTreeMap::new(),
+            read: BTreeMap::new(),
+        };
+        let name = |put| plan.place_of(put).map(|(client, step)| request_id(client, 0, step));
+        for write in &scenario.past {
+            let Some(id) = name(write.put()) else { continue };
+            let Some(key) = plan.key_of_put(id) else { continue };
+            let over = write.over.iter().filter_map(|value| name(usize::from(value - 1)));
+            operations.put(id, key.clone(), over.collect());
+            if !write.unanswered {
+                operations.tester.on_return(id, Ret::Stored).expect("the put is open");
+            }
+        }
+        operations
+    }
+
+    fn call(&mut self, Request { id, key, operation, .. }: Request) {
+        self.open.insert(id, key.clone());
+        match operation {
+            Operation::Get => _ = self.tester.on_invoke(id, Op::Get(key)).expect("a new request"),
+            Operation::Put { context, .. } => {
+                let read = context.and_then(|_| self.read.get(&(id.client, key.clone())));
+                self.put(id, key, read.cloned().unwrap_or_default());
+            }
+        }
+    }
+
+    fn put(&mut self, id: RequestId, key: Key, read: Writes) {
+        let earlier = read.iter().filter_map(|write| self.replaces.get(write)).flatten();
+        let replaces: Writes = earlier.chain(&read).copied().collect();
+        self.replaces.insert(id, replaces.clone());
+        self.tester.on_invoke(id, Op::Put { key, id, replaces }).expect("a new request");
+    }
+
+    /// After a failure the operation stays open: it may take effect at any later time, or never.
+    fn answer(&mut self, id: RequestId, answer: &Answer) {
+        let Some(key) = self.open.remove(&id) else { return };
+        let ret = match answer {
+            Answer::Stored { .. } => Ret::Stored,
+            Answer::Refused(_) => Ret::Refused,
+            Answer::Found { siblings, .. } => Ret::Found(siblings.iter().map(|it| it.by).collect()),
+            Answer::NotFound { deletes, .. } => Ret::Found(deletes.iter().copied().collect()),
+            Answer::QuorumUnavailable { .. } | Answer::TimedOut | Answer::OtherSession { .. } => {
+                return;
+            }
+        };
+        if let Ret::Found(writes) = &ret {
+            self.read.insert((id.client, key), writes.clone());
+        }
+        self.tester.on_return(id, ret).expect("the request is open");
+    }
+}

@@ -1,0 +1,94 @@
+//! The four functions that [`stateright::actor::spawn`] needs for a [`NodeActor`](super::NodeActor): messages as JSON, and
+//! the disk as bytes.
+//!
+//! | a client sends | and gets |
+//! |---|---|
+//! | `{"get": {"key": "cart"}}` | `{"values": ["milk"], "context": "0001…"}` |
+//! | `{"put": {"key": "cart", "value": "tea", "context": "0001…"}}` | `{"stored": true}` |
+//! | `{"delete": {"key": "cart", "context": "0001…"}}` | `{"stored": true}` |
+//!
+//! The context comes from a get. A put without it replaces nothing, and makes a sibling. A request that fails gets
+//! `{"error": "…"}`. A datagram that is none of these requests gets no answer.
+
+use super::Msg;
+use super::actor::now;
+use crate::world::Disk;
+use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
+use dynamo_protocol::membership::View;
+use dynamo_protocol::message::{Answer, Message, Operation, Request};
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
+use dynamo_protocol::versions::{Context, Written};
+use serde::Deserialize;
+use serde_json::json;
+use std::error::Error;
+
+type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase", deny_unknown_fields)]
+enum Datagram {
+    Get { key: String },
+    Put { key: String, value: String, context: Option<String> },
+    Delete { key: String, context: String },
+    Peer(View, Message),
+}
+
+/// A message of a node as one line of JSON.
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+pub fn encode(message: &Msg) -> Result<Vec<u8>> {
+    let read = |siblings: &[Written], context: &Context| -> Result<_> {
+        let values = siblings.iter().filter_map(|written| written.value.as_ref());
+        let values: Vec<_> = values.map(|Value(bytes)| String::from_utf8_lossy(bytes)).collect();
+        let digits = postcard::to_stdvec(context)?.into_iter().map(|byte| format!("{byte:02x}"));
+        Ok(json!({ "values": values, "context": digits.collect::<String>() }))
+    };
+    let json = match message {
+        Msg::Peer(view, message) => json!({ "peer": serde_json::to_value((view, message))? }),
+        Msg::Answer(_, Answer::Stored { .. }) => json!({ "stored": true }),
+        Msg::Answer(_, Answer::Found { siblings, context, .. }) => read(siblings, context)?,
+        Msg::Answer(_, Answer::NotFound { context, .. }) => read(&[], context)?,
+        Msg::Answer(_, failure) => json!({ "error": failure.to_string() }),
+        Msg::Ask(_) => return Err("a node sends no requests of clients".into()),
+    };
+    Ok(format!("{json}\n").into_bytes())
+}
+
+/// A request of a client, or a message of a node. Each request begins a session of its own.
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+pub fn decode(datagram: &[u8]) -> Result<Msg> {
+    let put = |context: Option<String>, value: Option<String>| -> Result<_> {
+        let context = context.as_deref().map(context_of).transpose()?;
+        Ok(Operation::Put { context, value: value.as_deref().map(Value::from) })
+    };
+    let (key, operation) = match serde_json::from_slice(datagram)? {
+        Datagram::Peer(view, message) => return Ok(Msg::Peer(view, message)),
+        Datagram::Get { key } => (key, Operation::Get),
+        Datagram::Put { key, value, context } => (key, put(context, Some(value))?),
+        Datagram::Delete { key, context } => (key, put(Some(context), None)?),
+    };
+    let id = RequestId { client: ClientId(now()), sequence: 1 };
+    Ok(Msg::Ask(Request { id, key: Key::from(key.as_str()), operation, quorum: None }))
+}
+
+#[inline]
+fn context_of(digits: &str) -> Result<Context> {
+    let byte = |two: &[u8]| -> Result<u8> { Ok(u8::from_str_radix(str::from_utf8(two)?, 16)?) };
+    let bytes: Vec<u8> = digits.as_bytes().chunks(2).map(byte).collect::<Result<_>>()?;
+    Ok(postcard::from_bytes(&bytes)?)
+}
+
+/// A disk as bytes. Other versions need not read them.
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+pub fn save(disk: &Disk) -> Result<Vec<u8>> {
+    Ok(postcard::to_stdvec(&Vec::from_iter(disk.records()))?)
+}
+
+/// The disk that [`save`] has written.
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+pub fn load(bytes: &[u8]) -> Result<Disk> {
+    let mut disk = Disk::default();
+    for (name, record) in postcard::from_bytes::<Vec<(RecordKey, Record)>>(bytes)? {
+        disk.put(name, record, Durability::Durable);
+    }
+    Ok(disk)
+}

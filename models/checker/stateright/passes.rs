@@ -1,0 +1,59 @@
+//! The searches that [`Check`](crate::check::Check) runs on the actors.
+
+use super::actor_model::ActorCluster;
+use super::checker::{Order, Until, search};
+use super::properties::Own;
+use crate::explore::{Exploration, Limits, Progress, explore};
+use crate::scenario::Property;
+use crate::world::{Action, ClusterModel};
+use ::stateright::Model as _;
+
+type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
+
+/// Decides `asked` on the actors. With an `order`, Stateright's checker goes first. Our engine then searches the same actors
+/// for what that cannot find: livelocks, and violations of `can-converge` and `available-*`.
+pub(crate) fn on_actors(
+    cluster: &ClusterModel,
+    asked: &[Property],
+    order: Option<Order>,
+    limits: Limits,
+    report: Report<'_>,
+) -> Exploration<Action> {
+    let actors = ActorCluster::new(cluster.clone());
+    let Some(order) = order else { return explore(&actors, asked, limits, report) };
+    let properties = actors.properties();
+    let searched = search(actors.clone(), properties, Until::Decided, order, limits, report);
+    let mut first = searched.exploration(asked);
+    let is_open = |it: &Property| it.is_about_continuations() && first.trace(*it).is_none();
+    let open: Vec<Property> = asked.iter().copied().filter(is_open).collect();
+    if open.is_empty() || first.hit_limit() {
+        return first;
+    }
+    let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
+    let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
+    first.refuted.append(&mut second.refuted);
+    let is_early = first.stopped.is_some() && second.stopped.is_some();
+    Exploration {
+        stopped: second.stopped.filter(|_| is_early || second.hit_limit()),
+        elapsed: first.elapsed + second.elapsed,
+        progress: std::cmp::max_by_key(first.progress, second.progress, |it| it.unique),
+        marks: first.marks.with(second.marks),
+        ..first
+    }
+}
+
+/// Searches the actors breadth-first for a violation of each property of a user, and for each goal. Returns the run that
+/// was found for each, and whether a limit has ended the search.
+pub(crate) fn own_on_actors(
+    cluster: &ClusterModel,
+    own: &[Own],
+    limits: Limits,
+    report: Report<'_>,
+) -> (Vec<Option<Vec<Action>>>, bool) {
+    let actors = own.iter().cloned().fold(ActorCluster::new(cluster.clone()), ActorCluster::with);
+    let mut properties = actors.properties();
+    properties.drain(..properties.len() - own.len());
+    let mut found = search(actors, properties, Until::Decided, Order::BreadthFirst, limits, report);
+    let runs = own.iter().map(|own| found.runs.remove(own.name)).collect();
+    (runs, found.exploration(&[]).hit_limit())
+}

@@ -1,0 +1,39 @@
+//! Chooses who runs the nodes in a step: the model's own cache, or Stateright's `ActorModel`.
+
+use super::memo::{Event, Handled};
+use super::{ClusterModel, State};
+use dynamo_protocol::door::Effects;
+use dynamo_protocol::ids::NodeId;
+use std::sync::Arc;
+
+/// Nodes that run outside the cluster model.
+pub(crate) trait Hosts {
+    /// The result of an event at a node; `None` if the event is impossible.
+    fn handle(&mut self, node: NodeId, event: &Event) -> Option<Handled>;
+}
+
+pub(super) struct Driver<'a> {
+    /// `None` for the cache.
+    pub(super) hosts: Option<&'a mut dyn Hosts>,
+    /// Gets the effects of each node that takes part in the step.
+    pub(super) watch: &'a mut dyn FnMut(NodeId, &Effects),
+}
+
+impl<'a> Driver<'a> {
+    pub(super) fn cached(watch: &'a mut dyn FnMut(NodeId, &Effects)) -> Driver<'a> {
+        Driver { hosts: None, watch }
+    }
+
+    pub(super) fn run(
+        &mut self,
+        model: &ClusterModel,
+        state: &State,
+        node: NodeId,
+        event: &Event,
+    ) -> Option<Arc<Handled>> {
+        match &mut self.hosts {
+            None => model.handled(state.host(node), event),
+            Some(hosts) => hosts.handle(node, event).map(Arc::new),
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The properties that Stateright checks on the actors, and the view of a state on which users write their own.
+//!
+//! | property | Stateright checks |
+//! |---|---|
+//! | `no-lost-write` and the other invariants | `always`. `src/judge/property.rs` says what each means |
+//! | `converges` | `always`: if nothing has to happen any more, the replicas agree |
+//! | `linearizable` | `always`: its `LinearizabilityTester` accepts the clients' history |
+//! | a mechanism of `reaches` | `sometimes` |
+//!
+//! `converges` is not an `eventually`, because that misses cycles in Stateright 0.31, and depends on the order of actions.
+
+use super::actor_model::{ActorCluster, ActorState};
+use super::numbered::{Numbered, numbered};
+use crate::explore::{Agreement, Space};
+use crate::scenario::{Mechanism, Property};
+use crate::world::{ClusterModel, Disk, Envelope, client_of};
+use ::stateright::Expectation;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::message::Answer;
+use dynamo_protocol::node::Node;
+use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Object;
+use std::sync::Arc;
+
+/// The most properties and goals of a user in one model.
+const MAX_OWN: usize = 16;
+
+#[derive(Clone)]
+pub(crate) enum Claim {
+    Holds(Property),
+    Reaches(Mechanism),
+    Own(Own),
+}
+
+/// A property or a goal of a user.
+#[derive(Clone)]
+pub(crate) struct Own {
+    pub(crate) name: &'static str,
+    pub(crate) is_goal: bool,
+    pub(crate) condition: Arc<dyn Fn(&Snapshot<'_>) -> bool + Send + Sync>,
+}
+
+impl Claim {
+    pub(super) fn all_of(cluster: &ClusterModel) -> Vec<Claim> {
+        let can_judge = |it: &Property| *it == Property::Converges || !it.is_about_continuations();
+        let is_wanted = |it: &Mechanism| cluster.wanted().has(*it as u32);
+        let reaches = cluster.scenario().reaches.iter().copied().filter(is_wanted);
+        cluster
+            .asked()
+            .filter(can_judge)
+            .map(Claim::Holds)
+            .chain(reaches.map(Claim::Reaches))
+            .collect()
+    }
+
+    fn heading(&self) -> (Expectation, &'static str) {
+        match self {
+            Claim::Holds(property) => (Expectation::Always, property.name()),
+            Claim::Reaches(mechanism) => (Expectation::Sometimes, mechanism.name()),
+            Claim::Own(Own { name, is_goal: true, .. }) => (Expectation::Sometimes, name),
+            Claim::Own(Own { name, .. }) => (Expectation::Always, name),
+        }
+    }
+}
+
+impl Numbered for ActorCluster {
+    fn is_true(&self, number: usize, state: &ActorState) -> bool {
+        match &self.claims[number] {
+            Claim::Holds(Property::Converges) => {
+                let has_to_happen = |action| self.duty(state, action).is_some();
+                !state.cluster.network.is_empty()
+                    || self.actions(state).iter().any(has_to_happen)
+                    || self.agreement(state) != Agreement::Apart
+            }
+            Claim::Holds(property) => !self.violated(state).has(*property),
+            Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
+            Claim::Own(own) => (own.condition)(&Snapshot { state }),
+        }
+    }
+}
+
+impl ActorCluster {
+    /// Adds a property that must be true in every state.
+    ///
+    /// # Panics
+    /// If the name is taken, or the model has 16 properties and goals of yours already.
+    #[must_use]
+    pub fn always(
+        self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> ActorCluster {
+        self.with(Own { name, is_goal: false, condition: Arc::new(condition) })
+    }
+
+    /// Adds a goal that must be true in some state. It panics like [`ActorCluster::always`].
+    #[must_use]
+    pub fn sometimes(
+        self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> ActorCluster {
+        self.with(Own { name, is_goal: true, condition: Arc::new(condition) })
+    }
+
+    pub(super) fn with(mut self, own: Own) -> ActorCluster {
+        let (name, claims) = (own.name, || self.claims.iter());
+        assert!(claims().all(|it| it.heading().1 != name), "two properties are named `{name}`");
+        let count = claims().filter(|it| matches!(it, Claim::Own(_))).count();
+        assert!(count < MAX_OWN, "`{name}` is one more than {MAX_OWN} properties of your own");
+        self.keep_answers();
+        self.claims.push(Claim::Own(own));
+        self
+    }
+
+    pub(super) fn stateright_properties(&self) -> Vec<::stateright::Property<ActorCluster>> {
+        numbered(self.claims.iter().map(Claim::heading))
+    }
+}
+
+/// One state of a cluster, as a property of your own sees it.
+///
+/// Nodes are n0, n1, ..., in the order of the first key's preference list. The puts of a scenario write `v1`, `v2`, ..., in
+/// the order of its scripts.
+pub struct Snapshot<'a> {
+    state: &'a ActorState,
+}
+
+/// The versions of one key on one disk: a copy, or a hint.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Stored<'a> {
+    /// The node whose disk it is on.
+    pub node: NodeId,
+    /// The node that it is meant for. For a copy this is `node`.
+    pub home: NodeId,
+    pub key: &'a Key,
+    /// The siblings with their clocks.
+    pub object: &'a Object,
+}
+
+impl Stored<'_> {
+    /// The values of the siblings, sorted. A tombstone has none.
+    pub fn values(&self) -> Vec<String> {
+        let values = self.object.siblings().filter_map(|written| written.value.as_ref());
+        let mut values: Vec<String> = values.map(ToString::to_string).collect();
+        values.sort();
+        values
+    }
+}
+
+impl<'a> Snapshot<'a> {
+    /// The nodes' own copies, also on the disks of nodes that are down.
+    pub fn copies(&self) -> impl Iterator<Item = Stored<'a>> + use<'a> {
+        self.stored(|node, name| match name {
+            RecordKey::Object(key) => Some((node, key)),
+            _ => None,
+        })
+    }
+
+    /// The hints that fallbacks keep for owners.
+    pub fn hints(&self) -> impl Iterator<Item = Stored<'a>> + use<'a> {
+        self.stored(|_, name| match name {
+            RecordKey::Hint { home, key } => Some((*home, key)),
+            _ => None,
+        })
+    }
+
+    /// The messages in flight between nodes. With reductions on, a message that can have no effect any more is left out.
+    pub fn messages(&self) -> impl Iterator<Item = &'a Envelope> + use<'a> {
+        self.state.cluster.network.iter().map(|envelope| &**envelope)
+    }
+
+    /// The answers that clients have got so far, each with the number of its client. They are sorted by client, then by
+    /// step. The final read is made by the client after the last.
+    pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
+        let answers = self.state.actors.history.answers.iter().flatten();
+        answers.map(|(id, answer)| (client_of(id.client), answer))
+    }
+
+    /// The nodes that are up.
+    pub fn nodes(&self) -> impl Iterator<Item = &'a Node<Disk>> + use<'a> {
+        self.state.cluster.nodes.iter().filter_map(|host| host.up())
+    }
+
+    fn stored(
+        &self,
+        place: fn(NodeId, &RecordKey) -> Option<(NodeId, &Key)>,
+    ) -> impl Iterator<Item = Stored<'a>> + use<'a> {
+        (0..).map(NodeId).zip(&self.state.cluster.nodes).flat_map(move |(node, host)| {
+            host.disk().records().filter_map(move |(name, record)| {
+                let (Record::Object(object), (home, key)) = (record, place(node, name)?) else {
+                    return None;
+                };
+                Some(Stored { node, home, key, object })
+            })
+        })
+    }
+}

@@ -1,0 +1,64 @@
+//! The page that compares the actor encoding with the cluster model.
+
+use super::suite::Checked;
+use super::{Sheet, fill};
+use dynamo_models::check::{Judgement, Report, Verdict};
+use dynamo_models::numbers::grouped;
+use dynamo_models::scenario::Property;
+use std::time::Duration;
+
+/// The time that a scenario gets as actors, unless the user gives another.
+pub(crate) const TIME: Duration = Duration::from_secs(10);
+
+/// `actors` and `cluster` are the reports on the same scenarios.
+pub(crate) fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
+    let row = |((named, actors), (_, cluster)): (&Checked, &Checked)| {
+        let ours: Vec<&str> = by_our_engine(actors).map(Property::name).collect();
+        let (states, seconds) = (grouped(actors.unique()), actors.elapsed().as_secs_f64());
+        let verdicts = verdicts(actors, cluster);
+        vec![named.name.clone(), verdicts, states, format!("{seconds:.1}"), ours.join(", ")]
+    };
+    let rows: Vec<Vec<String>> = actors.iter().zip(cluster).map(row).collect();
+    let count = |is: fn(&[String]) -> bool| rows.iter().filter(|row| is(row)).count();
+    let summary = format!(
+        "{} scenarios run as actors. {} are decided within {} s each, with the verdicts of the cluster model; {} of them by \
+         Stateright's checker alone. {} are open, and {} differ.",
+        rows.len(),
+        count(|row| row[1] == "same"),
+        time.as_secs(),
+        count(|row| row[1] == "same" && row[4].is_empty()),
+        count(|row| row[1] == "open"),
+        count(|row| row[1].starts_with("DIFFER")),
+    );
+    let head = vec!["scenario", "verdicts", "states", "seconds", "our engine for"];
+    let table = Sheet { head, rows, numbers: 2..4 }.markdown();
+    let values = [("summary", summary), ("seconds", time.as_secs().to_string()), ("table", table)];
+    fill(include_str!("pages/actors.md"), values)
+}
+
+fn verdicts(actors: &Report, cluster: &Report) -> String {
+    let pairs = actors.judgements.iter().zip(&cluster.judgements);
+    let (open, decided): (Vec<_>, Vec<_>) = pairs.partition(|(one, other)| {
+        [one, other].iter().any(|it| it.verdict == Verdict::Inconclusive)
+    });
+    let different =
+        decided.iter().filter(|(one, other)| one.verdict.name() != other.verdict.name());
+    let different: Vec<&str> = different.map(|(one, _)| one.property.name()).collect();
+    match (different.is_empty(), open.is_empty()) {
+        (false, _) => format!("DIFFER: {}", different.join(", ")),
+        (true, false) => "open".into(),
+        (true, true) => "same".into(),
+    }
+}
+
+/// Stateright refutes `converges` by a run that ends. It decides no other property of continuations.
+fn by_our_engine(actors: &Report) -> impl Iterator<Item = Property> {
+    let ends = |one: &Judgement| {
+        let trace = actors.finding(one.property.name()).and_then(|finding| finding.trace);
+        trace.and_then(|trace| trace.lasso()).is_some_and(|lasso| lasso.cycle == 0)
+    };
+    let is_ours = move |one: &&Judgement| {
+        one.property.is_about_continuations() && one.verdict != Verdict::Inconclusive && !ends(one)
+    };
+    actors.judgements.iter().filter(is_ours).map(|one| one.property)
+}
