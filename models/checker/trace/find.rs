@@ -1,16 +1,17 @@
-//! Finds a counterexample of a property. It is a shortest one, unless [`Trace::may_be_longer`].
+//! Finds a counterexample of a property, or an example of a mechanism. It is a shortest one, unless
+//! [`Trace::may_be_longer`].
 
-use super::{Trace, model_for};
+use super::{Trace, model_for, reach};
 use crate::check::{Method, decide};
 use crate::explore::{Exploration, Limits, Progress};
 use crate::placements::Placements;
-use crate::scenario::{Expectation, Fault, Property, Scenario};
+use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
 use crate::world::{Action, ClusterModel, ModelError};
 
 #[derive(Clone)]
 pub enum Found {
     Trace(Box<Trace>),
-    /// The property holds within the scenario's bounds.
+    /// There is no such run within the scenario's bounds: the property holds, or no run reaches the mechanisms.
     Holds,
     /// A limit ended the search.
     Inconclusive,
@@ -45,6 +46,24 @@ pub fn counterexample(
         }
     }
     Ok(verdict)
+}
+
+/// Searches a shortest run that reaches all of `mechanisms`, in any order. [`Trace::reaches`] names the steps that do.
+/// [`Found::Holds`] means that no single run reaches them all; each may still have a run of its own.
+pub fn example(
+    scenario: &Scenario,
+    mechanisms: &[Mechanism],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Found, ModelError> {
+    let model = ClusterModel::new(scenario)?;
+    Ok(match reach::search(&model, mechanisms, limits, report) {
+        (Some(run), _) => {
+            Found::Trace(Box::new(Trace::new(&model, None, &run).reaching(mechanisms)))
+        }
+        (None, done) if done.hit_limit() => Found::Inconclusive,
+        (None, _) => Found::Holds,
+    })
 }
 
 /// Searches the shortest way on from a step of a run that breaks `property`, or any property that the scenario asks and

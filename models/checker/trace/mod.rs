@@ -2,7 +2,8 @@
 //!
 //! | module | what it is |
 //! |---|---|
-//! | [`find`] | finds the shortest counterexample of a property |
+//! | [`find`] | finds the shortest counterexample of a property, or the shortest run to a mechanism |
+//! | `reach` | the search for a mechanism, and the steps of a run that reach one |
 //! | [`event`] | the events of a step, one line each |
 //! | [`text`] | text for people who know the protocol |
 //! | `story` | text for people who do not: one sentence for each step |
@@ -20,6 +21,7 @@ pub mod find;
 pub mod json;
 mod lasso;
 pub mod mermaid;
+mod reach;
 pub mod replay;
 pub mod shiviz;
 mod story;
@@ -28,14 +30,14 @@ pub mod text;
 mod why;
 
 pub use event::Event;
-pub use find::{Found, continuation, counterexample};
+pub use find::{Found, continuation, counterexample, example};
 pub use json::TraceFile;
 pub use lasso::Lasso;
 pub use replay::{Mismatch, replay_on_core};
 pub use why::copies;
 
 use crate::numbers::counted;
-use crate::scenario::{Property, Scenario, Subject};
+use crate::scenario::{Mechanism, Property, Scenario, Subject};
 use crate::world::{Action, ClusterModel, Host, ModelError, Process, State, Variant};
 use dynamo_protocol::door::{Effects, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -56,6 +58,8 @@ pub struct Trace {
     pub flights: Vec<Flight>,
     /// Whether a shorter counterexample may exist, because only a part of the model was searched.
     pub may_be_longer: bool,
+    /// See [`Trace::reaches`].
+    reaches: Vec<(Mechanism, usize)>,
     /// The result of [`Trace::ahead`], computed once because it needs a search.
     ahead: OnceLock<Option<String>>,
 }
@@ -158,6 +162,7 @@ impl Trace {
             steps: Vec::new(),
             flights: Vec::new(),
             may_be_longer: false,
+            reaches: Vec::new(),
             ahead: OnceLock::new(),
         }
     }

@@ -1,5 +1,6 @@
 //! Traces: the output of each format, and the replay of trace files on the core.
 
+mod examples;
 mod formats;
 mod replays;
 

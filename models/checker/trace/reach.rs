@@ -1,0 +1,112 @@
+//! Runs that succeed: each mechanism is a *sometimes* property, and a run that reaches it is its example.
+//!
+//! A mechanism is reached by a step, not in a state. So the search adds to each state the mechanisms that the run has
+//! reached so far ([`Reaching`]). As in `dynamo check`, the steps of a scenario's setup do not count.
+
+use super::{Event, Trace};
+use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
+use crate::scenario::{Mechanism, Property};
+use crate::world::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
+
+/// The engine searches for violations. [`Reaching`] reports this property as violated at its goal, and no other.
+const GOAL: Property = Property::NoLostWrite;
+
+/// The packed model. Each state also has the marks of `goal` that the run has reached.
+struct Reaching {
+    packed: Packed,
+    goal: Marks,
+}
+
+impl Reaching {
+    fn with_step(&self, before: Marks, step: Marks) -> Marks {
+        before.with(Marks(step.0 & self.goal.0))
+    }
+}
+
+impl Space for Reaching {
+    type State = (PackedState, Marks);
+    type Action = PackedAction;
+
+    fn initial(&self) -> Self::State {
+        (self.packed.initial(), Marks::default())
+    }
+
+    fn actions(&self, (state, _): &Self::State) -> Vec<PackedAction> {
+        self.packed.actions(state)
+    }
+
+    fn step(&self, state: &Self::State, action: &PackedAction, marks: &mut Marks) -> Self::State {
+        let mut after = Self::State::default();
+        self.step_into(&mut after, state, action, marks);
+        after
+    }
+
+    fn step_into(
+        &self,
+        after: &mut Self::State,
+        (state, reached): &Self::State,
+        action: &PackedAction,
+        marks: &mut Marks,
+    ) {
+        let mut of_step = Marks::default();
+        self.packed.step_into(&mut after.0, state, action, &mut of_step);
+        after.1 = self.with_step(*reached, of_step);
+        *marks = marks.with(of_step);
+    }
+
+    fn violated(&self, (_, reached): &Self::State) -> Violated {
+        let mut violated = Violated::default();
+        violated.judge(GOAL, *reached != self.goal);
+        violated
+    }
+
+    fn is_broken(&self, marks: Marks) -> bool {
+        self.packed.is_broken(marks)
+    }
+
+    fn bytes(&self) -> u64 {
+        self.packed.bytes()
+    }
+}
+
+/// Searches breadth-first. Returns a shortest run that reaches all `mechanisms`, if the search has found one.
+pub(super) fn search(
+    model: &ClusterModel,
+    mechanisms: &[Mechanism],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> (Option<Vec<Action>>, Exploration<Action>) {
+    let mut goal = Marks::default();
+    mechanisms.iter().for_each(|&mechanism| goal.add(mechanism as u32));
+    let space = Reaching { packed: model.clone().up_to_symmetry().packed(), goal };
+    let done = space.packed.unpacked(explore(&space, &[GOAL], limits, report));
+    (done.trace(GOAL).map(<[Action]>::to_vec), done)
+}
+
+impl Trace {
+    /// The mechanisms that this run is an example of, in the order in which it reaches them. Each comes with the
+    /// first step that reaches it, from 0. Empty for a counterexample.
+    pub fn reaches(&self) -> &[(Mechanism, usize)] {
+        &self.reaches
+    }
+
+    /// Makes this run an example of `mechanisms`: the first step that reaches one gets an event that says so.
+    /// Mechanisms that no step reaches are left out.
+    #[must_use]
+    pub fn reaching(mut self, mechanisms: &[Mechanism]) -> Trace {
+        for place in self.model.setup().len()..self.steps.len() {
+            let mut marks = Marks::default();
+            Space::step(&self.model, self.before(place), &self.steps[place].action, &mut marks);
+            for &mechanism in mechanisms.iter().filter(|&&it| marks.has(it as u32)) {
+                if self.reaches.iter().all(|&(known, _)| known != mechanism) {
+                    self.reaches.push((mechanism, place));
+                    self.steps[place].events.push(Event::Other(format!("{REACHED}{mechanism}")));
+                }
+            }
+        }
+        self
+    }
+}
+
+/// The beginning of the event that names a mechanism.
+pub(super) const REACHED: &str = "reached: ";
