@@ -137,19 +137,12 @@ impl Actor for NodeActor {
 }
 
 impl NodeActor {
-    /// The nodes of a scenario's cluster, for [`stateright::actor::spawn`]: n0 at `first`, the others at the next ports.
-    ///
-    /// # Panics
-    /// If a port would be above 65535.
+    /// The nodes of a scenario's cluster, for [`stateright::actor::spawn`]. `address` gives the address of n0, n1, ...
     pub fn at(
         scenario: &Scenario,
-        first: SocketAddrV4,
+        address: impl Fn(u8) -> SocketAddrV4,
     ) -> Result<Vec<(Id, NodeActor)>, ModelError> {
-        let address = |node: u8| {
-            let port = first.port().checked_add(node.into()).expect("a port up to 65535");
-            Id::from(SocketAddrV4::new(*first.ip(), port))
-        };
-        let nodes: Arc<[Id]> = (0..scenario.cluster.nodes).map(address).collect();
+        let nodes: Arc<[Id]> = (0..scenario.cluster.nodes).map(address).map(Id::from).collect();
         let actors = NodeActor::all(&ClusterModel::new(scenario)?, &nodes);
         Ok(nodes.iter().copied().zip(actors).collect())
     }

@@ -1,4 +1,48 @@
-//! The command `dynamo`, and what it does beyond parsing and printing and no crate below it does.
+//! Amazon's Dynamo, written once: checked exhaustively, simulated, and run over UDP.
+//!
+//! ```
+//! # #[cfg(feature = "lab")] {
+//! use dynamo::{Check, Scenario, Status};
+//!
+//! let text = r#"
+//!     format = 1
+//!     title = "Does a client read its own write?"
+//!     cluster = { n = 3, r = 1, w = 1 }
+//!     client = [{ steps = ["put cart", "get cart"] }]
+//! "#;
+//! let report = Check::new(&Scenario::parse(text, "mine.toml")?).run()?;
+//! println!("{report}"); // One line for each property.
+//!
+//! let finding = report.finding("read-your-writes").ok_or("not asked")?;
+//! assert_eq!(finding.status, Status::Refuted);
+//! println!("{}", finding.trace.ok_or("no counterexample")?);
+//! # }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! | to | use |
+//! |---|---|
+//! | describe a cluster, its clients and faults | [`Scenario`], [`scenario`] |
+//! | check it, also with a property or a variant of your own | [`Check`], [`Property`], [`Snapshot`], [`check`] |
+//! | check, explore or spawn it with Stateright | [`actor`] |
+//! | step through the cluster model, or print a run | [`model`], [`trace`] |
+//! | simulate a larger cluster with seeds | [`sim`] |
+//! | talk to real nodes | [`client`] |
+//! | read or drive the protocol itself | [`protocol`] |
+//!
+//! `docs/stateright.md` and `examples/` in the repository show more. The other modules are parts of the command `dynamo`.
+
+pub use dynamo_node::client;
+pub use dynamo_protocol as protocol;
+#[cfg(feature = "lab")]
+pub use {
+    dynamo_models::check::{Check, Encoding, Engine, Report, Status},
+    dynamo_models::explore::Limits,
+    dynamo_models::scenario::{Property, Scenario},
+    dynamo_models::stateright::Snapshot,
+    dynamo_models::{check, scenario, stateright as actor, trace, world as model},
+    dynamo_sim as sim,
+};
 
 pub mod balance;
 pub mod bench;

@@ -3,6 +3,7 @@
 //! Tests that explore many worlds take a sample of them. `WHOLE=1 cargo test --test models` takes all;
 //! ARCHITECTURE.md says when that is due.
 
+mod actors;
 mod answers;
 mod canaries;
 mod checkpoints;

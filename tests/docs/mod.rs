@@ -19,7 +19,7 @@
 #![cfg(feature = "lab")]
 #![allow(unreachable_pub, reason = "a test has no users")]
 
-#[path = "../../src/node/examples/cart.rs"]
+#[path = "../../examples/cart.rs"]
 #[allow(dead_code, reason = "an example has a `main` of its own")]
 mod cart;
 mod page;
@@ -199,7 +199,8 @@ fn has_heading(file: &Path, wanted: &str) -> bool {
 }
 
 fn is_place(text: &str) -> bool {
-    let folders = ["src/", "models/", "tests/", "benches/", "docs/", "reports/", "deploy/"];
+    let folders =
+        ["src/", "models/", "tests/", "benches/", "docs/", "reports/", "deploy/", "examples/"];
     folders.iter().any(|folder| text.starts_with(folder)) && !text.contains([' ', '*'])
 }
 

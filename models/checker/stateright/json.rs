@@ -8,17 +8,17 @@
 //! | `{"delete": {"key": "cart", "context": "0001…"}}` | `{"stored": true}` |
 //!
 //! The context comes from a get. A put without it replaces nothing, and makes a sibling. A request that fails gets
-//! `{"error": "…"}`. A datagram that is none of these requests gets no answer.
+//! `{"error": "…"}`. A datagram that is none of these requests gets no answer. Nodes send `{"peer": "0001…"}` to each other.
 
 use super::Msg;
 use super::actor::now;
 use crate::world::Disk;
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
-use dynamo_protocol::membership::View;
-use dynamo_protocol::message::{Answer, Message, Operation, Request};
+use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Context, Written};
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::error::Error;
 
@@ -30,7 +30,7 @@ enum Datagram {
     Get { key: String },
     Put { key: String, value: String, context: Option<String> },
     Delete { key: String, context: String },
-    Peer(View, Message),
+    Peer(String),
 }
 
 /// A message of a node as one line of JSON.
@@ -39,11 +39,10 @@ pub fn encode(message: &Msg) -> Result<Vec<u8>> {
     let read = |siblings: &[Written], context: &Context| -> Result<_> {
         let values = siblings.iter().filter_map(|written| written.value.as_ref());
         let values: Vec<_> = values.map(|Value(bytes)| String::from_utf8_lossy(bytes)).collect();
-        let digits = postcard::to_stdvec(context)?.into_iter().map(|byte| format!("{byte:02x}"));
-        Ok(json!({ "values": values, "context": digits.collect::<String>() }))
+        Ok(json!({ "values": values, "context": to_digits(context)? }))
     };
     let json = match message {
-        Msg::Peer(view, message) => json!({ "peer": serde_json::to_value((view, message))? }),
+        Msg::Peer(view, message) => json!({ "peer": to_digits(&(view, message))? }),
         Msg::Answer(_, Answer::Stored { .. }) => json!({ "stored": true }),
         Msg::Answer(_, Answer::Found { siblings, context, .. }) => read(siblings, context)?,
         Msg::Answer(_, Answer::NotFound { context, .. }) => read(&[], context)?,
@@ -57,11 +56,13 @@ pub fn encode(message: &Msg) -> Result<Vec<u8>> {
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn decode(datagram: &[u8]) -> Result<Msg> {
     let put = |context: Option<String>, value: Option<String>| -> Result<_> {
-        let context = context.as_deref().map(context_of).transpose()?;
+        let context = context.as_deref().map(from_digits).transpose()?;
         Ok(Operation::Put { context, value: value.as_deref().map(Value::from) })
     };
     let (key, operation) = match serde_json::from_slice(datagram)? {
-        Datagram::Peer(view, message) => return Ok(Msg::Peer(view, message)),
+        Datagram::Peer(digits) => {
+            return from_digits(&digits).map(|(view, it)| Msg::Peer(view, it));
+        }
         Datagram::Get { key } => (key, Operation::Get),
         Datagram::Put { key, value, context } => (key, put(context, Some(value))?),
         Datagram::Delete { key, context } => (key, put(Some(context), None)?),
@@ -70,8 +71,12 @@ pub fn decode(datagram: &[u8]) -> Result<Msg> {
     Ok(Msg::Ask(Request { id, key: Key::from(key.as_str()), operation, quorum: None }))
 }
 
-#[inline]
-fn context_of(digits: &str) -> Result<Context> {
+/// A value as an opaque string of hexadecimal digits. JSON has no maps with clocks as keys.
+fn to_digits(value: &impl Serialize) -> Result<String> {
+    Ok(postcard::to_stdvec(value)?.into_iter().map(|byte| format!("{byte:02x}")).collect())
+}
+
+fn from_digits<T: DeserializeOwned>(digits: &str) -> Result<T> {
     let byte = |two: &[u8]| -> Result<u8> { Ok(u8::from_str_radix(str::from_utf8(two)?, 16)?) };
     let bytes: Vec<u8> = digits.as_bytes().chunks(2).map(byte).collect::<Result<_>>()?;
     Ok(postcard::from_bytes(&bytes)?)

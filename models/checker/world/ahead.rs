@@ -16,7 +16,7 @@
 //! of the path.
 
 use super::ClusterModel;
-use super::Sealed;
+
 use super::action::Action;
 use super::driver::Driver;
 use super::memo::Event;
@@ -24,7 +24,7 @@ use super::plan::request_id;
 use super::state::{Client, Envelope, Host, Network, Run, State, Violated, Waiting};
 use crate::explore::Known;
 use crate::scenario::Property;
-use crate::seal::fingerprint;
+use crate::seal::{Sealed, fingerprint};
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::door::{Effect, Effects};
 use dynamo_protocol::ids::{NodeId, RequestId, Value};

@@ -1,8 +1,9 @@
 //! Prints states as text: first which properties are false, then what each node holds.
 
+use super::names_of;
+use super::state::ONE_WAY;
 use super::state::{Client, Host, Process, State, Violated};
 use super::{ClusterModel, Disk};
-use super::{ONE_WAY, names_of};
 use crate::scenario::Property;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};

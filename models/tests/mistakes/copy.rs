@@ -24,8 +24,16 @@ pub fn planted(number: usize) -> bool {
 "#;
 
 /// What the copy of the workspace needs to build.
-const PARTS: [&str; 7] =
-    ["Cargo.toml", "Cargo.lock", "src", "models", "tests", "benches", "reports/theorems.md"];
+const PARTS: [&str; 8] = [
+    "Cargo.toml",
+    "Cargo.lock",
+    "src",
+    "models",
+    "tests",
+    "benches",
+    "examples",
+    "reports/theorems.md",
+];
 
 /// All source files of the core, of the shell and of the reductions, except tests.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {

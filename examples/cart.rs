@@ -1,8 +1,8 @@
 //! Adds an item to a shopping cart that others may change at the same time:
 //!
-//!     cargo run -p dynamo-node --example cart -- apples
+//!     cargo run --example cart -- apples
 
-use dynamo_node::client::{Client, Key, PutError, Read, Value};
+use dynamo::client::{Client, Key, PutError, Read, Value};
 use std::collections::BTreeSet;
 use std::error::Error;
 

@@ -125,10 +125,10 @@ impl Shown {
 }
 
 /// The catalogue: ids and names of the known bugs of Dynamo-like databases.
-pub static CATALOGUE: Texts = LazyLock::new(|| texts(include_str!("museum/catalogue.txt")));
+pub static CATALOGUE: Texts = LazyLock::new(|| texts(include_str!("catalogue.txt")));
 
 /// The bugs of the catalogue that the museum does not show, each with the reason.
-pub static LEFT_OUT: Texts = LazyLock::new(|| texts(include_str!("museum/left-out.txt")));
+pub static LEFT_OUT: Texts = LazyLock::new(|| texts(include_str!("left-out.txt")));
 
 type Texts = LazyLock<Vec<(&'static str, &'static str)>>;
 

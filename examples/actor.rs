@@ -1,0 +1,112 @@
+//! Dynamo's node as a Stateright actor: check it, explore it, or spawn it.
+//!
+//!     cargo run --release --example actor -- check
+//!     cargo run --release --example actor -- explore
+//!     cargo run --release --example actor -- spawn
+
+use dynamo::Scenario;
+use dynamo::actor::{ActorCluster, NodeActor, json};
+use stateright::report::WriteReporter;
+use stateright::{Checker, Model};
+use std::error::Error;
+use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+
+/// The default settings: sloppy quorums, hinted handoff, read repair and anti-entropy.
+const SCENARIO: &str = r#"
+    format = 1
+    title = "Two owners and a fallback, and any of them may crash"
+    reaches = ["hint-released"]
+    cluster = { n = 2, r = 1, w = 2 }
+    client = [{ steps = ["put cart@0"] }]
+    faults = { crashes = 1 }
+    expect = { no-lost-write = "holds", unique-dots = "holds", converges = "holds" }
+"#;
+
+const SPAWNED: &str = r#"Three nodes listen on UDP ports 3000 to 3002. Try `nc -u 127.0.0.1 3000`, and type:
+
+    {"put": {"key": "cart", "value": "milk"}}
+    {"get": {"key": "cart"}}
+
+Stateright saves each node in a file *.storage in this folder. To keep data, use `dynamo node`."#;
+
+fn main() -> Result<(), Box<dyn Error>> {
+    let scenario = Scenario::parse(SCENARIO, "actor.rs")?;
+    match std::env::args().nth(1).as_deref() {
+        Some("check") => {
+            let checker = ActorCluster::of(&scenario)?.checker().spawn_bfs();
+            checker.report(&mut WriteReporter::new(&mut std::io::stdout())).assert_properties();
+        }
+        Some("explore") => {
+            println!("Open http://127.0.0.1:3000");
+            ActorCluster::of(&scenario)?.checker().serve("127.0.0.1:3000");
+        }
+        Some("spawn") => {
+            let address = |node| SocketAddrV4::new(Ipv4Addr::LOCALHOST, 3000 + u16::from(node));
+            for address in (0..scenario.cluster.nodes).map(address) {
+                UdpSocket::bind(address).map_err(|error| format!("{address}: {error}"))?;
+            }
+            println!("{SPAWNED}");
+            spawn(&scenario, address)?;
+        }
+        _ => return Err("name what to do: check, explore or spawn".into()),
+    }
+    Ok(())
+}
+
+fn spawn(scenario: &Scenario, address: impl Fn(u8) -> SocketAddrV4) -> Result<(), Box<dyn Error>> {
+    let actors = NodeActor::at(scenario, address)?;
+    stateright::actor::spawn(json::encode, json::decode, json::save, json::load, actors)
+        .map_err(|_| "a node has panicked".into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+    use std::time::Duration;
+
+    fn scenario() -> Scenario {
+        Scenario::parse(SCENARIO, "actor.rs").unwrap()
+    }
+
+    #[test]
+    fn the_invariants_hold_and_a_hint_goes_home() {
+        let checker = ActorCluster::of(&scenario()).unwrap().checker().spawn_bfs().join();
+        checker.assert_properties();
+        checker.assert_any_discovery("hint-released");
+        assert_eq!(checker.model().properties().len(), 4);
+    }
+
+    #[test]
+    fn spawned_nodes_keep_siblings_and_replace_them() {
+        let folder = tempfile::tempdir().unwrap();
+        std::env::set_current_dir(&folder).unwrap();
+        let bind = || UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let client = bind();
+        let ports = [bind(), bind(), bind()].map(|socket| socket.local_addr().unwrap().port());
+        let address =
+            move |node: u8| SocketAddrV4::new(Ipv4Addr::LOCALHOST, ports[usize::from(node)]);
+        std::thread::spawn(move || spawn(&scenario(), address).unwrap());
+        let ask = |node, request: Value| {
+            client.send_to(request.to_string().as_bytes(), address(node)).unwrap();
+            let mut answer = [0; 4096];
+            let length = client.recv(&mut answer).ok()?;
+            serde_json::from_slice::<Value>(&answer[..length]).ok()
+        };
+        // A node has bound its socket when it has saved its disk.
+        let is_up = |node| std::fs::exists(format!("{}.storage", address(node))).unwrap();
+        let pause = |_: &u32| std::thread::sleep(Duration::from_millis(10));
+        assert!((0..6_000).inspect(pause).any(|_| (0..3).all(is_up)));
+        client.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        client.send_to(b"not JSON", address(0)).unwrap();
+
+        let (stored, get) = (Some(json!({"stored": true})), json!({"get": {"key": "cart"}}));
+        assert_eq!(ask(0, json!({"put": {"key": "cart", "value": "milk"}})), stored);
+        assert_eq!(ask(1, json!({"put": {"key": "cart", "value": "tea"}})), stored);
+        let both = ask(2, get.clone()).unwrap();
+        assert_eq!(both["values"], json!(["milk", "tea"]));
+        let put = json!({"put": {"key": "cart", "value": "milk, tea", "context": both["context"]}});
+        assert_eq!(ask(2, put), stored);
+        assert_eq!(ask(0, get).unwrap()["values"], json!(["milk, tea"]));
+    }
+}

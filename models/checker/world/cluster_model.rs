@@ -1,0 +1,1 @@
+../../cluster_model.rs

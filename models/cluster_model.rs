@@ -1,0 +1,406 @@
+//! The cluster model: the protocol's own nodes, a network, scripted clients, and faults with budgets.
+//!
+//! A step of a node is a call of [`Node::handle`](dynamo_protocol::node::Node::handle). The model repeats no rule of the protocol.
+//!
+//! | at run time | in the model |
+//! |---|---|
+//! | a datagram of a client or a peer arrives | [`Action::Call`], [`Action::Deliver`] |
+//! | the node commits a batch, then sends | all effects of a step take place in the same step |
+//! | buffered writes reach the disk | [`Action::Flush`], at any time |
+//! | a deadline passes | [`Action::Fire`]. It is a fault if an answer could still come |
+//! | a machine fails, and starts again | [`Action::Crash`], [`Action::Recover`] |
+//! | free space falls below the reserve, and rises again | [`Action::Fill`], [`Action::MakeRoom`] |
+//! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request; or the fault [`Action::LoseAnswer`] |
+//! | a node refuses a restored disk, and the operator empties it | [`Action::Wipe`] |
+//!
+//! A message may be lost without spending a fault if its receiver is down or cut off, or if its sender has
+//! crashed since. The second case also covers a crash between commit and send, which is no step of its own.
+
+use super::client::Answers;
+use super::driver::Driver;
+use super::memo::{Event, Handled, Memo};
+use super::shown::Views;
+use super::state::ONE_WAY;
+use super::{Action, Disk, Host, Plan, State, Variant, Violated, network};
+use crate::scenario::{
+    Batches, Faults, Placement, Problem, Property, Scenario, Schedule, Settings, Subject,
+};
+use crate::seal::Sealed;
+use dynamo_protocol::config::Config;
+use dynamo_protocol::door::{Ambient, Effect, Effects, Note};
+use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::ring::{Layout, LayoutError, Member, Ring};
+use dynamo_protocol::store::{Record, RecordKey, Store};
+use dynamo_protocol::versions::{Epoch, Stamp};
+use std::sync::Arc;
+
+#[derive(Clone, Debug)]
+pub struct ClusterModel {
+    pub(super) scenario: Arc<Scenario>,
+    pub(super) config: Arc<Config>,
+    pub(super) plan: Arc<Plan>,
+    pub(super) with_history: bool,
+    /// For each client, the one that must start first (symmetry reduction).
+    pub(super) begins_after: Vec<Option<usize>>,
+    /// Whether messages that can have no effect any more stay in the network.
+    pub(super) keeps_the_dead: bool,
+    pub(super) buries_unseen: bool,
+    pub(super) setup: Arc<Vec<Action>>,
+    /// The state in which the exploration begins, if it is not that after the setup.
+    pub(super) reached: Option<Arc<State>>,
+    /// A cache of node steps. All clones share it, because they have the same configuration.
+    pub(super) memo: Arc<Memo>,
+    pub(super) views: Arc<Views>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ModelError {
+    #[error(transparent)]
+    Layout(#[from] LayoutError),
+    #[error(transparent)]
+    Config(#[from] Problem),
+    /// A step of the setup is impossible, or does not lead to the state that it names.
+    #[error("step `{0}` of the setup cannot happen where it stands, or leads nowhere")]
+    Setup(String),
+    /// The protocol puts no copy there.
+    #[error(
+        "`{write}` of the past cannot be on node {node}: that node does not own the key, or is no fallback"
+    )]
+    Past { node: u8, write: String },
+}
+
+impl ClusterModel {
+    /// The cluster of a scenario. This model judges every property but `linearizable`.
+    pub fn new(scenario: &Scenario) -> Result<ClusterModel, ModelError> {
+        ClusterModel::varied(scenario, Variant::default())
+    }
+
+    /// The cluster of a scenario, with a variant of the protocol on every node.
+    pub(crate) fn varied(
+        scenario: &Scenario,
+        variant: Variant,
+    ) -> Result<ClusterModel, ModelError> {
+        let plan = Plan::new(scenario);
+        let mut model = ClusterModel {
+            scenario: Arc::new(scenario.clone()),
+            config: Arc::new(config(
+                scenario,
+                &crate::placements::stem(scenario.keys()[0]).into(),
+            )?),
+            plan: Arc::new(plan),
+            with_history: false,
+            begins_after: Vec::new(),
+            keeps_the_dead: false,
+            buries_unseen: false,
+            setup: Arc::default(),
+            reached: None,
+            memo: Arc::new(Memo::of(variant)),
+            views: Arc::default(),
+        };
+        model.check_past(&model.founded())?;
+        model.setup = Arc::new(model.follow_setup()?);
+        Ok(model)
+    }
+
+    /// Puts the history of all operations into the state, and judges only `linearizable`. There are many more
+    /// states then.
+    #[must_use]
+    pub fn with_history(mut self) -> ClusterModel {
+        self.with_history = true;
+        self
+    }
+
+    /// The same cluster, explored from a state that some run has reached: the answer to "what can still follow?".
+    /// Do not combine it with reductions, which assume that the exploration begins at the beginning.
+    #[must_use]
+    pub fn continued(mut self, state: &State) -> ClusterModel {
+        self.reached = Some(Arc::new(state.clone()));
+        self
+    }
+
+    pub fn has_history(&self) -> bool {
+        self.with_history
+    }
+
+    pub fn scenario(&self) -> &Scenario {
+        &self.scenario
+    }
+
+    pub fn config(&self) -> &Arc<Config> {
+        &self.config
+    }
+
+    pub(crate) fn protocol(&self) -> &Variant {
+        &self.memo.variant
+    }
+
+    pub fn plan(&self) -> &Plan {
+        &self.plan
+    }
+
+    /// The part of the sentence about a verdict's bounds that names the reductions; empty if there is none to
+    /// name.
+    pub fn leaves_out(&self) -> &'static str {
+        match (self.keeps_the_dead, self.is_symmetric()) {
+            (true, _) => ", nothing left out",
+            (false, true) => ", clients that are alike begin in their order",
+            (false, false) => "",
+        }
+    }
+
+    /// Distinguishes the models of one scenario, for the key of a checkpoint: with history, with symmetry
+    /// reduction, with messages that can have no effect any more.
+    pub(crate) fn variant(&self) -> [bool; 3] {
+        [self.has_history(), self.is_symmetric(), self.keeps_the_dead]
+    }
+
+    #[deprecated(note = "has no effect: `check::decide` reduces by itself")]
+    #[must_use]
+    pub fn reduced(self) -> ClusterModel {
+        self
+    }
+
+    #[deprecated(note = "always false: `check::decide` reduces by itself")]
+    pub fn is_reduced(&self) -> bool {
+        false
+    }
+
+    pub fn asked(&self) -> impl Iterator<Item = Property> + '_ {
+        let judged = |p: &Property| (*p == Property::Linearizable) == self.with_history;
+        self.scenario.expect.iter().map(|&(property, _)| property).filter(judged)
+    }
+
+    /// The initial state of the exploration: the founded cluster, the state after the scenario's setup, or that of
+    /// [`ClusterModel::continued`]. If an answer or a step of the setup has violated a property, the property is
+    /// violated here.
+    pub fn initial(&self) -> State {
+        if let Some(state) = &self.reached {
+            return State::clone(state);
+        }
+        self.setup.iter().fold(self.founded(), |before, action| {
+            let mut after = self.step(&before, action);
+            if after.spent.total() > 0 {
+                // After a fault of the setup, a request of the setup may fail.
+                after.violated.judge(Property::NoFalseFailure, true);
+            }
+            const STORES: Violated = Violated::all_of(Subject::Stores);
+            after.violated = after.violated.with(before.violated.without(STORES));
+            after
+        })
+    }
+
+    /// The actions that lead from [`ClusterModel::founded`] to [`ClusterModel::initial`].
+    pub fn setup(&self) -> &[Action] {
+        &self.setup
+    }
+
+    /// All actions that are possible at a state, in a fixed order.
+    pub fn actions(&self, state: &State) -> Vec<Action> {
+        let mut actions = Vec::with_capacity(16);
+        self.client_actions(state, &mut actions);
+        self.orders(state, &mut actions);
+        self.network_actions(state, &mut actions);
+        self.node_actions(state, &mut actions);
+        actions
+    }
+
+    pub fn step(&self, before: &State, action: &Action) -> State {
+        self.explain(before, action, &mut |_, _| {})
+    }
+
+    /// The state after an action. If a node takes part in the step, `watch` gets its effects.
+    pub fn explain(
+        &self,
+        before: &State,
+        action: &Action,
+        watch: &mut dyn FnMut(NodeId, &Effects),
+    ) -> State {
+        let mut after = before.clone();
+        self.act(before, action, &mut after, &mut Driver::cached(watch));
+        self.tidy_up(before, &mut after);
+        self.judge_stores(before, &mut after);
+        after
+    }
+
+    /// The first half of a step: the action itself, and the judgement of its answers. `after` may be any state of this
+    /// model: parts that are equal are not copied again.
+    pub(super) fn act(
+        &self,
+        before: &State,
+        action: &Action,
+        after: &mut State,
+        driver: &mut Driver<'_>,
+    ) {
+        after.clone_from(before);
+        if let Some(fault) = action.fault() {
+            after.spent[fault] += 1;
+        }
+        let answers = match self.tell(after, action, driver) {
+            Some((node, event)) => self.handle(after, node, &event, driver),
+            None => Answers::new(),
+        };
+        self.judge_answers(after, &answers);
+        if let Action::GiveUp { .. } = action {
+            self.judge_lost_request(after);
+        }
+        if self.asked().any(|property| property == Property::OnlyMerges) {
+            after.violated.judge(Property::OnlyMerges, self.only_merges(before, action, after));
+        }
+    }
+
+    /// The second half of a step, which looks at the whole cluster. Properties of stores are not judged here;
+    /// [`ClusterModel::judge_stores`] does that for new states.
+    pub(super) fn tidy_up(&self, before: &State, after: &mut State) {
+        self.bury_the_dead(after);
+        self.judge_resurrection(before, after);
+    }
+
+    /// Applies what an action changes outside the nodes. If a node must then handle an event, returns both
+    /// for [`ClusterModel::handle`]. Crashes, restarts and flushes are applied here completely.
+    pub(super) fn tell(
+        &self,
+        after: &mut State,
+        action: &Action,
+        driver: &mut Driver<'_>,
+    ) -> Option<(NodeId, Event)> {
+        match action {
+            Action::Call { client, node, .. } => return Some(self.call(after, *client, *node)),
+            Action::LoseAnswer { client, node, .. } => {
+                let call = self.call(after, *client, *node);
+                self.give_up(after, *client);
+                return Some(call);
+            }
+            Action::FinalRead { key, node } => return Some(self.final_read(after, key, *node)),
+            Action::Deliver(envelope) => {
+                let taken = after.take(envelope).unwrap_or_else(|| envelope.clone());
+                return Some(self.deliver(after, taken));
+            }
+            Action::Lose(envelope) | Action::Drop(envelope) => {
+                after.take(envelope);
+            }
+            Action::Duplicate(envelope) => return Some(self.deliver(after, envelope.clone())),
+            Action::Fire { node, timer, .. } => return Some((*node, Event::Timer(*timer))),
+            Action::Crash(node) => self.go_down(after, *node, &Event::Crash, driver),
+            Action::Recover(node) => self.recover(after, *node, driver),
+            Action::LoseDisk(node) | Action::Wipe(node) => {
+                self.go_down(after, *node, &Event::LoseDisk, driver)
+            }
+            Action::Flush(node) => {
+                self.befall(after, *node, &Event::Flush, driver);
+                // A backup has been made. From now on it counts as old.
+                return self.faults().unnoticed.then_some((*node, Event::Mark));
+            }
+            Action::Fill(node) => _ = self.befall(after, *node, &Event::Full(true), driver),
+            Action::MakeRoom(node) => _ = self.befall(after, *node, &Event::Full(false), driver),
+            Action::Repeat { client, node } => return Some(self.repeat(after, *client, *node)),
+            Action::Partition(far) => after.far_side = *far,
+            Action::OneWayPartition(unheard) => after.far_side = *unheard | ONE_WAY,
+            Action::Heal => after.far_side = 0,
+            Action::Order { operator, .. } => return Some(self.order(after, *operator)),
+            Action::GiveUp { client, .. } => self.give_up(after, *client),
+        }
+        None
+    }
+
+    /// Lets a node handle an event. All effects take place in the same step: messages are in flight, timers
+    /// are set, and clients have their answers.
+    pub(super) fn handle(
+        &self,
+        state: &mut State,
+        node: NodeId,
+        event: &Event,
+        driver: &mut Driver<'_>,
+    ) -> Answers {
+        let Some(handled) = driver.run(self, state, node, event) else { return Answers::new() };
+        (driver.watch)(node, &handled.effects);
+        if handled.effects.0.contains(&Effect::Note(Note::Reaped)) {
+            let host = state.host(node).clone();
+            self.count_reaped(&mut state.run.ghost, host.disk(), handled.host.disk());
+        }
+        self.count_epoch(state, node, handled.host.disk(), event.request());
+        let replies = network::release(&handled.effects, &handled.sent, node, state);
+        state.nodes[node.0 as usize] = handled.host.clone();
+        self.answer_all(state, replies)
+    }
+
+    /// The result of an event at a host, from the cache if it is there; `None` if the event is impossible.
+    pub(super) fn handled(&self, host: &Sealed<Host>, event: &Event) -> Option<Arc<Handled>> {
+        self.memo.handle(&self.config, host, event)
+    }
+
+    /// The clock and the fresh epoch that a node gets with an input, because the core may not produce them
+    /// itself. The clocks agree, unless the scenario skews them. The epochs of a node are 0, 1, 2, ...
+    pub(super) fn ambient(&self, state: &State, node: NodeId) -> Ambient {
+        let epoch = Epoch(u64::from(state.run.epochs[node.0 as usize]));
+        let ahead = if self.faults().skewed_clocks { node.0 } else { 0 };
+        Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
+    }
+
+    /// Counts an epoch as taken if the node has written a counter with it. Otherwise the node is offered the
+    /// same epoch again: to count offers would only multiply the states.
+    fn count_epoch(&self, state: &mut State, node: NodeId, disk: &Disk, id: Option<RequestId>) {
+        let Some(key) = id.and_then(|id| self.plan().key_of_put(id)) else { return };
+        if let Some(Record::Counter { epoch, .. }) = disk.get(&RecordKey::Counter(key.clone()))
+            && epoch == self.ambient(state, node).epoch
+        {
+            state.run.epochs[node.0 as usize] += 1;
+        }
+    }
+
+    /// Clears the caches. They only make the search faster.
+    pub fn forget_steps(&self) {
+        self.memo.clear();
+        self.views.clear();
+    }
+
+    pub(super) fn faults(&self) -> &Faults {
+        &self.scenario.faults
+    }
+
+    /// Whether `client` may take its next step. In a sequential scenario all clients before it must have
+    /// finished.
+    pub(super) fn may_start(&self, state: &State, client: usize) -> bool {
+        match self.scenario.schedule {
+            Schedule::Concurrent => self.is_next_of_its_like(state, client),
+            Schedule::Sequential => (0..client).all(|other| self.has_finished(state, other)),
+        }
+    }
+
+    pub(super) fn has_finished(&self, state: &State, client: usize) -> bool {
+        let step = usize::from(state.run.clients[client].done);
+        self.plan.step(client, step).is_none() && state.run.clients[client].waiting.is_none()
+    }
+}
+
+/// The configuration of a scenario's cluster. Nodes are numbered so that the first key's preference list is
+/// n0, n1, n2, ... as long as there are no weights and zones. Then each node gets its weight and its zone,
+/// which may change the list.
+fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
+    let settings = &scenario.cluster.settings;
+    let founders = u64::from(scenario.founders());
+    let draft = Ring::new(&layout(settings, (0..founders).collect(), &Placement::default())?);
+    let walk: Vec<u64> = draft.preference_list(first_key).all().map(|n| n.0).collect();
+    let rank = |member: u64| walk.iter().position(|&m| m == member).unwrap_or(0) as u64;
+    let layout = layout(settings, (0..founders).map(rank).collect(), &scenario.placement)?;
+    let config = Config::founded_on(*settings, layout)?.with_policy(scenario.cluster.policy);
+    let config =
+        if scenario.batches == Batches::Small { config.with_small_batches() } else { config };
+    Ok(if scenario.membership.is_some() { config } else { config.without_gossip() })
+}
+
+/// A layout with members named A, B, ..., which have the given numbers.
+fn layout(
+    settings: &Settings,
+    ids: Vec<u64>,
+    placement: &Placement,
+) -> Result<Layout, LayoutError> {
+    let member = |(index, id): (usize, u64)| Member {
+        id: NodeId(id),
+        name: char::from(b'A' + index as u8).to_string(),
+        weight: placement.weight(id),
+        zone: placement.zone(id).cloned(),
+        address: String::new(),
+    };
+    settings.layout(ids.into_iter().enumerate().map(member).collect())
+}

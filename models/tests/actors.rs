@@ -1,0 +1,231 @@
+//! The actor encoding has the runs and the verdicts of the cluster model, and `Check` takes variants and properties of users.
+
+use crate::{SCENARIOS, suite_up_to};
+use dynamo::actor::{ActorCluster, Order, json, run};
+use dynamo::check::{CheckError, How, Outcome, Verdict};
+use dynamo::model::{ClusterModel, Disk, Kind};
+use dynamo::protocol::door::{Effects, Input};
+use dynamo::protocol::node::Node;
+use dynamo::{Check, Encoding, Engine, Limits, Property, Report, Scenario, Status};
+use dynamo_models::explore::{Marks, Space, explore};
+use rand::{RngExt as _, SeedableRng as _};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use stateright::{Checker as _, Model as _};
+use std::collections::BTreeSet;
+
+fn named(name: &str) -> Scenario {
+    Scenario::load(Scenario::find(SCENARIOS, name).unwrap()).unwrap()
+}
+
+fn as_actors(scenario: &Scenario) -> Report {
+    Check::new(scenario).encoding(Encoding::Actor).run().unwrap()
+}
+
+/// Seeded runs of every scenario, however large. Together they take every kind of action.
+#[test]
+fn the_actors_take_the_steps_of_the_cluster_model() {
+    let (mut random, mut kinds) = (Xoshiro256PlusPlus::seed_from_u64(0), BTreeSet::new());
+    for (name, scenario) in Scenario::load_all(SCENARIOS).unwrap() {
+        let cluster = ClusterModel::new(&scenario).unwrap();
+        let actors = ActorCluster::new(cluster.clone());
+        for _ in 0..8 {
+            let (mut ours, mut theirs) = (cluster.initial(), actors.initial());
+            for _ in 0..60 {
+                assert!(ours == *theirs.cluster(), "{name}:\n{ours:?}\n{theirs:?}");
+                let actions = cluster.actions(&ours);
+                let Some(action) = actions.get(random.random_range(0..actions.len().max(1))) else {
+                    break;
+                };
+                kinds.insert(Kind::of(action) as u8);
+                ours = cluster.step(&ours, action);
+                theirs = actors.step(&theirs, action, &mut Marks::default());
+            }
+        }
+    }
+    let missed: Vec<_> = Kind::ALL.iter().filter(|kind| !kinds.contains(&(**kind as u8))).collect();
+    assert!(missed.is_empty(), "{missed:?}");
+}
+
+#[test]
+fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
+    for (name, mut scenario) in suite_up_to(400) {
+        scenario.reaches.clear();
+        let (cluster, limits) = (
+            ClusterModel::new(&scenario).unwrap(),
+            Limits { states: Some(2_000), ..Limits::default() },
+        );
+        let ours = explore(&cluster.packed(), &[], limits, &mut |_| true);
+        if ours.stopped.is_none() {
+            let theirs = run(
+                ActorCluster::new(cluster),
+                &[],
+                Order::BreadthFirst,
+                Limits::default(),
+                &mut |_| true,
+            );
+            assert_eq!(ours.progress.unique, theirs.progress.unique, "{name}");
+        }
+    }
+}
+
+/// On the actors, Stateright's `LinearizabilityTester` decides `linearizable`.
+#[test]
+fn both_encodings_give_the_same_verdicts_and_lengths() {
+    let mut seen = BTreeSet::new();
+    for (name, scenario) in suite_up_to(1_500) {
+        let (actors, cluster) = (as_actors(&scenario), Check::new(&scenario).run().unwrap());
+        assert_eq!(actors.outcome(), Outcome::AsExpected, "{name}:\n{actors}");
+        for (theirs, ours) in actors.findings().zip(cluster.findings()) {
+            assert_eq!(theirs.status, ours.status, "{name}: {theirs}");
+            assert!(theirs.trace.as_ref().is_none_or(|trace| trace.refutes()), "{name}: {theirs}");
+            assert!(
+                ours.name == "converges" || theirs.to_string() == ours.to_string(),
+                "{name}: {theirs}"
+            );
+            seen.insert((theirs.name, theirs.status == Status::Holds));
+        }
+    }
+    for name in ["no-lost-write", "converges", "linearizable", "available-writes"] {
+        assert!(seen.contains(&(name, true)) && seen.contains(&(name, false)), "{name}");
+    }
+}
+
+#[test]
+fn stateright_alone_refutes_convergence_where_a_run_ends_but_not_in_a_livelock() {
+    let refutes = |name| {
+        let checker = ActorCluster::of(&named(name)).unwrap().checker().spawn_bfs().join();
+        checker.discovery("converges").is_some()
+    };
+    assert!(refutes("hint-handoff-off") && !refutes("hint") && !refutes("reap-livelock"));
+    let lasso =
+        as_actors(&named("reap-livelock")).finding("converges").unwrap().trace.unwrap().lasso();
+    assert!(lasso.is_some_and(|lasso| lasso.cycle > 0));
+}
+
+#[test]
+fn each_demanded_mechanism_is_a_sometimes_property() {
+    let discovers = |scenario: &Scenario| {
+        let checker = ActorCluster::of(scenario).unwrap().checker().spawn_bfs().join();
+        checker.discovery("hint-released").is_some()
+    };
+    let mut scenario = named("hint");
+    assert!(discovers(&scenario));
+    scenario.cluster.settings.handoff = false;
+    assert!(!discovers(&scenario));
+    assert_eq!(as_actors(&scenario).unreached().count(), 2);
+}
+
+/// A node that takes no repair and no hint.
+fn deaf(node: &mut Node<Disk>, input: Input) -> Effects {
+    match &input {
+        Input::Peer { message, .. } if message.request().is_none() => Effects::default(),
+        _ => node.handle(input),
+    }
+}
+
+#[test]
+fn a_variant_runs_under_every_engine() {
+    let scenario = named("hint");
+    let searches = [
+        (Encoding::Cluster, Engine::Dynamo),
+        (Encoding::Actor, Engine::Dynamo),
+        (Encoding::Actor, Engine::StaterightBfs),
+        (Encoding::Actor, Engine::StaterightDfs),
+    ];
+    for (encoding, engine) in searches {
+        let check = || Check::new(&scenario).encoding(encoding).engine(engine);
+        let same = check().variant(|node, input| node.handle(input)).run().unwrap();
+        assert_eq!(same.outcome(), Outcome::AsExpected, "{same}");
+        let finding = check().variant(deaf).run().unwrap().finding("converges").unwrap();
+        assert!(finding.trace.is_some_and(|trace| trace.refutes()), "{encoding:?} {engine:?}");
+    }
+}
+
+#[test]
+fn own_properties_get_each_status() {
+    let scenario = named("hint");
+    let check = || {
+        Check::new(&scenario)
+            .always("one hint at most", |state| state.hints().count() <= 1)
+            .always("all are up", |state| state.nodes().count() == 2)
+            .sometimes("two answers", |state| {
+                state.answers().filter(|(client, _)| *client == 0).count() == 2
+            })
+            .sometimes("a copy on the fallback", |state| {
+                state.copies().any(|copy| copy.node.0 == 1)
+            })
+    };
+    let own = |report: &Report| {
+        Vec::from_iter(report.findings().skip(report.judgements.len()).map(|it| it.to_string()))
+    };
+    let report = check().run().unwrap();
+    let expected = [
+        "one hint at most: holds",
+        "all are up: refuted after 1 action",
+        "two answers: reached after 5 actions",
+        "a copy on the fallback: unreachable",
+    ];
+    assert_eq!(
+        (own(&report), report.outcome()),
+        (expected.map(String::from).to_vec(), Outcome::Different)
+    );
+    let limited = check().limits(Limits { states: Some(5), ..Limits::default() }).run().unwrap();
+    for name in ["one hint at most", "a copy on the fallback"] {
+        assert_eq!(limited.finding(name).unwrap().status, Status::Inconclusive);
+    }
+}
+
+#[test]
+fn sixteen_own_properties_fit() {
+    let with = |count: usize| {
+        let names = "abcdefghijklmnopq".split_inclusive(|_| true).take(count);
+        let model = ActorCluster::of(&named("hint")).unwrap();
+        names.fold(model, |model, name| model.always(name, |_| true)).properties().len()
+    };
+    assert_eq!(with(16), with(0) + 16);
+    assert!(std::panic::catch_unwind(|| with(17)).is_err());
+}
+
+#[test]
+fn a_limit_makes_the_actors_inconclusive() {
+    let (scenario, limits) = (named("hint"), Limits { states: Some(5), ..Limits::default() });
+    let report = Check::new(&scenario).encoding(Encoding::Actor).limits(limits).run().unwrap();
+    let holds = report.judgements.iter().filter(|one| one.verdict == Verdict::Holds);
+    assert_eq!(Vec::from_iter(holds.map(|one| one.property)), [] as [Property; 0]);
+}
+
+#[test]
+fn settings_that_do_not_go_together_are_refused() {
+    let (scenario, folder) = (named("hint"), tempfile::tempdir().unwrap());
+    let kept = How { checkpoints: Some(folder.path().into()), ..How::default() };
+    let check = || Check::new(&scenario);
+    for refused in [
+        check().encoding(Encoding::Actor).on_disk(folder.path()),
+        check().encoding(Encoding::Actor).engine(Engine::DynamoDfs),
+        check().variant(deaf).how(&kept),
+    ] {
+        assert!(matches!(refused.run(), Err(CheckError::Unsupported(_))));
+    }
+}
+
+#[test]
+fn messages_and_disks_of_spawned_actors_come_back_as_they_were() {
+    let mut random = Xoshiro256PlusPlus::seed_from_u64(0);
+    for (name, scenario) in Scenario::load_all(SCENARIOS).unwrap() {
+        let model = ClusterModel::new(&scenario).unwrap();
+        let trace = dynamo::trace::Trace::random(&model, 60, |count| random.random_range(0..count));
+        for flight in &trace.flights {
+            let sent = dynamo::actor::Msg::Peer(Default::default(), flight.message.clone());
+            assert_eq!(json::decode(&json::encode(&sent).unwrap()).unwrap(), sent, "{name}");
+        }
+        for disk in trace.last().nodes.iter().map(|host| host.disk()) {
+            assert!(
+                json::load(&json::save(disk).unwrap()).unwrap().records().eq(disk.records()),
+                "{name}"
+            );
+        }
+    }
+    for broken in ["", "{}", r#"{"get": {}}"#, r#"{"delete": {"key": "k", "context": "é1"}}"#] {
+        assert!(json::decode(broken.as_bytes()).is_err(), "{broken}");
+    }
+}
