@@ -1,6 +1,7 @@
 //! The bounds of the answers about promises, in words.
 
 use super::LARGEST_SEARCHED;
+use crate::scenario::Fault;
 
 /// The bounds within which the answers hold, if `most` faults may happen.
 pub fn bounds(most: u8) -> String {
@@ -41,7 +42,8 @@ fn explored_within(most: u8) -> String {
 pub fn not_covered(most: u8) -> String {
     let more = ["faults", "two faults at once", "three faults at once"][usize::from(most.min(2))];
     let more = format!("{more}, except lost disks that an answer names");
+    let unusual = Fault::unusual();
     format!(
-        "deletes, several keys, nodes that join or leave, clocks that disagree, full disks, repeated puts, and {more}"
+        "deletes, several keys, nodes that join or leave, clocks that disagree, {unusual}, and {more}"
     )
 }

@@ -64,6 +64,12 @@ impl Fault {
         Fault::Partition,
     ];
 
+    /// The kinds that are not [`Fault::USUAL`], in words: `full disks, repeated puts, ...`.
+    pub fn unusual() -> String {
+        let others = Fault::ALL.iter().filter(|fault| !Fault::USUAL.contains(fault));
+        others.map(|fault| fault.words().many).collect::<Vec<_>>().join(", ")
+    }
+
     pub const fn words(self) -> Words {
         let (budget, letter, one, many) = match self {
             Fault::Crash => ("crashes", 'c', "crash", "crashes"),

@@ -6,6 +6,7 @@ mod history;
 pub(super) mod journals;
 
 use anyhow::Result;
+use dynamo_models::scenario::Fault;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -49,7 +50,7 @@ pub(crate) struct AuditArgs {
     /// The scenario that --from writes, for `dynamo check`, `dynamo trace` and `dynamo web`
     #[arg(long, value_name = "FILE", requires = "from")]
     save: Option<PathBuf>,
-    /// With --from: how many faults may happen after the step, of any kind but full disks and repeated puts
+    #[arg(help = format!("With --from: how many faults may happen after the step, of any kind except these: {}", Fault::unusual()))]
     #[arg(long, value_name = "N", requires = "from", default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: u8,
     /// History of the clients; - for standard input
