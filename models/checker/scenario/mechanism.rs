@@ -6,6 +6,7 @@
 //! 2. Let the core note it (`Note` in `src/protocol/door.rs`). Follow the compiler to `reached` in
 //!    `world/space.rs`, which maps notes to mechanisms.
 //! 3. Demand it with `reaches` in two scenarios: a test names every mechanism that fewer demand.
+//! 4. Add its row to the table in `docs/scenarios.md`.
 //!
 //! Faults, and other actions that the environment takes, are no mechanisms. They are `Kind`s of action
 //! (`world/kind.rs`).
@@ -63,6 +64,8 @@ named! {
         Withdrawn = "withdrawn",
         /// A node learned from another one that its disk was an old backup.
         OldDisk = "old-disk",
+        /// A put replaced the siblings of its coordinator by one version.
+        Reconciled = "reconciled",
     }
 }
 
@@ -91,7 +94,7 @@ impl Mechanism {
         let unless = |is_possible: bool, why, help| (!is_possible).then_some((why, help));
         match self {
             M::Forwarded | M::Suspected | M::FreshEpoch | M::DuplicateRefused => None,
-            M::Siblings => unless(
+            M::Siblings | M::Reconciled => unless(
                 cluster.versioning != Versioning::LastWriterWins,
                 "last-writer-wins keeps no siblings",
                 "set versioning to `dotted`",

@@ -23,6 +23,9 @@ pub struct TraceFile {
     /// Only in a counterexample of `converges`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasso: Option<Lasso>,
+    /// The mechanisms that the run reaches, if the trace is an example of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reaches: Vec<String>,
     pub steps: Vec<StepRecord>,
 }
 
@@ -114,6 +117,7 @@ impl TraceFile {
             core_version: env!("CARGO_PKG_VERSION").into(),
             property: property.map(|property| property.to_string()),
             lasso: trace.lasso(),
+            reaches: trace.reaches().iter().map(|(mechanism, _)| mechanism.to_string()).collect(),
             steps: trace.steps.iter().map(record).collect(),
         }
     }

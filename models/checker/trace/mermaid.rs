@@ -1,5 +1,6 @@
 //! Draws a trace as a Mermaid sequence diagram.
 
+use super::reach::REACHED;
 use super::{Event, Step, Trace};
 use crate::world::{Action, Envelope};
 use std::fmt::Write;
@@ -16,17 +17,17 @@ pub fn mermaid(trace: &Trace) -> String {
         let _ = writeln!(text, "    participant {name}");
     }
     let cycle = trace.cycle_mark();
+    let all = format!("{},{}", names[0], names[names.len() - 1]);
     for (number, step) in (1..).zip(&trace.steps) {
         if let Some((_, words)) = cycle.as_ref().filter(|(stem, _)| stem + 1 == number) {
             let _ = writeln!(text, "    loop {words}");
         }
         let _ = writeln!(text, "    {}", begin(trace, number, step));
-        for event in step.events.iter().filter_map(consequence) {
+        for event in step.events.iter().filter_map(|event| consequence(event, &all)) {
             let _ = writeln!(text, "    {event}");
         }
     }
     text.extend(cycle.map(|_| "    end\n"));
-    let all = format!("{},{}", names[0], names[names.len() - 1]);
     let ending = std::iter::once(super::text::ending(trace)).chain(trace.why());
     let ending: Vec<String> = ending.map(|line| escaped(&line)).collect();
     let _ = writeln!(text, "    Note over {all}: {}", ending.join("<br/>"));
@@ -57,8 +58,9 @@ fn begin(trace: &Trace, number: usize, step: &Step) -> String {
     format!("Note over {place}: {number} {}", escaped(&step.text))
 }
 
-/// A result of a step: a new copy, a new suspect, or an answer to a client.
-fn consequence(event: &Event) -> Option<String> {
+/// A result of a step: a new copy, a new suspect, an answer to a client, or a mechanism that is reached. `all` spans
+/// all participants.
+fn consequence(event: &Event, all: &str) -> Option<String> {
     match event {
         Event::Holds { node, key, object } => {
             Some(format!("Note over {node}: {}", escaped(&format!("{key} = {object}"))))
@@ -67,6 +69,7 @@ fn consequence(event: &Event) -> Option<String> {
         Event::Answers { node, client, answer } => {
             Some(format!("{node}-->>c{client}: {}", escaped(&answer.to_string())))
         }
+        Event::Other(text) if text.starts_with(REACHED) => Some(format!("Note over {all}: {text}")),
         _ => None,
     }
 }

@@ -94,6 +94,9 @@ impl Trace {
     /// Mechanisms that no step reaches are left out.
     #[must_use]
     pub fn reaching(mut self, mechanisms: &[Mechanism]) -> Trace {
+        if mechanisms.is_empty() {
+            return self;
+        }
         for place in self.model.setup().len()..self.steps.len() {
             let mut marks = Marks::default();
             Space::step(&self.model, self.before(place), &self.steps[place].action, &mut marks);
@@ -105,6 +108,12 @@ impl Trace {
             }
         }
         self
+    }
+
+    /// The names of [`Trace::reaches`], such as `hint-kept, hint-delivered`. `None` for a counterexample.
+    pub(super) fn reached(&self) -> Option<String> {
+        let names = Vec::from_iter(self.reaches.iter().map(|(mechanism, _)| mechanism.name()));
+        (!names.is_empty()).then(|| names.join(", "))
     }
 }
 

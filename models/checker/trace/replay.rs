@@ -2,7 +2,7 @@
 
 use super::json::{ActionName, FORMAT, StepRecord, named};
 use super::{Trace, TraceFile, model_for};
-use crate::scenario::{Property, Scenario};
+use crate::scenario::{Mechanism, Property, Scenario};
 use crate::world::ClusterModel;
 use std::collections::BTreeMap;
 
@@ -63,7 +63,20 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
         _ if file.lasso.is_some_and(|lasso| trace.lasso() != Some(lasso)) => {
             refused("the steps are not the lasso that the trace names".into())
         }
-        _ => Ok(trace),
+        _ => reaching(trace, &file.reaches),
+    }
+}
+
+/// Makes the run an example of the mechanisms that its file names. It must reach each of them.
+fn reaching(trace: Trace, names: &[String]) -> Result<Trace, Mismatch> {
+    let named: Result<Vec<Mechanism>, _> = names.iter().map(|name| name.parse()).collect();
+    let named = named.map_err(|problem| Mismatch::File(problem.to_string()))?;
+    let trace = trace.reaching(&named);
+    match named.iter().find(|&&named| trace.reaches().iter().all(|&(it, _)| it != named)) {
+        Some(missed) => Err(Mismatch::File(format!(
+            "no step reaches {missed}, though the trace was kept for it"
+        ))),
+        None => Ok(trace),
     }
 }
 

@@ -317,6 +317,7 @@ impl<'t> Picture<'t> {
                 0 if step.action.is_fault() => "bad",
                 0 => "name",
                 _ if line.starts_with("now false") => "bad",
+                _ if line.starts_with(super::reach::REACHED) => "name",
                 _ => "small",
             };
             self.text(class, x + 4.0 * CHAR, y, "start", line);

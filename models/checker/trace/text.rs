@@ -18,6 +18,11 @@ pub fn text(trace: &Trace) -> String {
     if let Some(property) = trace.property {
         let _ = writeln!(text, "promise   {property}: {}", property.meaning());
     }
+    for (place, (mechanism, step)) in trace.reaches().iter().enumerate() {
+        let head = if place == 0 { "reaches" } else { "" };
+        let _ =
+            writeln!(text, "{head:9} {mechanism} in step {}: {}", step + 1, mechanism.meaning());
+    }
     if trace.property == Some(Property::Converges) {
         let _ = writeln!(text, "fairness  {}", trace.model.fairness());
     }
@@ -52,8 +57,9 @@ pub fn text(trace: &Trace) -> String {
 
 pub(super) fn ending(trace: &Trace) -> String {
     let length = counted(trace.steps.len(), "action");
-    match trace.property {
-        Some(property) if trace.refutes() => format!("After {length} {property} is false."),
+    match (trace.property, trace.reached()) {
+        (Some(property), _) if trace.refutes() => format!("After {length} {property} is false."),
+        (_, Some(mechanisms)) => format!("After {length} the run has reached {mechanisms}."),
         _ => format!("After {length}:"),
     }
 }

@@ -14,6 +14,7 @@ use dynamo_protocol::door::{Effect, Effects, Ignored, Note};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::store::{Record, Store as _};
 
 /// The mark of a step that violates `only-merges`. Every search watches it, whether the property is asked or not.
 const COPY_SHRANK: u32 = u32::BITS - 1;
@@ -156,6 +157,9 @@ impl ClusterModel {
         if !self.only_merges(state, action, after) {
             marks.add(COPY_SHRANK);
         }
+        if reconciles(state, action, after) {
+            marks.add(Mechanism::Reconciled as u32);
+        }
         // The node's note names the node whose copies are merged. Whether the refill is complete shows only
         // in the state.
         if let Action::Deliver(envelope) = action
@@ -166,6 +170,23 @@ impl ClusterModel {
             marks.add(Mechanism::Refilled as u32);
         }
     }
+}
+
+/// Whether the action brings a put to its coordinator, and the put replaces the siblings there by one version.
+fn reconciles(before: &State, action: &Action, after: &State) -> bool {
+    let node = match action {
+        Action::Call { node, .. } | Action::LoseAnswer { node, .. } => *node,
+        Action::Deliver(it) if matches!(it.message, Message::AnyLayout(AnyLayout::Forward(_))) => {
+            it.to
+        }
+        _ => return false,
+    };
+    let versions = |record: &Record| match record {
+        Record::Object(object) => object.siblings().count(),
+        _ => 0,
+    };
+    let is_one = |name| after.host(node).disk().get(name).is_some_and(|it| versions(&it) == 1);
+    before.host(node).disk().records().any(|(name, record)| versions(record) > 1 && is_one(name))
 }
 
 fn is_whole(state: &State, node: NodeId) -> bool {

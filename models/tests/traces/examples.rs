@@ -3,7 +3,8 @@
 use crate::{SCENARIOS, suite_up_to};
 use dynamo_models::explore::{Limits, Marks, Space};
 use dynamo_models::scenario::{Mechanism, Scenario};
-use dynamo_models::trace::{Found, Trace, example};
+use dynamo_models::trace::{Event, Found, Trace, TraceFile, example, replay_on_core};
+use dynamo_models::trace::{mermaid::mermaid, shiviz::shiviz, svg::diagram, text::text};
 use dynamo_models::world::{ClusterModel, State};
 use std::collections::HashSet;
 
@@ -91,4 +92,54 @@ fn a_mechanism_out_of_reach_has_no_run_and_a_limit_is_no_such_proof() {
     assert!(matches!(search(&scenario, &both, Limits::default()), Found::Holds));
     let limits = Limits { states: Some(1), ..Limits::default() };
     assert!(matches!(search(&scenario, &both, limits), Found::Inconclusive));
+}
+
+#[test]
+fn every_format_names_the_step_that_reaches_a_mechanism() {
+    let run = run_to(&of_suite("hint"), &LIFE_OF_A_HINT);
+    for printed in [text(&run), mermaid(&run), diagram(&run), shiviz(&run)] {
+        for mechanism in LIFE_OF_A_HINT {
+            assert_eq!(printed.matches(&format!("reached: {mechanism}")).count(), 1, "{printed}");
+        }
+    }
+}
+
+#[test]
+fn a_saved_example_replays_only_if_it_reaches_what_it_names() {
+    let run = run_to(&of_suite("hint"), &LIFE_OF_A_HINT);
+    let file = TraceFile::from_json(&TraceFile::of(&run).to_json()).expect("a trace file");
+    assert_eq!(text(&replay_on_core(&file).expect("the same run")), text(&run));
+    let refusal = |file: &TraceFile| replay_on_core(file).err().expect("a mismatch").to_string();
+    let mut shorter = file.clone();
+    shorter.steps.pop();
+    assert!(refusal(&shorter).starts_with("no step reaches hint-released"));
+    let unknown = TraceFile { reaches: vec!["hint-eaten".into()], ..file };
+    assert!(refusal(&unknown).contains("hint-eaten"));
+}
+
+/// Sx, Sy and Sz are n0, n1 and n2. D1 to D5 are v1 to v5.
+#[test]
+fn figure_3_has_the_five_versions_of_the_paper() {
+    let scenario = of_suite("figure-3");
+    let run = run_to(&scenario, &scenario.reaches);
+    let puts = run.steps.iter().filter(|step| step.text.contains(": put k="));
+    let copies = puts.flat_map(|step| &step.events).filter(|it| matches!(it, Event::Holds { .. }));
+    assert_eq!(
+        Vec::from_iter(copies.map(Event::to_string)),
+        [
+            "n0: k = v1 {n0:1}",
+            "n0: k = v2 {n0:2}",
+            "n1: k = v3 {n0:2 n1:1}",
+            "n2: k = v4 {n0:2 n2:1}",
+            "n0: k = v5 {n0:3 n1:1 n2:1}",
+        ]
+    );
+}
+
+#[test]
+fn a_put_that_has_not_read_the_siblings_does_not_reconcile_them() {
+    let mut scenario = of_suite("figure-3-dotted");
+    scenario.clients[2].remove(0);
+    let found = search(&scenario, &[Mechanism::Reconciled], Limits::default());
+    assert!(matches!(found, Found::Holds));
 }
