@@ -1,9 +1,10 @@
 //! The scenarios of `dynamo check`, with their verdicts, and the exhibits of the museum: they are part of the page.
 
+use crate::run::reaching;
 use crate::{Query, Refusal, Work};
-use dynamo_models::check::{Judgement, Verdict, check};
+use dynamo_models::check::{Judgement, Report, Verdict, check};
 use dynamo_models::numbers::grouped;
-use dynamo_models::scenario::{Exhibit, Museum, Scenario};
+use dynamo_models::scenario::{Exhibit, Mechanism, Museum, Scenario};
 use include_dir::{Dir, File, include_dir};
 use maud::{Markup, html};
 use std::path::Path;
@@ -112,14 +113,48 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
             }
         }
     };
+    let is_topic = SCENARIOS.iter().any(|(topic, ..)| *topic == name);
     Ok(html! {
         div data-states=(report.unique()) {
             ul.promises { @for judgement in &report.judgements { (item(judgement)) } }
+            (examples(name, &report))
             p.small {
                 (grouped(report.unique())) " states explored just now. "
                 @if let Some(limit) = report.limited_by() { "The search was cut short: " (limit) " came first. " }
-                "In a terminal: " code { "dynamo check " (name) }
+                "In a terminal: " code { "dynamo check " @if is_topic { (name) "/" } (name) }
             }
         }
     })
+}
+
+/// The *sometimes* properties of a scenario: the mechanisms that it demands, each with a link to its shortest run.
+fn examples(name: &str, report: &Report) -> Markup {
+    let demanded = &report.model.scenario().reaches;
+    let link =
+        |mechanisms: &[Mechanism]| reaching(Query::new("run").with("scenario", name), mechanisms);
+    let is_reached = |mechanism: &Mechanism| report.reached().any(|it| it == *mechanism);
+    let item = |mechanism: &Mechanism| {
+        let (class, word) = match (is_reached(mechanism), report.limited_by()) {
+            (true, _) => ("kept", "In some run"),
+            (false, Some(_)) => ("open", "Unknown"),
+            (false, None) => ("broken", "In no run"),
+        };
+        html! {
+            li class=(class) data-mechanism=(mechanism) {
+                p { b { (word) } " " (mechanism.meaning()) }
+                @if is_reached(mechanism) {
+                    p.next { a.go href={ "#" (link(&[*mechanism])) } { "Watch it happen" } }
+                }
+            }
+        }
+    };
+    html! {
+        @if !demanded.is_empty() {
+            h2 { "What must happen sometimes" }
+            ul.promises { @for mechanism in demanded { (item(mechanism)) } }
+        }
+        @if demanded.len() > 1 && demanded.iter().all(is_reached) {
+            p { a.go href={ "#" (link(demanded)) } { "Search one run with all of these" } }
+        }
+    }
 }

@@ -9,12 +9,12 @@
 //! | `export` | the run as a file |
 //!
 //! A link names the world of the run and its steps (`world.rs`). Without steps the checker searches a shortest run
-//! that breaks the promise. The command `open` turns a file into such a link.
+//! that breaks the promise, or that `reaches` the mechanisms of the link. The command `open` turns a file into such a link.
 
 mod player;
 mod world;
 
-pub(crate) use world::fault_names;
+pub(crate) use world::{fault_names, reaching};
 
 use crate::{Query, Refusal, Work, verdict};
 use dynamo_models::numbers::{counted, grouped};
@@ -22,7 +22,7 @@ use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{self, Found, Mismatch, Trace, TraceFile, replay_on_core};
 use dynamo_models::world::Action;
 use maud::{Markup, html};
-use world::{World, places};
+use world::{Origin, World, places};
 
 /// A run in the player, or the news that none breaks the promise.
 pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
@@ -33,6 +33,10 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
     let (world, found) = world.search(work)?;
     let (class, verdict) = match found {
         Found::Trace(run) => return Ok(player::player(&world, &run, query)),
+        Found::Holds if !world.reaches.is_empty() => (
+            "open",
+            "No run reaches all that is listed here: every run within the bounds was tried.",
+        ),
         Found::Holds => ("holds", "No run breaks it: every run within the bounds was tried."),
         Found::Inconclusive => (
             "open",
@@ -40,11 +44,24 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
         ),
     };
     let walk = world.link.clone().with("steps", "");
+    let has_example = matches!(world.from, Origin::Suite | Origin::Text)
+        && world.reaches.is_empty()
+        && !world.scenario.reaches.is_empty();
+    let example = reaching(world.link.clone().without(&["property"]), &world.scenario.reaches);
     Ok(html! {
         section.card.verdict.(class) {
             p.eyebrow { (world.scenario.title) }
             h1 { (verdict) }
             @if let Some(property) = world.property { p { (property.meaning()) } }
+            @for mechanism in &world.reaches {
+                p {
+                    (mechanism.meaning())
+                    @if world.reaches.len() > 1 {
+                        " " a href={ "#" (reaching(world.link.clone(), &[*mechanism])) } { "Search a run to this alone" }
+                    }
+                }
+            }
+            @if has_example { p { a.go href={ "#" (example) } { "Watch a run that succeeds" } } }
             p { a.go href={ "#" (walk) } { "Walk through it yourself" } " " (player::other_decision(&world)) }
         }
     })
@@ -161,6 +178,7 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
     })?;
     let run = replay_on_core(&file).map_err(|mismatch| Refusal::new(difference(&mismatch)))?;
     let world = World::of_text(run.model.scenario().clone(), run.property);
+    let world = world.reaching(run.reaches().iter().map(|&(mechanism, _)| mechanism).collect());
     Ok(html! { div data-go=(world.link_to(&run, &places(&run))) {} })
 }
 

@@ -4,9 +4,9 @@
 use super::world::{Origin, World, places, written};
 use crate::Query;
 use crate::museum::consequence;
-use dynamo_models::scenario::Property;
+use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Step, Trace, copies, svg};
-use dynamo_models::world::{Action, Process, State};
+use dynamo_models::world::{Action, Process, State, Violated};
 use maud::{Markup, PreEscaped, html};
 
 /// The whole player. It opens at the step `at` of the question, or at the beginning.
@@ -15,13 +15,14 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
     let link = world.link_to(run, &places);
     let at = query.parsed("at").ok().flatten().unwrap_or(0).min(count);
     let refutes = run.refutes();
+    let (kind, heading) = headings(world, run);
     let files = [("json", "trace file"), ("toml", "scenario"), ("svg", "picture"), ("txt", "text")];
     html! {
         article.player data-link=(world.link.ask("here")) data-path=(written(&places))
             data-setup=(run.model.setup().len()) data-whole=(link) {
             header {
-                p.eyebrow { (if refutes { "A run that breaks a promise" } else { "Your own run" }) }
-                h1 { (if refutes { world.heading() } else { "Nothing is broken so far".into() }) }
+                p.eyebrow { (kind) }
+                h1 { (heading) }
                 (about(world))
             }
             (controls(count, at, &link))
@@ -34,6 +35,7 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                             li data-step=(number) class=[step.action.is_fault().then_some("fault")] {
                                 button.jump type="button" { (sentence) }
                                 (truth(run, number, step))
+                                (reached(run, number))
                                 (nodes(run.before(number - 1), &step.after))
                             }
                         }
@@ -52,6 +54,19 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                 }
             }
         }
+    }
+}
+
+/// The kind of the run, and its heading.
+fn headings(world: &World, run: &Trace) -> (&'static str, String) {
+    let is_reached = |wanted: &Mechanism| run.reaches().iter().any(|(it, _)| it == wanted);
+    let is_example = !world.reaches.is_empty() && world.reaches.iter().all(is_reached);
+    let is_sound = run.steps.iter().all(|step| step.after.violated == Violated::default());
+    match (run.refutes(), is_example) {
+        (true, _) => ("A run that breaks a promise", world.heading()),
+        (false, true) if is_sound => ("A run that succeeds", world.heading()),
+        (false, true) => ("A run that reaches its goal, and breaks a promise", world.heading()),
+        (false, false) => ("Your own run", "Nothing is broken so far".into()),
     }
 }
 
@@ -119,6 +134,14 @@ fn truth(run: &Trace, number: usize, step: &Step) -> Markup {
     let fresh: Vec<Property> =
         asked.filter(|asked| step.after.violated.has(*asked) && !before.has(*asked)).collect();
     html! { @for property in fresh { p.broken { b { "Broken: " } (consequence(property)) } } }
+}
+
+/// The mechanisms that the run is to reach, and that this step is the first to reach.
+fn reached(run: &Trace, number: usize) -> Markup {
+    let here = run.reaches().iter().filter(|(_, step)| step + 1 == number);
+    html! {
+        @for (mechanism, _) in here { p.kept data-reached=(mechanism) { b { "Reached: " } (mechanism.meaning()) } }
+    }
 }
 
 /// What each node holds after a step. What the step has written is marked, and what it has removed is struck out.

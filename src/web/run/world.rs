@@ -1,4 +1,4 @@
-//! The link to a run. It names a world: a scenario, and the promise that is at stake. And it has the steps of the run:
+//! The link to a run. It names a world: a scenario, and the promise that is at stake or the mechanisms to reach. And it has the steps of the run:
 //! `steps=0.3.1` takes the first of the possible actions, then the fourth, then the second.
 //!
 //! Another version of the protocol may have other actions there. So a link also has a *seal*, made of the digests
@@ -6,7 +6,7 @@
 
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::promises::{Promise, counterexample, smallest, words};
-use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Property, Scenario};
+use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
 use dynamo_models::trace::{self, Found, Step, Trace, model_for};
 
 /// A scenario with what the page says about it.
@@ -15,6 +15,8 @@ pub(super) struct World {
     pub(super) scenario: Scenario,
     /// The property that is judged first; the scenario may ask for others.
     pub(super) property: Option<Property>,
+    /// The mechanisms that the run is to reach, if it is an example and not a counterexample.
+    pub(super) reaches: Vec<Mechanism>,
     /// The link to it, without steps.
     pub(super) link: Query,
     pub(super) from: Origin,
@@ -36,7 +38,13 @@ pub(super) enum Origin {
 impl World {
     fn new(link: Query, scenario: Scenario, property: Option<Property>, from: Origin) -> World {
         let link = property.iter().fold(link, |link, property| link.with("property", property));
-        World { scenario, property, link, from }
+        World { scenario, property, reaches: Vec::new(), link, from }
+    }
+
+    /// The same scenario, in which a run is to reach these mechanisms.
+    pub(super) fn reaching(self, reaches: Vec<Mechanism>) -> World {
+        let link = if reaches.is_empty() { self.link } else { reaching(self.link, &reaches) };
+        World { reaches, link, ..self }
     }
 
     /// The world of a scenario that the page need not know: its link has the whole text.
@@ -52,11 +60,14 @@ impl World {
         if let Some(name) = query.get("scenario") {
             let scenario = scenarios::find(name)?.clone();
             let property = query.parsed("property")?;
-            return Ok(World::new(run.with("scenario", name), scenario, property, Origin::Suite));
+            let world = World::new(run.with("scenario", name), scenario, property, Origin::Suite);
+            return Ok(world.reaching(mechanisms(query)?));
         }
         if let Some(text) = query.get("text") {
             let scenario = Scenario::parse(text, "the scenario in this link")?;
-            return Ok(World::of_text(scenario, query.parsed("property")?));
+            return Ok(
+                World::of_text(scenario, query.parsed("property")?).reaching(mechanisms(query)?)
+            );
         }
         if let Some(bug) = query.get("bug") {
             let (exhibit, link) = (scenarios::exhibit(bug)?, run.with("bug", bug));
@@ -66,7 +77,8 @@ impl World {
                 false => (&exhibit.broken, link),
             };
             let (scenario, property) = (scenario.clone(), Some(exhibit.property));
-            return Ok(World { scenario, property, link, from: Origin::Bug { exhibit, is_safe } });
+            let from = Origin::Bug { exhibit, is_safe };
+            return Ok(World { scenario, property, reaches: Vec::new(), link, from });
         }
         let promise: Option<Promise> = query.parsed("promise")?;
         let promise =
@@ -81,7 +93,7 @@ impl World {
         let link = link.with("faults", fault_names(&faults)).with("world", place);
         let asked = Query::new("promises").of_cluster(&cluster);
         let from = Origin::Promise { asked, promise, faults };
-        Ok(World { scenario, property: Some(promise.property()), link, from })
+        Ok(World { scenario, property: Some(promise.property()), reaches: Vec::new(), link, from })
     }
 
     /// The link to a run of this world whose steps have these places.
@@ -110,13 +122,17 @@ impl World {
         }
         match query.get("seal") {
             Some(named) if named != seal(&run) => Err(other()),
-            _ => Ok(run),
+            _ => Ok(run.reaching(&self.reaches)),
         }
     }
 
-    /// Searches a shortest run that breaks the promise. A promise may have several worlds: the result is the world
+    /// Searches a shortest run that breaks the promise, or that reaches the mechanisms. A promise may have several worlds: the result is the world
     /// in which it breaks.
     pub(super) fn search(self, work: &mut Work<'_>) -> Result<(World, Found), Refusal> {
+        if !self.reaches.is_empty() {
+            let found = trace::example(&self.scenario, &self.reaches, work.limits, work.report)?;
+            return Ok((self, found));
+        }
         let Origin::Promise { promise, faults, .. } = self.from else {
             let found =
                 trace::counterexample(&self.scenario, self.property, work.limits, work.report)?;
@@ -166,6 +182,18 @@ fn seal(run: &Trace) -> String {
         mixed.rotate_left(5) ^ u16::from_le_bytes([digest[0], digest[1]])
     });
     format!("{mixed:04x}")
+}
+
+/// The link to the shortest run that reaches these mechanisms, in the scenario of `link`.
+pub(crate) fn reaching(link: Query, mechanisms: &[Mechanism]) -> Query {
+    let names = Vec::from_iter(mechanisms.iter().map(|mechanism| mechanism.name()));
+    link.with("reaches", names.join("."))
+}
+
+/// The mechanisms of a link, such as `reaches=hint-kept.hint-released`.
+fn mechanisms(query: &Query) -> Result<Vec<Mechanism>, Refusal> {
+    let names = query.get("reaches").unwrap_or("").split('.').filter(|name| !name.is_empty());
+    names.map(|name| name.parse().map_err(|error| Refusal::of("reaches", error))).collect()
 }
 
 /// Faults as a link writes them, such as `crash.drop`.

@@ -139,3 +139,30 @@ fn a_bug_of_the_museum_goes_with_its_decision() {
     let walk = run_in(&safe);
     assert!(Query::parse(&walk).has("steps") && ask(&walk).contains("class=\"player\""));
 }
+
+#[test]
+fn each_mechanism_of_a_scenario_links_to_its_run() {
+    let verdicts = ask("verdicts?scenario=hint");
+    let runs = links(&verdicts);
+    let mechanisms = asked(&verdicts, "data-mechanism");
+    assert_eq!(mechanisms, ["hint-kept", "hint-delivered", "hint-released", "fallback-put"]);
+    for (mechanism, link) in mechanisms.iter().zip(&runs) {
+        assert_eq!(asked(&ask(link), "data-reached"), [mechanism.as_str()]);
+    }
+    assert_eq!(asked(&ask(&runs[4]), "data-reached").len(), 4);
+    assert_eq!(run_in(&ask("run?scenario=hint")), runs[4]);
+    assert!(ask("run?scenario=hint&reaches=reaped").contains("No run reaches"));
+    assert!(ask("run?scenario=hint&reaches=hint-eaten").contains("class=\"refusal\""));
+}
+
+#[test]
+fn a_run_that_succeeds_has_a_link_and_a_file() {
+    let shown = ask("run?scenario=hint&reaches=hint-released");
+    assert!(shown.contains("A run that succeeds"), "{shown}");
+    let link = Query::parse(&whole(&shown));
+    assert_eq!(ask(&link.to_string()), shown);
+    let opened = ask(&asked(&open(&saved(&link.ask("export"), "json")), "data-go").remove(0));
+    assert_eq!(asked(&opened, "data-reached"), ["hint-released"]);
+    let begun = ask(&link.without(&["seal"]).with("steps", "").to_string());
+    assert!(begun.contains("Your own run"), "{begun}");
+}
