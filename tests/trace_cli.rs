@@ -2,6 +2,7 @@
 
 #![cfg(feature = "lab")]
 
+use dynamo_models::scenario::{Mechanism, Scenario};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
@@ -117,4 +118,91 @@ fn a_trace_goes_on_from_a_step() {
     let (code, said) = from(&["--from", "3", "--faults", "2"]);
     assert_eq!(code, Some(0));
     assert!(said.contains("no-lost-write is false."), "{said}");
+}
+
+/// The exit code, the standard output and the standard error of a command, outside a clone.
+fn dynamo(words: &str) -> (Option<i32>, String, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    let command = command.current_dir(env!("CARGO_TARGET_TMPDIR")).args(words.split(' '));
+    let output = command.output().expect("dynamo runs");
+    (output.status.code(), text(&output.stdout).into(), text(&output.stderr).into())
+}
+
+#[test]
+fn if_nothing_is_refuted_a_run_that_succeeds_is_shown_saved_and_replayed() {
+    let (code, shown, said) = dynamo("trace hint --save life-of-a-hint.json");
+    assert_eq!(code, Some(0), "{said}");
+    assert!(said.starts_with("every property of the scenario holds within"), "{said}");
+    let place = |name: &str| shown.find(&format!("reached: hint-{name}\n")).expect(name);
+    assert!(["kept", "delivered", "released"].map(place).is_sorted(), "{shown}");
+    assert_eq!(dynamo("trace life-of-a-hint.json").1, shown);
+    assert_eq!(dynamo("replay life-of-a-hint.json").0, Some(0));
+}
+
+#[test]
+fn reaches_picks_the_mechanism() {
+    let (code, shown, said) = dynamo("trace hint --reaches hint-kept");
+    assert_eq!((code, said.as_str()), (Some(0), ""), "no property was checked");
+    assert!(shown.contains("has reached hint-kept.") && !shown.contains("hint-delivered"));
+}
+
+#[test]
+fn if_no_run_reaches_all_mechanisms_one_of_them_is_shown() {
+    let mut scenario = of_suite("hints/hint");
+    scenario.reaches = vec![Mechanism::DuplicateRefused, Mechanism::HintKept];
+    file("apart.toml", &scenario.to_toml());
+    let (code, shown, said) = dynamo("trace apart.toml");
+    assert_eq!(code, Some(0), "{said}");
+    assert!(said.contains("no run within these bounds reaches duplicate-refused and hint-kept"));
+    assert!(shown.contains("has reached hint-kept."), "{shown}");
+}
+
+#[test]
+fn the_exit_code_says_why_no_run_is_shown() {
+    for (words, code, reason) in [
+        ("hint --property no-lost-write", 1, "no-lost-write holds"),
+        ("hint --reaches duplicate-refused", 1, "no run within these bounds reaches"),
+        ("hint --reaches hint-released --max-states 1", 2, "hint-released: inconclusive"),
+        ("hint --max-states 1", 2, "of the scenario: inconclusive"),
+        ("hint --reaches reaped", 64, "reap is `off`"),
+        ("hint --reaches hint-eaten", 64, "hint-eaten"),
+        ("hint --reaches hint-kept --property regular", 64, "cannot be used with"),
+        ("run.json --reaches hint-kept", 64, "--reaches needs a scenario"),
+    ] {
+        let (found, shown, said) = dynamo(&format!("trace {words}"));
+        assert_eq!((found, shown.as_str()), (Some(code), ""), "{words}: {said}");
+        assert!(said.contains(reason), "{words}: {said}");
+    }
+}
+
+#[test]
+fn a_scenario_with_the_name_of_its_topic_can_be_named() {
+    let title = of_suite("forwarding/forwarding").title;
+    for name in ["forwarding", "forwarding/forwarding"] {
+        let (code, shown, said) = dynamo(&format!("trace {name}"));
+        assert_eq!((code, shown.lines().next()), (Some(0), Some(&*title)), "{said}");
+    }
+    let checked = |name| dynamo(&format!("check {name} --json --max-states 1")).1.lines().count();
+    assert_eq!(checked("forwarding/forwarding"), 1);
+    assert!(checked("forwarding") > 1, "the topic");
+    assert!(dynamo("trace hints").2.contains("name one of them"));
+}
+
+fn of_suite(path: &str) -> Scenario {
+    let file = format!("{}/models/scenarios/{path}.toml", env!("CARGO_MANIFEST_DIR"));
+    Scenario::load(file).expect("a scenario")
+}
+
+#[test]
+fn a_scenario_of_the_suite_is_printed_as_a_file_that_means_the_same() {
+    for path in ["hints/hint", "versions/figure-3", "forwarding/forwarding"] {
+        let (_, name) = path.split_once('/').expect("a topic and a name");
+        let (code, printed, said) = dynamo(&format!("check {name} --print"));
+        assert_eq!(code, Some(0), "{said}");
+        assert_eq!(Scenario::parse(&printed, name).expect("a scenario"), of_suite(path));
+    }
+    for words in ["check --print", "check hints --print", "check hint reap --print"] {
+        let (code, printed, _) = dynamo(words);
+        assert_eq!((code, printed.as_str()), (Some(64), ""), "{words}");
+    }
 }

@@ -20,6 +20,8 @@ impl Named {
     pub fn argument(&self) -> Option<String> {
         let file = self.file.as_ref()?;
         Some(match file.starts_with(FOLDER) {
+            // The name alone would stand for the whole topic.
+            true if self.folder() == Some(&self.name) => format!("{0}/{0}", self.name),
             true => self.name.clone(),
             false => file.display().to_string(),
         })

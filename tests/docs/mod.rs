@@ -27,7 +27,7 @@ mod reader;
 
 use crate::support::Cluster;
 use dynamo::report::topics::TOPICS;
-use dynamo_models::scenario::{Expectation, Property, Scenario, Tier};
+use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_protocol::settings::SETTINGS;
 use page::{blocks, shows, without_numbers};
 use reader::Reader;
@@ -151,6 +151,31 @@ fn every_setting_is_explained() {
     let missing: Vec<&str> =
         SETTINGS.iter().map(|setting| setting.key).filter(is_missing).collect();
     assert!(missing.is_empty(), "docs/cluster.md does not explain these settings: {missing:?}");
+}
+
+/// The keys of a table are those that the parser lists when it refuses an unknown one.
+#[test]
+fn every_key_of_a_scenario_is_explained() {
+    let read = |page| fs::read_to_string(root().join("docs").join(page)).unwrap();
+    let page = read("scenarios.md");
+    let is_shown = |key: &str| {
+        [format!("\n{key} = "), format!("`{key}`"), format!("[{key}]")]
+            .iter()
+            .any(|form| page.contains(form))
+    };
+    let file =
+        "format = 1\ntitle = 't'\n[cluster]\nn = 1\nr = 1\nw = 1\n[[client]]\nsteps = ['put k']\n";
+    let tables = ["past", "membership", "faults"].map(|it| format!("{file}[{it}]\nzzzzzz = 1"));
+    let others = [format!("zzzzzz = 1\n{file}"), format!("{file}zzzzzz = 1")];
+    let mut keys = Vec::from_iter(Mechanism::ALL.iter().map(ToString::to_string));
+    for text in tables.iter().chain(&others) {
+        let refusal = Scenario::parse(text, "x").unwrap_err().to_string();
+        let listed = Vec::from_iter(refusal.split('`').skip(3).step_by(2).map(String::from));
+        assert!(!listed.is_empty(), "{refusal}");
+        keys.extend(listed);
+    }
+    keys.retain(|key| !is_shown(key));
+    assert!(keys.is_empty(), "docs/scenarios.md does not explain {keys:?}");
 }
 
 /// Checks links of the form `[text](target)`, and paths in backquotes: `path`, `path:name`.

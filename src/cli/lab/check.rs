@@ -57,7 +57,7 @@ Examples:
   dynamo check hints --table
   dynamo check hint --encoding actor")]
 pub(crate) struct CheckArgs {
-    /// Scenarios or topics of the suite by their names, files, or folders [default: the whole suite]
+    /// Scenarios or topics of the suite by NAME or TOPIC/NAME, files, or folders [default: the whole suite]
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
     paths: Vec<PathBuf>,
     /// List the scenarios of the suite by topic, and check nothing
@@ -117,13 +117,14 @@ pub(crate) struct CheckArgs {
     threads: Option<NonZero<usize>>,
 }
 
-pub(crate) fn run(args: CheckArgs) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     if args.list {
         say(scenarios::list()?)?;
         return Ok(ExitCode::SUCCESS);
     }
     args.refuse_what_an_engine_has_not()?;
     if args.question.print {
+        args.paths = args.question.file_to_print(&args.paths)?;
         args.scenarios()?.iter().try_for_each(|named| say(named.scenario.to_toml()))?;
         return Ok(ExitCode::SUCCESS);
     }

@@ -9,7 +9,8 @@ use dynamo_protocol::names::nearest;
 use std::path::{Path, PathBuf};
 
 /// The files that `name` stands for: a file, the files of a folder, or a scenario or topic of the default
-/// suite by its name. [`load`] reads them.
+/// suite by its name. If a scenario has the name of a topic, the name stands for the topic, and `TOPIC/NAME` for the
+/// scenario. [`load`] reads the files.
 pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let files = match name.exists() {
         true => Scenario::files(name)?,
@@ -19,8 +20,14 @@ pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
+/// The one scenario that `name` stands for. Here a scenario takes precedence over the topic of the same name.
 pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
-    match &files(name)?[..] {
+    let files = files(name)?;
+    let is_named = |file: &&PathBuf| name.as_os_str().eq_ignore_ascii_case(Scenario::name_of(file));
+    if let Some(file) = files.iter().find(is_named) {
+        return Ok(file.clone());
+    }
+    match &files[..] {
         [file] => Ok(file.clone()),
         files => bail!(
             "{} holds {} scenarios; name one of them, as in {}",
@@ -64,6 +71,10 @@ fn in_suite(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     };
     if name == Path::new(FOLDER) {
         return Ok(suite);
+    }
+    let is_at = |file: &&PathBuf| *file == name || file.with_extension("") == in_folder(name);
+    if let Some(file) = suite.iter().find(is_at) {
+        return Ok(vec![file.clone()]);
     }
     let called = name.display();
     // Only a plain word can be the name of a scenario or topic.

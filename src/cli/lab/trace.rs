@@ -1,31 +1,39 @@
-//! `dynamo trace`: the shortest counterexample of a property, in the format of your choice.
+//! `dynamo trace`: the shortest counterexample of a property, or the shortest run to a mechanism, in the format of your choice.
 
 use super::check::progress::Meters;
 use super::colour::say_findings;
-use super::{INCONCLUSIVE, heed_interruptions, interruptible, say, scenarios, write};
+use super::{
+    INCONCLUSIVE, heed_interruptions, interruptible, is_interrupted, say, scenarios, write,
+};
 use anyhow::{Context as _, ensure};
 use clap::{Args, ValueEnum};
-use dynamo_models::explore::Limits;
-use dynamo_models::scenario::Property;
-use dynamo_models::trace::{self, Found, TraceFile, continuation, counterexample, replay_on_core};
+use dynamo_models::explore::{Limits, Progress};
+use dynamo_models::scenario::{Fault, Mechanism, Property, Scenario};
+use dynamo_models::trace::{
+    self, Found, TraceFile, continuation, counterexample, example, replay_on_core,
+};
+use dynamo_models::world::ModelError;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Show the shortest run that breaks a promise, step by step.
+/// Show the shortest run that breaks a promise or reaches a mechanism.
 ///
 /// Each action says what a client, a node or a fault does, what changes on disk, and which promise is false
 /// from then on. In a large scenario a shorter run may exist, and the command says so.
+///
+/// If no promise is refuted, the command says so, and shows a run that succeeds: the shortest that reaches the
+/// mechanisms under `reaches` in the scenario. With --property it shows counterexamples only.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 a run was printed, 1 the promise holds within the scenario's bounds, 2 inconclusive (a \
-limit or Ctrl-C came first), 64 bad usage or input.
+Exit codes: 0 a run was printed, 1 there is none within the scenario's bounds (the promise holds, or no run \
+reaches the mechanisms), 2 inconclusive (a limit or Ctrl-C came first), 64 bad usage or input.
 
 For a cluster without a file: dynamo check --n 3 --r 1 --w 1 --property regular
 
 Examples:
   dynamo trace disk-two-losses --format svg --output lost.svg
-  dynamo trace hint-handoff-off --save hint.json        # for `dynamo replay hint.json`
-  dynamo trace hint.json --from 3 --faults 1            # what can still go wrong there?")]
+  dynamo trace hint --save hint.json            # a run that succeeds, for `dynamo replay hint.json`
+  dynamo trace hint.json --from 3 --faults 1    # what can still go wrong there?")]
 pub(crate) struct TraceArgs {
     /// A scenario of the default suite by its name, a scenario file, or a trace file
     #[arg(value_name = "SCENARIO")]
@@ -33,14 +41,16 @@ pub(crate) struct TraceArgs {
     /// Take the trace file up to this step, and show the shortest way on that breaks a promise
     #[arg(long, value_name = "STEP")]
     from: Option<usize>,
-    /// With --from: how many more faults may happen, of any kind; full disks and repeated puts only if the
-    /// scenario has them [default: what the scenario still allows]
+    #[arg(help = faults_help())]
     #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: Option<u8>,
     /// The promise to break [default: the first that the scenario expects to be refuted, else the first
     /// that is]
     #[arg(long, value_name = "PROMISE")]
     property: Option<Property>,
+    /// Show the shortest run that reaches these mechanisms, such as hint-delivered, and look for no counterexample
+    #[arg(long, value_name = "MECHANISM,...", value_delimiter = ',', conflicts_with_all = ["property", "from"])]
+    reaches: Vec<Mechanism>,
     /// How to print it
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
@@ -69,61 +79,147 @@ enum Format {
     Shiviz,
 }
 
+fn faults_help() -> String {
+    format!(
+        "With --from: how many more faults may happen, of any kind. These only if the scenario has them: {} \
+         [default: what the scenario still allows]",
+        Fault::unusual()
+    )
+}
+
 pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
-    let limits = Limits { states: args.max_states, ..interruptible() };
     heed_interruptions()?;
-    let meters = Meters::new(1);
-    let meter = meters.start("looking for a counterexample");
-    let found = match args.from {
-        Some(step) => {
-            let run = replay_on_core(&read(&args.scenario)?)?;
-            let steps = run.steps.len();
-            ensure!(step <= steps, "the run of {} has {steps} steps", args.scenario.display());
-            continuation(&run, step, args.property, args.faults, limits, &mut |progress| {
-                meter.show(progress)
-            })
+    let is_saved = args.scenario.extension().is_some_and(|name| name == "json");
+    if args.from.is_some() || is_saved {
+        return args.of_saved_run();
+    }
+    let scenario = scenarios::load(&scenarios::file(&args.scenario)?)?;
+    if !args.reaches.is_empty() {
+        args.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
+        return args.show(args.example(&scenario, &args.reaches)?);
+    }
+    match args
+        .counterexample(|limits, report| counterexample(&scenario, args.property, limits, report))?
+    {
+        Found::Holds if args.property.is_none() && !scenario.reaches.is_empty() => {
+            args.show(args.run_that_succeeds(&scenario)?)
         }
-        None if args.scenario.extension().is_some_and(|name| name == "json") => {
-            Ok(Found::Trace(Box::new(replay_on_core(&read(&args.scenario)?)?)))
-        }
-        None => {
-            let scenario = scenarios::load(&scenarios::file(&args.scenario)?)?;
-            counterexample(&scenario, args.property, limits, &mut |progress| meter.show(progress))
-        }
-    };
-    meter.finish();
-    drop(meters);
-    let what = args.property.map_or("every property".to_string(), |p| p.to_string());
-    match found.with_context(|| args.scenario.display().to_string())? {
-        Found::Trace(found) => {
-            if found.may_be_longer {
-                eprintln!("This run is from a part of the model: a shorter one may exist.");
+        found => args.show(found),
+    }
+}
+
+type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
+
+impl TraceArgs {
+    fn of_saved_run(&self) -> anyhow::Result<ExitCode> {
+        ensure!(self.reaches.is_empty(), "--reaches needs a scenario, not a trace file");
+        let run = replay_on_core(&read(&self.scenario)?)?;
+        let Some(step) = self.from else { return self.show(Found::Trace(Box::new(run))) };
+        let steps = run.steps.len();
+        ensure!(step <= steps, "the run of {} has {steps} steps", self.scenario.display());
+        self.show(self.counterexample(|limits, report| {
+            continuation(&run, step, self.property, self.faults, limits, report)
+        })?)
+    }
+
+    /// The run to all mechanisms of the scenario. If none is found, the run to the first mechanism that has one.
+    fn run_that_succeeds(&self, scenario: &Scenario) -> anyhow::Result<Found> {
+        let all = listed(&scenario.reaches);
+        eprintln!("Searching a run that succeeds: the shortest that reaches {all}.");
+        let mut found = self.example(scenario, &scenario.reaches)?;
+        for &mechanism in &scenario.reaches {
+            if matches!(found, Found::Trace(_)) || scenario.reaches.len() == 1 || is_interrupted() {
+                break;
             }
-            if let Some(path) = &args.save {
-                write(path, TraceFile::of(&found).to_json())?;
+            eprintln!("Searching a run to {mechanism} alone; --reaches names another mechanism.");
+            match self.example(scenario, &[mechanism])? {
+                // A search that a limit has ended stays inconclusive.
+                Found::Holds => {}
+                other => found = other,
             }
-            let text = match args.format {
-                Format::Text => trace::text::text(&found),
-                Format::Json => TraceFile::of(&found).to_json(),
-                Format::Mermaid => trace::mermaid::mermaid(&found),
-                Format::Svg => trace::svg::diagram(&found),
-                Format::Shiviz => trace::shiviz::shiviz(&found),
-            };
-            match &args.output {
-                Some(path) => write(path, &text)?,
-                None if matches!(args.format, Format::Text) => say_findings(&text)?,
-                None => say(text)?,
-            }
-            Ok(ExitCode::SUCCESS)
         }
-        Found::Holds => {
-            eprintln!("{what} holds within these bounds: no counterexample");
-            Ok(ExitCode::FAILURE)
+        Ok(found)
+    }
+
+    /// Runs a search for a counterexample, and says so if it finds none.
+    fn counterexample(
+        &self,
+        search: impl FnOnce(Limits, Report<'_>) -> Result<Found, ModelError>,
+    ) -> anyhow::Result<Found> {
+        let found = self.search("looking for a counterexample", search)?;
+        let what = self.property.map_or("every property of the scenario".into(), |p| p.to_string());
+        match found {
+            Found::Trace(_) => {}
+            Found::Holds => eprintln!("{what} holds within these bounds: no counterexample"),
+            Found::Inconclusive => eprintln!("{what}: {ENDED_EARLY}"),
         }
-        Found::Inconclusive => {
-            eprintln!("{what}: inconclusive, the search ended before the bounds were exhausted");
-            Ok(INCONCLUSIVE.into())
+        Ok(found)
+    }
+
+    /// Searches a run that reaches all `mechanisms`, and says so if it finds none.
+    fn example(&self, scenario: &Scenario, mechanisms: &[Mechanism]) -> anyhow::Result<Found> {
+        let what = listed(mechanisms);
+        let search = |limits, report: Report<'_>| example(scenario, mechanisms, limits, report);
+        let found = self.search("looking for an example", search)?;
+        match found {
+            Found::Trace(_) => {}
+            Found::Holds => eprintln!("no run within these bounds reaches {what}"),
+            Found::Inconclusive => eprintln!("{what}: {ENDED_EARLY}"),
         }
+        Ok(found)
+    }
+
+    /// Runs a search within the limits, and shows its progress under `name`.
+    fn search(
+        &self,
+        name: &str,
+        search: impl FnOnce(Limits, Report<'_>) -> Result<Found, ModelError>,
+    ) -> anyhow::Result<Found> {
+        let limits = Limits { states: self.max_states, ..interruptible() };
+        let meters = Meters::new(1);
+        let meter = meters.start(name);
+        let found = search(limits, &mut |progress| meter.show(progress));
+        meter.finish();
+        found.with_context(|| self.scenario.display().to_string())
+    }
+
+    /// Prints and saves the run, if there is one. Returns the exit code.
+    fn show(&self, found: Found) -> anyhow::Result<ExitCode> {
+        let run = match found {
+            Found::Trace(run) => run,
+            Found::Holds => return Ok(ExitCode::FAILURE),
+            Found::Inconclusive => return Ok(INCONCLUSIVE.into()),
+        };
+        if run.may_be_longer {
+            eprintln!("This run is from a part of the model: a shorter one may exist.");
+        }
+        if let Some(path) = &self.save {
+            write(path, TraceFile::of(&run).to_json())?;
+        }
+        let text = match self.format {
+            Format::Text => trace::text::text(&run),
+            Format::Json => TraceFile::of(&run).to_json(),
+            Format::Mermaid => trace::mermaid::mermaid(&run),
+            Format::Svg => trace::svg::diagram(&run),
+            Format::Shiviz => trace::shiviz::shiviz(&run),
+        };
+        match &self.output {
+            Some(path) => write(path, &text)?,
+            None if matches!(self.format, Format::Text) => say_findings(&text)?,
+            None => say(text)?,
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+const ENDED_EARLY: &str = "inconclusive, the search ended before the bounds were exhausted";
+
+/// Mechanisms as in `hint-kept, hint-delivered and hint-released`.
+fn listed(mechanisms: &[Mechanism]) -> String {
+    let names = Vec::from_iter(mechanisms.iter().map(|mechanism| mechanism.name()));
+    match names.split_last() {
+        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
     }
 }
 

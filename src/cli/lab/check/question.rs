@@ -1,6 +1,6 @@
 //! Builds the scenario that the flags of the command line describe.
 
-use crate::cli::lab::members;
+use crate::cli::lab::{members, scenarios};
 use crate::cli::settings::SettingFlags;
 use crate::cli::visible;
 use clap::Args;
@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub(super) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
-    let others = ["config", "nodes", "faults", "print"];
+    let others = ["config", "nodes", "faults"];
     SETTINGS.iter().map(|setting| setting.key).chain(others)
 }
 
@@ -37,7 +37,7 @@ pub(crate) struct Question {
     /// Ask only this promise; may be repeated. A single one that is refuted is shown step by step
     #[arg(long, value_name = "PROMISE")]
     property: Vec<Property>,
-    /// Print the scenario as a file, and check nothing
+    /// Print the scenario as a file to start from, and check nothing
     #[arg(long)]
     pub(crate) print: bool,
 }
@@ -46,7 +46,7 @@ impl Question {
     /// The scenario that the flags describe; `None` if no setting was given.
     pub(crate) fn scenario(&self) -> anyhow::Result<Option<Scenario>> {
         let Some((nodes, settings)) = self.cluster()? else {
-            let is_about_one = self.nodes.is_some() || self.faults.is_some() || self.print;
+            let is_about_one = self.nodes.is_some() || self.faults.is_some();
             anyhow::ensure!(
                 !is_about_one && self.settings.keys().next().is_none(),
                 "no cluster was given: add --n, as in --n 3, or --config with a node's file"
@@ -93,6 +93,17 @@ impl Question {
         scenario.note.get_or_insert_default().push_str(&note);
         self.narrow(&mut scenario);
         Ok(Some(scenario))
+    }
+
+    /// The scenario file that `--print` prints, of the `named` ones. None if the flags describe the scenario.
+    pub(super) fn file_to_print(&self, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
+        match named {
+            [] if self.scenario()?.is_some() => Ok(Vec::new()),
+            [name] => Ok(vec![scenarios::file(name)?]),
+            _ => anyhow::bail!(
+                "--print needs one scenario: name it, as in `dynamo check hint --print`, or add --n, as in --n 3"
+            ),
+        }
     }
 
     /// The line that names the quorum, if nothing but the default has chosen it.
