@@ -19,7 +19,7 @@ use std::hash::{Hash, Hasher};
 use std::net::SocketAddrV4;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, UNIX_EPOCH};
 
 /// One node of a cluster.
 #[derive(Clone, Debug)]
@@ -224,7 +224,7 @@ impl Machine {
 /// Microseconds since 1970. Each call in a process gives a higher number.
 pub(super) fn now() -> u64 {
     static LAST: AtomicU64 = AtomicU64::new(0);
-    let clock = SystemTime::UNIX_EPOCH.elapsed().map_or(0, |time| time.as_micros() as u64);
+    let clock = UNIX_EPOCH.elapsed().map_or(0, |time| time.as_micros() as u64);
     LAST.fetch_max(clock, Ordering::Relaxed);
     LAST.fetch_add(1, Ordering::Relaxed)
 }

@@ -44,6 +44,8 @@ type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
 pub struct ActorCluster {
     pub(super) cluster: ClusterModel,
     pub(super) claims: Vec<Claim>,
+    /// The mechanisms that a state remembers, in the search for one run that reaches them all.
+    pub(super) goal: Marks,
     actors: Actors,
 }
 
@@ -53,7 +55,7 @@ pub struct ActorState {
     pub(super) actors: ActorsState,
     /// The nodes and messages of `actors` in the form that properties are checked on, with clients and spent faults.
     pub(super) cluster: State,
-    /// The mechanisms of `reaches` that the last step has reached.
+    /// The mechanisms of `reaches` that the last step has reached, and those of the goal that any step has.
     pub(super) reached: Marks,
 }
 
@@ -69,7 +71,7 @@ impl ActorCluster {
         let actors = ActorModel::new((), Sealed::new(History::of(&cluster)))
             .actors(NodeActor::all(&cluster, &nodes.collect()))
             .init_network(Network::new_unordered_nonduplicating([]));
-        ActorCluster { claims: Claim::all_of(&cluster), cluster, actors }
+        ActorCluster { claims: Claim::all_of(&cluster), goal: Marks::default(), cluster, actors }
     }
 
     /// The cluster model that has the bounds.
@@ -134,7 +136,12 @@ impl ActorCluster {
             cluster.violated.judge(Property::Linearizable, actors.history.is_linearizable);
         }
         *marks = marks.with(reached);
-        ActorState { actors, cluster, reached: Marks(reached.0 & self.cluster.wanted().0) }
+        let of_goal = before.reached.with(reached).0 & self.goal.0;
+        ActorState {
+            actors,
+            cluster,
+            reached: Marks(reached.0 & self.cluster.wanted().0 | of_goal),
+        }
     }
 }
 

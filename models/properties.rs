@@ -29,6 +29,8 @@ const MAX_OWN: usize = 16;
 pub(crate) enum Claim {
     Holds(Property),
     Reaches(Mechanism),
+    /// One run reaches all mechanisms of [`ActorCluster::goal`].
+    Goal,
     Own(Own),
 }
 
@@ -57,6 +59,7 @@ impl Claim {
         match self {
             Claim::Holds(property) => (Expectation::Always, property.name()),
             Claim::Reaches(mechanism) => (Expectation::Sometimes, mechanism.name()),
+            Claim::Goal => (Expectation::Sometimes, "goal"),
             Claim::Own(Own { name, is_goal: true, .. }) => (Expectation::Sometimes, name),
             Claim::Own(Own { name, .. }) => (Expectation::Always, name),
         }
@@ -74,6 +77,7 @@ impl Numbered for ActorCluster {
             }
             Claim::Holds(property) => !self.violated(state).has(*property),
             Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
+            Claim::Goal => state.reached.include(self.goal),
             Claim::Own(own) => (own.condition)(&Snapshot { state }),
         }
     }

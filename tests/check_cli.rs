@@ -122,7 +122,9 @@ fn other_engines_give_a_second_opinion() {
     for engine in ["stateright-bfs", "stateright-dfs", "dynamo-dfs"] {
         let theirs = json(engine);
         assert_eq!(theirs["engine"], engine);
-        assert_eq!(theirs["properties"][1]["shortest"], false);
+        assert_eq!(theirs["properties"][1]["shortest"], engine == "stateright-bfs");
+        let is_as_long = theirs["properties"][1]["steps"] == ours["properties"][1]["steps"];
+        assert!(is_as_long || engine != "stateright-bfs");
         assert_eq!(theirs["coverage"].is_null(), engine.starts_with("stateright"));
         assert_eq!(verdicts(&theirs), verdicts(&ours));
         let flags = ["--engine", engine, "--property", "converges", "--property", "unique-dots"];
@@ -132,6 +134,30 @@ fn other_engines_give_a_second_opinion() {
         assert!(stdout.contains(&unjudged), "{stdout}");
         assert!(!stdout.contains("the shortest"), "{stdout}");
     }
+}
+
+#[test]
+fn check_and_trace_take_the_actors() {
+    let as_actors = |words: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+        let output = command.args(words).args(["--encoding", "actor"]).output().expect("it runs");
+        (output.status.code(), String::from_utf8(output.stdout).expect("text"))
+    };
+    let (code, stdout) = as_actors(&["check", "hint-handoff-off", "--json"]);
+    let line: Value = serde_json::from_str(&stdout).expect("one JSON object");
+    assert_eq!(
+        (code, &line["encoding"], &line["engine"]),
+        (Some(0), &"actor".into(), &"stateright-bfs".into())
+    );
+    for (words, shown) in [
+        (&["trace", "hint-handoff-off", "--property", "converges"][..], "converges is false"),
+        (&["trace", "hint"], "hint-released"),
+    ] {
+        let (code, stdout) = as_actors(words);
+        assert!(code == Some(0) && stdout.contains(shown), "{stdout}");
+    }
+    assert_eq!(as_actors(&["trace", "hint", "--property", "no-lost-write"]).0, Some(1));
+    assert_eq!(as_actors(&["check", "hint", "--engine", "dynamo-dfs"]).0, Some(64));
 }
 
 #[test]

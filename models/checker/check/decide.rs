@@ -83,7 +83,7 @@ pub struct Decision {
 
 impl Decision {
     /// The decision of a single search of the whole model.
-    pub(super) fn of(exploration: Exploration<Action>, asked: &[Property]) -> Decision {
+    pub(crate) fn of(exploration: Exploration<Action>, asked: &[Property]) -> Decision {
         let is_decided =
             |it: &&Property| !exploration.hit_limit() || exploration.trace(**it).is_some();
         let methods = asked.iter().filter(is_decided).map(|&it| (it, Method::Exhaustive)).collect();

@@ -3,7 +3,7 @@
 
 use super::actor_model::ActorCluster;
 use super::encoding::Encoded;
-use super::model::{EXPLORE_EVERYTHING, properties};
+use super::model::{properties, with_dummy};
 use super::numbered::{MAX_PROPERTIES, Numbered, numbered};
 use crate::check::{Check, CheckError, Engine, Report};
 use crate::clock::Instant;
@@ -130,9 +130,7 @@ impl<M: Judged> Model for Watched<M> {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        let mut all = numbered(self.properties.iter().map(|it| (it.expectation.clone(), it.name)));
-        all.push(Property::always(EXPLORE_EVERYTHING, |_, _| true));
-        all
+        with_dummy(numbered(self.properties.iter().map(|it| (it.expectation.clone(), it.name))))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Turns a scenario into a Stateright `ActorModel`.
 
 use super::actors::{Msg, OwnedTimer, Participant, ParticipantState};
-use super::model::{EXPLORE_EVERYTHING, properties};
+use super::model::{properties, with_dummy};
 use crate::explore::{Marks, Space};
 use crate::scenario::{Batches, Durability, Fault, Property, Scenario, Schedule};
 use crate::seal::Sealed;
@@ -149,8 +149,7 @@ impl ActorEncoding {
             .init_network(Network::new_unordered_nonduplicating([]))
             .lossy_network(lossy)
             .max_crashes(faults[Fault::Crash].into());
-        model.properties = properties(self.asked().into_iter());
-        model.properties.push(::stateright::Property::always(EXPLORE_EVERYTHING, |_, _| true));
+        model.properties = with_dummy(properties(self.asked().into_iter()));
         model
     }
 }

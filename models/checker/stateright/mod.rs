@@ -35,6 +35,6 @@ pub use explorer::{
     free_address, serve,
 };
 pub use model::EXPLORE_EVERYTHING;
-pub(crate) use passes::{on_actors, own_on_actors};
+pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};
 pub(crate) use properties::Own;
 pub use properties::{Snapshot, Stored};

@@ -27,7 +27,7 @@ impl Model for ClusterModel {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        properties(self.asked())
+        with_dummy(properties(self.asked()))
     }
 
     fn format_action(&self, action: &Action) -> String {
@@ -50,6 +50,12 @@ pub(super) fn diagram(model: &ClusterModel, actions: &[Action]) -> String {
 /// The Stateright properties for those of `asked` that Stateright can judge.
 pub(super) fn properties<M: Judged>(asked: impl Iterator<Item = Question>) -> Vec<Property<M>> {
     asked.filter_map(|asked| Some(Property::always(asked.name(), condition(asked)?))).collect()
+}
+
+/// Adds [`EXPLORE_EVERYTHING`].
+pub(super) fn with_dummy<M: Model>(mut properties: Vec<Property<M>>) -> Vec<Property<M>> {
+    properties.push(Property::always(EXPLORE_EVERYTHING, |_, _| true));
+    properties
 }
 
 type Condition<M> = fn(&M, &<M as Model>::State) -> bool;

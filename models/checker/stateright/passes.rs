@@ -2,11 +2,11 @@
 
 use super::actor_model::ActorCluster;
 use super::checker::{Order, Until, search};
-use super::properties::Own;
-use crate::explore::{Exploration, Limits, Progress, explore};
+use super::properties::{Claim, Own};
+use crate::explore::{Exploration, Limits, Marks, Progress, explore};
 use crate::scenario::Property;
 use crate::world::{Action, ClusterModel};
-use ::stateright::Model as _;
+use ::stateright::{Expectation, Model as _};
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
@@ -21,7 +21,9 @@ pub(crate) fn on_actors(
 ) -> Exploration<Action> {
     let actors = ActorCluster::new(cluster.clone());
     let Some(order) = order else { return explore(&actors, asked, limits, report) };
-    let properties = actors.properties();
+    let mut properties = actors.properties();
+    let is_asked = |name| asked.iter().any(|property| property.name() == name);
+    properties.retain(|it| it.expectation == Expectation::Sometimes || is_asked(it.name));
     let searched = search(actors.clone(), properties, Until::Decided, order, limits, report);
     let mut first = searched.exploration(asked);
     let is_open = |it: &Property| it.is_about_continuations() && first.trace(*it).is_none();
@@ -56,4 +58,19 @@ pub(crate) fn own_on_actors(
     let mut found = search(actors, properties, Until::Decided, Order::BreadthFirst, limits, report);
     let runs = own.iter().map(|own| found.runs.remove(own.name)).collect();
     (runs, found.exploration(&[]).hit_limit())
+}
+
+/// Searches the actors breadth-first for one run that reaches all mechanisms of `goal`.
+pub(crate) fn example_on_actors(
+    cluster: &ClusterModel,
+    goal: Marks,
+    limits: Limits,
+    report: Report<'_>,
+) -> (Option<Vec<Action>>, Exploration<Action>) {
+    let mut actors = ActorCluster::new(cluster.clone());
+    (actors.goal, actors.claims) = (goal, vec![Claim::Goal]);
+    let properties = actors.properties();
+    let mut found = search(actors, properties, Until::Decided, Order::BreadthFirst, limits, report);
+    let run = found.runs.drain().next().map(|(_, run)| run);
+    (run, found.exploration(&[]))
 }

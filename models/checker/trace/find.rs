@@ -2,7 +2,7 @@
 //! [`Trace::may_be_longer`].
 
 use super::{Trace, model_for, reach};
-use crate::check::{Method, decide};
+use crate::check::{Encoding, Method, decide};
 use crate::explore::{Exploration, Limits, Progress};
 use crate::placements::Placements;
 use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
@@ -26,11 +26,23 @@ pub fn counterexample(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
+    counterexample_in(Encoding::Cluster, scenario, property, limits, report)
+}
+
+/// [`counterexample`] in a given encoding.
+#[doc(hidden)]
+pub fn counterexample_in(
+    encoding: Encoding,
+    scenario: &Scenario,
+    property: Option<Property>,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Found, ModelError> {
     let refuted = |&&(_, expected): &&(_, _)| expected == Some(Expectation::Refuted);
     let expected = scenario.expect.iter().find(refuted).map(|&(property, _)| property);
     let asked_for = property.is_some();
     if let Some(property) = property.or(expected) {
-        let found = look(scenario, &[property], limits, report)?;
+        let found = look(encoding, scenario, &[property], limits, report)?;
         if asked_for || !matches!(found, Found::Holds) {
             return Ok(found);
         }
@@ -39,7 +51,7 @@ pub fn counterexample(
     let (history, main): (Vec<_>, Vec<_>) = asked.partition(|&p| p == Property::Linearizable);
     let mut verdict = Found::Holds;
     for properties in [main, history].iter().filter(|pass| !pass.is_empty()) {
-        match look(scenario, properties, limits, report)? {
+        match look(encoding, scenario, properties, limits, report)? {
             Found::Holds => {}
             Found::Inconclusive => verdict = Found::Inconclusive,
             found => return Ok(found),
@@ -56,8 +68,20 @@ pub fn example(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
+    example_in(Encoding::Cluster, scenario, mechanisms, limits, report)
+}
+
+/// [`example`] in a given encoding.
+#[doc(hidden)]
+pub fn example_in(
+    encoding: Encoding,
+    scenario: &Scenario,
+    mechanisms: &[Mechanism],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Found, ModelError> {
     let model = ClusterModel::new(scenario)?;
-    Ok(match reach::search(&model, mechanisms, limits, report) {
+    Ok(match reach::search(encoding, &model, mechanisms, limits, report) {
         (Some(run), _) => {
             Found::Trace(Box::new(Trace::new(&model, None, &run).reaching(mechanisms)))
         }
@@ -104,6 +128,7 @@ pub fn continuation(
 
 /// Decides all of `properties`, in each placement of the keys.
 fn look(
+    encoding: Encoding,
     scenario: &Scenario,
     properties: &[Property],
     limits: Limits,
@@ -118,7 +143,7 @@ fn look(
         if open.is_empty() {
             continue;
         }
-        match look_in(&placed, &open, limits, report)? {
+        match look_in(encoding, &placed, &open, limits, report)? {
             Found::Holds => {}
             found => return Ok(found),
         }
@@ -127,13 +152,22 @@ fn look(
 }
 
 fn look_in(
+    encoding: Encoding,
     scenario: &Scenario,
     properties: &[Property],
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
     let model = model_for(scenario, properties.first().copied())?;
-    let decision = decide(&model, properties, limits.into(), report);
+    let decision = match encoding {
+        Encoding::Cluster => decide(&model, properties, limits.into(), report),
+        #[cfg(feature = "stateright")]
+        Encoding::Actor => {
+            use crate::stateright::{Order, on_actors};
+            let done = on_actors(&model, properties, Some(Order::BreadthFirst), limits, report);
+            crate::check::Decision::of(done, properties)
+        }
+    };
     let done = &decision.exploration;
     let first = properties.iter().find_map(|&property| Some((property, done.trace(property)?)));
     let mut found = found(&model, &[], first, done);

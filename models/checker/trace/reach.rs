@@ -4,6 +4,7 @@
 //! reached so far ([`Reaching`]). As in `dynamo check`, the steps of a scenario's setup do not count.
 
 use super::{Event, Trace};
+use crate::check::Encoding;
 use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::{Mechanism, Property};
 use crate::world::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
@@ -71,6 +72,7 @@ impl Space for Reaching {
 
 /// Searches breadth-first. Returns a shortest run that reaches all `mechanisms`, if the search has found one.
 pub(super) fn search(
+    encoding: Encoding,
     model: &ClusterModel,
     mechanisms: &[Mechanism],
     limits: Limits,
@@ -78,7 +80,14 @@ pub(super) fn search(
 ) -> (Option<Vec<Action>>, Exploration<Action>) {
     let mut goal = Marks::default();
     mechanisms.iter().for_each(|&mechanism| goal.add(mechanism as u32));
-    let space = Reaching { packed: model.clone().up_to_symmetry().packed(), goal };
+    let model = model.clone().up_to_symmetry();
+    let space = match encoding {
+        Encoding::Cluster => Reaching { packed: model.packed(), goal },
+        #[cfg(feature = "stateright")]
+        Encoding::Actor => {
+            return crate::stateright::example_on_actors(&model, goal, limits, report);
+        }
+    };
     let done = space.packed.unpacked(explore(&space, &[GOAL], limits, report));
     (done.trace(GOAL).map(<[Action]>::to_vec), done)
 }

@@ -54,8 +54,7 @@ first), 64 bad usage or input.
 Examples:
   dynamo check
   dynamo check --n 3 --r 2 --w 2 --faults crashes=1
-  dynamo check hints --table
-  dynamo check hint --encoding actor")]
+  dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// Scenarios or topics of the suite by NAME or TOPIC/NAME, files, or folders [default: the whole suite]
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]

@@ -1,5 +1,6 @@
 //! `dynamo trace`: the shortest counterexample of a property, or the shortest run to a mechanism, in the format of your choice.
 
+use super::check::Encoding;
 use super::check::progress::Meters;
 use super::colour::say_findings;
 use super::{
@@ -9,9 +10,8 @@ use anyhow::{Context as _, ensure};
 use clap::{Args, ValueEnum};
 use dynamo_models::explore::{Limits, Progress};
 use dynamo_models::scenario::{Fault, Mechanism, Property, Scenario};
-use dynamo_models::trace::{
-    self, Found, TraceFile, continuation, counterexample, example, replay_on_core,
-};
+use dynamo_models::trace::find::{counterexample_in, example_in};
+use dynamo_models::trace::{self, Found, TraceFile, continuation, replay_on_core};
 use dynamo_models::world::ModelError;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -51,6 +51,9 @@ pub(crate) struct TraceArgs {
     /// Show the shortest run that reaches these mechanisms, such as hint-delivered, and look for no counterexample
     #[arg(long, value_name = "MECHANISM,...", value_delimiter = ',', conflicts_with_all = ["property", "from"])]
     reaches: Vec<Mechanism>,
+    /// The model to search. Actors are searched by Stateright's checker
+    #[arg(long, value_enum, default_value_t, conflicts_with = "from")]
+    encoding: Encoding,
     /// How to print it
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
@@ -98,9 +101,9 @@ pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
         args.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
         return args.show(args.example(&scenario, &args.reaches)?);
     }
-    match args
-        .counterexample(|limits, report| counterexample(&scenario, args.property, limits, report))?
-    {
+    match args.counterexample(|limits, report| {
+        counterexample_in(args.encoding.into(), &scenario, args.property, limits, report)
+    })? {
         Found::Holds if args.property.is_none() && !scenario.reaches.is_empty() => {
             args.show(args.run_that_succeeds(&scenario)?)
         }
@@ -159,7 +162,9 @@ impl TraceArgs {
     /// Searches a run that reaches all `mechanisms`, and says so if it finds none.
     fn example(&self, scenario: &Scenario, mechanisms: &[Mechanism]) -> anyhow::Result<Found> {
         let what = listed(mechanisms);
-        let search = |limits, report: Report<'_>| example(scenario, mechanisms, limits, report);
+        let search = |limits, report: Report<'_>| {
+            example_in(self.encoding.into(), scenario, mechanisms, limits, report)
+        };
         let found = self.search("looking for an example", search)?;
         match found {
             Found::Trace(_) => {}
