@@ -13,13 +13,14 @@ fn main() -> io::Result<()> {
     let mut files = Vec::new();
     let top = root.ancestors().find(|folder| folder.join("Cargo.lock").exists());
     let top = top.ok_or(io::ErrorKind::NotFound)?;
-    let others = [top.join("src/protocol"), top.join("src/judge")];
+    let others = ["src/protocol", "src/judge", "models/engine"].map(|folder| top.join(folder));
     // In a package of its own the version stands for them.
     let others = others.into_iter().filter(|folder| folder.exists());
     for folder in [root.clone()].into_iter().chain(others) {
         collect(&folder, &mut files)?;
     }
     files.sort();
+    files.dedup();
     let mut hasher = blake3::Hasher::new();
     for file in files {
         hasher.update(&fs::read(file)?);

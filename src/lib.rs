@@ -69,6 +69,9 @@ pub mod report;
 #[cfg(feature = "lab")]
 pub mod torture;
 
+#[cfg(feature = "lab")]
+pub use dynamo_engine as engine;
+
 /// A node for production contains none of the wrong decisions that re-create known bugs. If this fails, some
 /// package of the same build has the feature `museum` of `dynamo-protocol`: build `-p dynamo` alone.
 #[cfg(not(feature = "lab"))]

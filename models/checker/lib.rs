@@ -5,7 +5,7 @@
 //! |---|---|
 //! | [`scenario`] | the question, read from a TOML file: cluster, clients, faults, properties |
 //! | [`world`] | the cluster model: the protocol's own nodes, network, clients, faults, judged properties |
-//! | [`explore`] | the exploration engine: breadth-first, shortest counterexamples |
+//! | [`explore`] | the searches of `dynamo-engine`, with Dynamo's properties and faults |
 //! | [`check`] | decides each property of a scenario by the cheapest search that can |
 //! | `families` | generated scenarios, tried by seeded runs |
 //! | [`seal`] | values that cache their hash |
@@ -15,7 +15,6 @@
 //! | `stateright` | the same cluster as a Stateright model and as Stateright actors |
 
 pub mod check;
-pub mod clock;
 pub mod explore;
 #[doc(hidden)]
 pub mod families;
@@ -29,5 +28,7 @@ pub mod stateright;
 pub mod trace;
 pub mod world;
 
-/// A hash of the sources of the core and of this crate. A search goes on only from a checkpoint with the same hash.
+pub use dynamo_engine::clock;
+
+/// A hash of the sources of the core, of the engine and of this crate. A search goes on only from a checkpoint with the same hash.
 const SOURCES: &str = env!("DYNAMO_SOURCES");

@@ -1,28 +1,23 @@
-//! The interface between the engine and a model: [`Space`].
+//! [`Space`]: a state space with Dynamo's properties and faults. `adapter.rs` hands it to the engine.
 
-use super::fairness::Duty;
-use super::known::Known;
-use crate::scenario::FaultCounts;
-use crate::scenario::Property;
+use super::{Duty, Known, Marks};
+use crate::scenario::{FaultCounts, Property};
 use crate::seal::long_fingerprint;
 use crate::world::Violated;
-use serde::{Deserialize, Serialize};
 use std::hash::Hash;
 
+/// A state space in Dynamo's terms. The methods mean the same as those of [`dynamo_engine::Space`]; the goal is that the
+/// replicas agree, and the marks are mechanisms.
 pub trait Space: Sync {
     type State: Clone + Hash + Send + Sync;
     type Action: Clone;
 
     fn initial(&self) -> Self::State;
-    /// All actions that are possible at a state. The order must be the same at each call: checkpoints contain
-    /// indexes into this list, and counterexamples depend on the order.
+
     fn actions(&self, state: &Self::State) -> Vec<Self::Action>;
-    /// The state after an action. Adds the mechanisms that the step reached to `marks`.
+
     fn step(&self, state: &Self::State, action: &Self::Action, marks: &mut Marks) -> Self::State;
 
-    /// The same step, written into `after`, which is a state from an earlier step: parts that are equal need
-    /// not be copied again. What the other parts of a state determine is not in the fingerprint, and may be
-    /// left to [`Space::judge`]. Most states were visited before, and are never judged.
     fn step_into(
         &self,
         after: &mut Self::State,
@@ -33,8 +28,6 @@ pub trait Space: Sync {
         *after = self.step(state, action, marks);
     }
 
-    /// Calls `meet` with each action of a state, in order, and with what [`Space::step_into`] makes of it. `meet` may
-    /// call no method of the space that takes a step or judges, except [`Space::judge`] and [`Space::duty`].
     fn successors(
         &self,
         state: &Self::State,
@@ -50,20 +43,14 @@ pub trait Space: Sync {
         }
     }
 
-    /// The hash by which a state is remembered. It must be the same on every machine. A search in memory keeps its lower
-    /// 64 bits.
     fn fingerprint(&self, state: &Self::State) -> u128 {
         long_fingerprint(state)
     }
 
-    /// Completes a state that [`Space::step_into`] has made. The engine calls it only if the state was not
-    /// visited before.
     fn judge(&self, _before: &Self::State, _after: &mut Self::State) {}
 
     fn violated(&self, state: &Self::State) -> Violated;
 
-    /// The properties among `open` that are false at a state because of what cannot follow it. The space
-    /// decides this by a search from the state, and keeps what it learns in `known` for the next search.
     fn violated_ahead(
         &self,
         _state: &Self::State,
@@ -73,34 +60,26 @@ pub trait Space: Sync {
         Violated::default()
     }
 
-    /// The marks that the search must reach before it stops early: it goes on for them when every property is
-    /// refuted.
     fn wanted(&self) -> Marks {
         Marks::default()
     }
 
-    /// Whether steps with these marks have broken a premise of the space.
     fn is_broken(&self, _marks: Marks) -> bool {
         false
     }
 
-    /// Whether an action is a fault. `can-converge` considers only continuations without further faults.
     fn is_fault(&self, _action: &Self::Action) -> bool {
         false
     }
 
-    /// Why a fair run has to take an action. `None` for a fault, and for any other action that need not happen and does
-    /// not happen for ever. By default each kind of action is one duty.
     fn duty(&self, _state: &Self::State, action: &Self::Action) -> Option<Duty> {
         (!self.is_fault(action)).then(|| Duty::Recurring(self.kind(action).into()))
     }
 
-    /// The duties that stay pending at a state, although it offers no action for them.
     fn held_back(&self, _state: &Self::State) -> Vec<Duty> {
         Vec::new()
     }
 
-    /// The kind of an action, for [`super::Coverage`]. Less than [`super::KINDS`].
     fn kind(&self, _action: &Self::Action) -> u8 {
         0
     }
@@ -128,28 +107,4 @@ pub enum Agreement {
     OnNothing,
     /// They agree, and something was written.
     OnSomething,
-}
-
-/// The mechanisms that steps have reached, as a set of bits. They show that a verdict covers the mechanism
-/// that it is about. The space defines the bits.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Marks(pub u32);
-
-impl Marks {
-    pub fn add(&mut self, bit: u32) {
-        self.0 |= 1 << bit;
-    }
-
-    pub fn has(self, bit: u32) -> bool {
-        self.0 >> bit & 1 == 1
-    }
-
-    pub fn include(self, others: Marks) -> bool {
-        others.0 & !self.0 == 0
-    }
-
-    #[must_use]
-    pub fn with(self, other: Marks) -> Marks {
-        Marks(self.0 | other.0)
-    }
 }

@@ -196,7 +196,7 @@ fn read(mut file: fs::File) -> String {
 
 /// Writes the files that have changed, and removes those that no longer exist.
 fn write(copy: &Path, contents: &BTreeMap<PathBuf, Vec<u8>>) {
-    for folder in ["src", "models", "tests", "benches"] {
+    for folder in ["src", "models", "tests", "benches", "examples"] {
         for file in walk(&copy.join(folder)) {
             if !contents.contains_key(file.strip_prefix(copy).expect("it is in there")) {
                 fs::remove_file(file).expect("it is ours");

@@ -1,6 +1,6 @@
 //! The limits that end an exploration before its space is exhausted.
 
-use super::{Progress, STATE_BYTES, Stopped};
+use crate::{Progress, STATE_BYTES, Stopped};
 use hashbrown::HashTable;
 use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,13 +31,13 @@ pub struct ProcessMemory {
 impl Limits {
     /// The same limits with half of the time.
     #[must_use]
-    pub(crate) fn halved(self) -> Limits {
+    pub fn halved(self) -> Limits {
         Limits { time: self.time.map(|time| time / 2), ..self }
     }
 
     /// The limit that is met, if any. `growth_bytes` is memory that a hash table is about to take: it must
     /// fit, too.
-    pub(crate) fn met(
+    pub fn met(
         &self,
         progress: &Progress,
         growth_bytes: u64,
@@ -64,7 +64,7 @@ impl ProcessMemory {
     /// end: to end a small one would free almost nothing.
     fn must_end(&self, progress: &Progress, growth_bytes: u64) -> bool {
         let own = match progress.memory_bytes {
-            // Stateright does not report its memory, so it is estimated from the number of states.
+            // A search of another checker may not report its memory. Then it is estimated from the number of states.
             0 => progress.unique * STATE_BYTES / 4,
             estimate => estimate,
         };
@@ -83,7 +83,7 @@ impl ProcessMemory {
 
 /// Extra bytes that a hash table takes at once if it is about to grow. It then moves into a new table of
 /// twice the size, and both exist for a moment.
-pub(super) fn growth_bytes<T>(table: &HashTable<T>) -> u64 {
+pub(crate) fn growth_bytes<T>(table: &HashTable<T>) -> u64 {
     let is_about_to_grow = table.len() + table.capacity() / 16 >= table.capacity();
     if is_about_to_grow { 2 * table.allocation_size() as u64 } else { 0 }
 }

@@ -6,7 +6,7 @@
 use super::paths::{CHUNK, MOST_ACTIONS};
 use super::shelf::{Shelf, Writer};
 use super::{Halt, SpillError, Worker};
-use crate::explore::KINDS;
+use crate::KINDS;
 use hashbrown::HashTable;
 
 /// The bucket is further bits of the fingerprint, which take no room on disk.
@@ -21,6 +21,7 @@ pub(super) struct Ticket(u64);
 const STEPS: u64 = CHUNK * MOST_ACTIONS as u64;
 
 impl Ticket {
+    #[inline]
     pub(super) fn new(chunk: usize, place: usize, action: usize, kind: u8) -> Ticket {
         let step = chunk as u64 * STEPS + (place * MOST_ACTIONS + action) as u64;
         Ticket(step * KINDS as u64 + u64::from(kind))

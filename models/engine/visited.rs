@@ -1,14 +1,14 @@
 //! The visited states: a hash table from fingerprints to state numbers, and for each state the parent that
 //! first led to it.
 
-use super::limits::growth_bytes;
+use crate::limits::growth_bytes;
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Visited {
+pub(crate) struct Visited {
     fingerprints: Vec<u64>,
     parents: Vec<u32>,
     /// For each state, the index of its parent's action that led to it. Kept only if checkpoints are written.
@@ -24,19 +24,19 @@ pub(super) struct Visited {
 const GROWTH: usize = 32;
 
 impl Visited {
-    pub(super) fn find(&self, fingerprint: u64) -> Option<u32> {
+    pub(crate) fn find(&self, fingerprint: u64) -> Option<u32> {
         let same = |&place: &u32| self.fingerprints[place as usize] == fingerprint;
         self.places.find(fingerprint, same).copied()
     }
 
     /// Also keeps the action that leads to each state. Call it before the first insertion.
-    pub(super) fn keep_actions(&mut self) {
+    pub(crate) fn keep_actions(&mut self) {
         self.actions = Some(Vec::new());
     }
 
     /// Adds a state if its fingerprint is new. Returns its number, and whether it is new. `place` is the
     /// index of the action that leads to it among all actions of `parent`.
-    pub(super) fn insert(&mut self, fingerprint: u64, parent: u32, place: usize) -> (u32, bool) {
+    pub(crate) fn insert(&mut self, fingerprint: u64, parent: u32, place: usize) -> (u32, bool) {
         let fingerprints = &self.fingerprints;
         let same = |&place: &u32| fingerprints[place as usize] == fingerprint;
         let hash = |&place: &u32| fingerprints[place as usize];
@@ -57,7 +57,7 @@ impl Visited {
 
     /// Keeps only the first `len` states. Clears the hash table, so that no state can be found or added
     /// correctly afterwards: use it only before a checkpoint is written.
-    pub(super) fn truncate(&mut self, len: u32) {
+    pub(crate) fn truncate(&mut self, len: u32) {
         self.places.clear();
         self.fingerprints.truncate(len as usize);
         self.parents.truncate(len as usize);
@@ -66,7 +66,7 @@ impl Visited {
         }
     }
 
-    pub(super) fn find_places(&mut self) {
+    pub(crate) fn find_places(&mut self) {
         let fingerprints = &self.fingerprints;
         self.places = HashTable::with_capacity(fingerprints.len());
         for (place, &fingerprint) in (0..).zip(fingerprints) {
@@ -75,17 +75,17 @@ impl Visited {
         }
     }
 
-    pub(super) fn len(&self) -> u32 {
+    pub(crate) fn len(&self) -> u32 {
         self.fingerprints.len() as u32
     }
 
-    pub(super) fn parent(&self, index: u32) -> u32 {
+    pub(crate) fn parent(&self, index: u32) -> u32 {
         self.parents[index as usize]
     }
 
     /// The fingerprint of a state, and the indexes of its parent's actions that may lead to it: one index if
     /// it is known, otherwise all. Indexes from 255 on do not fit into the column and are not known.
-    pub(super) fn way_to(&self, index: u32) -> (u64, RangeInclusive<usize>) {
+    pub(crate) fn way_to(&self, index: u32) -> (u64, RangeInclusive<usize>) {
         let index = index as usize;
         let place = self.actions.as_ref().map_or(u8::MAX, |actions| actions[index]);
         let places = match place {
@@ -95,7 +95,7 @@ impl Visited {
         (self.fingerprints[index], places)
     }
 
-    pub(super) fn path(&self, mut index: u32) -> Vec<u64> {
+    pub(crate) fn path(&self, mut index: u32) -> Vec<u64> {
         let mut path = Vec::new();
         while let Some(&fingerprint) = self.fingerprints.get(index as usize) {
             path.push(fingerprint);
@@ -107,18 +107,18 @@ impl Visited {
 
     /// Whether the 32-bit state numbers are about to run out. A batch must still fit, so 2²⁴ numbers are left
     /// free.
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.fingerprints.len() as u64 + (1 << 24) > u64::from(u32::MAX)
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         let columns = self.fingerprints.capacity() * size_of::<u64>()
             + self.parents.capacity() * size_of::<u32>()
             + self.actions.as_ref().map_or(0, Vec::capacity);
         (columns + self.places.allocation_size()) as u64
     }
 
-    pub(super) fn growth_bytes(&self) -> u64 {
+    pub(crate) fn growth_bytes(&self) -> u64 {
         growth_bytes(&self.places)
     }
 }

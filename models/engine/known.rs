@@ -1,9 +1,9 @@
-//! What the searches for `available-writes` and `available-reads` have learned. Each state starts such a
+//! What the searches ahead ([`crate::Space::violated_ahead`]) have learned. Each state starts such a
 //! search, and most reach a configuration that an earlier search has already decided.
 
-use super::limits::growth_bytes;
-use super::{Limits, Progress, STATE_BYTES, Stopped};
 use crate::clock::Instant;
+use crate::limits::growth_bytes;
+use crate::{Limits, Progress, STATE_BYTES, Stopped};
 use hashbrown::HashTable;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, OnceLock};
@@ -25,6 +25,7 @@ pub struct Known {
 const LOOK_EVERY: usize = 256;
 
 impl Known {
+    #[inline]
     pub fn has(&self, fingerprint: u64) -> bool {
         let is_in =
             |table: &HashTable<u64>| table.find(fingerprint, |&it| it == fingerprint).is_some();
@@ -66,6 +67,7 @@ impl Known {
     }
 
     /// Why a search was given up, if one was. Its question is then undecided.
+    #[inline]
     pub fn gave_up(&self) -> Option<Stopped> {
         self.gave_up.get().copied()
     }
@@ -77,14 +79,14 @@ impl Known {
     }
 
     /// A copy for a parallel search. What the fork adds stays in the fork until [`Known::learn`] merges it.
-    pub(super) fn fork(&self) -> Known {
+    pub(crate) fn fork(&self) -> Known {
         let (shared, gave_up) = (Arc::clone(&self.shared), Arc::clone(&self.gave_up));
         Known { shared, own: HashTable::new(), limits: self.limits, gave_up }
     }
 
     /// Merges what forks have added. Takes the forks by value: while one is alive, `Arc::make_mut` would copy
     /// the whole table.
-    pub(super) fn learn(&mut self, forks: Vec<Known>) {
+    pub(crate) fn learn(&mut self, forks: Vec<Known>) {
         let own = forks.into_iter().map(|fork| fork.own).collect::<Vec<_>>();
         let shared = Arc::make_mut(&mut self.shared);
         for fingerprint in own.into_iter().flatten() {
@@ -94,11 +96,11 @@ impl Known {
         }
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         (self.shared.allocation_size() + self.own.allocation_size()) as u64
     }
 
-    pub(super) fn growth_bytes(&self) -> u64 {
+    pub(crate) fn growth_bytes(&self) -> u64 {
         growth_bytes(&self.shared)
     }
 }

@@ -1,5 +1,5 @@
-//! Decides `can-converge` without a graph of the steps. The layers hold the states that are not known to reach agreement, the
-//! runs the fingerprints of those that are. A state moves from its layer to a run if it agrees, or if a step without a
+//! Decides reachability without a graph of the steps. The layers hold the states that are not known to reach the goal, the
+//! runs the fingerprints of those that are. A state moves from its layer to a run if it is at the goal, or if a step without a
 //! fault leads into a run. The search sweeps over the layers, from the deepest and back, until none changes. What is left is cut off.
 
 use super::ledger::{Ledger, Phase};
@@ -7,8 +7,8 @@ use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
 use super::paths::{Chunk, Path};
 use super::shelf::{Writer, encode};
 use super::{Halt, Worker};
-use crate::explore::{Agreement, Marks, Space};
-use crate::scenario::Property;
+use crate::property::PropertyKind;
+use crate::{Goal, Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow::{Break, Continue};
 
@@ -63,7 +63,7 @@ pub(super) fn level<S: Space>(
     Ok(())
 }
 
-/// For each state in each chunk of this worker, whether it is now known to reach agreement.
+/// For each state in each chunk of this worker, whether it is now known to reach the goal.
 fn ask_for_successors<S: Space>(
     space: &S,
     worker: &mut Worker,
@@ -80,7 +80,7 @@ fn ask_for_successors<S: Space>(
             space,
             depth,
             |place, _, state| {
-                reaches.push(space.agreement(state) != Agreement::Apart);
+                reaches.push(space.goal(state) != Goal::Missed);
                 if !reaches[place] && !ledger.runs.is_empty() {
                     space.successors(state, &mut Marks::default(), &mut |action, after| {
                         if !space.is_fault(action) {
@@ -106,7 +106,7 @@ fn move_to_a_run<S: Space>(
     depth: usize,
     reaches: &[Vec<bool>],
 ) -> Result<(), Halt> {
-    let mut inbox = Inbox::new(worker, ledger.name("agreeing"));
+    let mut inbox = Inbox::new(worker, ledger.name("reaching"));
     let mut paths = Writer::new(ledger.name("paths"));
     for (round, reaches) in reaches.iter().enumerate() {
         worker.heed_limits()?;
@@ -130,7 +130,7 @@ fn move_to_a_run<S: Space>(
     Ok(())
 }
 
-/// The first state that is left refutes `can-converge`.
+/// The first state that is left refutes reachability.
 fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
     if let Some(depth) = ledger.layers.iter().position(|layer| layer.states > 0) {
         let (layer, mut first) = (&ledger.layers[depth], None::<Path>);
@@ -141,7 +141,7 @@ fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
             });
         }
         let first = worker.gather(&first)?.into_iter().flatten().min();
-        ledger.findings.refuted.extend(first.map(|path| (Property::CanConverge, path)));
+        ledger.findings.refute(PropertyKind::Reachability, first);
     }
     ledger.finish(true);
     Ok(())

@@ -4,7 +4,7 @@
 use super::SpillError;
 use super::folder::Folder;
 use super::shelf::Shelf;
-use crate::explore::{Marks, Space};
+use crate::{Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 

@@ -60,6 +60,11 @@ impl Spill {
     pub fn eager(self) -> Spill {
         Spill { sizes: TINY, ..self }
     }
+
+    /// The files of one of several searches that answer a question together.
+    pub(crate) fn part(&self, name: &str) -> Spill {
+        Spill { key: format!("{}{name}", self.key), ..self.clone() }
+    }
 }
 
 pub(super) struct Folder {

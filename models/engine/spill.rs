@@ -10,8 +10,8 @@
 //!    duplicate detection, `owner.rs`). Of the tickets for a new state it sends back the first.
 //! 3. These tickets give the paths of the next level, which is cut into equal chunks again.
 //!
-//! For `converges` each worker searches the fair cycles near its states, in memory (`lasso.rs`). `can-converge` takes the same
-//! phases again, level by level, until no more states are found to reach agreement (`backward.rs`).
+//! For liveness each worker searches the fair cycles near its states, in memory (`lasso.rs`). Reachability takes the same
+//! phases again, level by level, until no more states are found to reach the goal (`backward.rs`).
 //! Between two levels the files are a checkpoint (`folder.rs`).
 
 mod backward;
@@ -26,10 +26,10 @@ mod team;
 pub use folder::Spill;
 pub use team::Team;
 
-use super::known::Known;
-use super::{Exploration, Limits, Progress, Space, Stopped};
 use crate::clock::Instant;
-use crate::scenario::Property;
+use crate::known::Known;
+use crate::property::{Property, PropertyKind};
+use crate::{Exploration, Limits, Progress, Space, Stopped};
 use folder::Folder;
 use ledger::{Findings, Ledger, Phase};
 use serde::Serialize;
@@ -74,16 +74,15 @@ impl From<SpillError> for Halt {
     }
 }
 
-/// Explores like [`super::explore`], with the visited states on disk and a worker for each thread. A later call with as
-/// many threads continues at the level where this one ended. The limit of states counts when a level is judged.
-pub fn explore_spilled<S: Space>(
+/// Runs a worker on each thread.
+pub(crate) fn explore_in_threads<S: Space>(
     space: &S,
     asked: &[Property],
     limits: Limits,
     spill: &Spill,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Exploration<S::Action>, SpillError> {
-    let mut teams = team::threads(super::Crew::new(limits.threads).size().min(MOST_WORKERS));
+    let mut teams = team::threads(crate::Crew::new(limits.threads).size().min(MOST_WORKERS));
     let mut first = teams.remove(0);
     thread::scope(|scope| {
         let work = |mut team| {
@@ -102,9 +101,8 @@ pub fn explore_spilled<S: Space>(
     })
 }
 
-/// The part of one worker in [`explore_spilled`]. All workers of the team must call it with the same question, and all
-/// get the same result. If one meets a limit, all stop.
-pub fn explore_in_team<S: Space>(
+/// Runs one worker.
+pub(crate) fn explore_in_team<S: Space>(
     space: &S,
     asked: &[Property],
     limits: Limits,
@@ -162,8 +160,8 @@ fn exploration<S: Space>(
 ) -> Exploration<S::Action> {
     let trace = |(property, path): (Property, paths::Path)| {
         let (mut actions, last) = paths::actions(space, &path);
-        if property == Property::Converges {
-            actions.extend(super::lasso::cycle_at(space, &last));
+        if property.kind == PropertyKind::Liveness {
+            actions.extend(crate::lasso::cycle_at(space, &last));
         }
         (property, actions)
     };

@@ -6,9 +6,9 @@ use super::owner::{Inbox, Outbox, Recent, Reply, Ticket, place_and_action};
 use super::paths::{Chunk, MOST_ACTIONS, Path};
 use super::shelf::{Shelf, Writer, encode};
 use super::{Halt, SpillError, Worker};
-use crate::explore::lasso::Survey;
-use crate::explore::{Agreement, Coverage, Known, Marks, Space, Stopped};
-use crate::scenario::Property;
+use crate::lasso::Survey;
+use crate::property::{Property, PropertyKind};
+use crate::{Coverage, Goal, Known, Marks, Space, Stopped};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 
@@ -29,7 +29,7 @@ struct News {
     agreed: u64,
     agreed_on_something: u64,
     known: u64,
-    /// Each state whose steps reached a mechanism for the first time in this chunk.
+    /// Each state whose steps reached a mark for the first time in this chunk.
     marks: Vec<(Marks, Path)>,
     refuted: Vec<(Property, Path)>,
     diverging: Option<Path>,
@@ -93,10 +93,11 @@ impl<'a, S: Space> Explorer<'a, S> {
         let next =
             next_layer(worker, ledger, winners, Counts { depth: depth as u32 + 1, ..counts })?;
         if next.states == 0 {
-            findings.refuted.extend(findings.diverging.take().map(|it| (Property::Converges, it)));
+            let diverging = findings.diverging.take();
+            findings.refute(PropertyKind::Liveness, diverging);
         }
         ledger.findings.clone_from(findings);
-        let goes_back = findings.open.contains(&Property::CanConverge);
+        let goes_back = PropertyKind::Reachability.is_among(&findings.open);
         if next.states > 0 {
             ledger.counts = next.before;
             ledger.layers.push(next);
@@ -116,7 +117,7 @@ impl<'a, S: Space> Explorer<'a, S> {
     }
 
     /// The counts of the search in memory when every property is refuted. That search ends with the state whose steps find
-    /// the last violation or mechanism, and this one is further by then. So it takes that level again, up to this state.
+    /// the last violation or mark, and this one is further by then. So it takes that level again, up to this state.
     fn count_up_to_the_end(
         &mut self,
         worker: &mut Worker,
@@ -179,8 +180,8 @@ impl<'a, S: Space> Explorer<'a, S> {
         let Explorer { space, known, recent, survey } = self;
         let (mut news, mut marks) = (News::default(), Marks::default());
         let (mut open, mut steps) = (findings.open.clone(), Vec::new());
-        let seeks_lasso = open.contains(&Property::Converges) && findings.diverging.is_none();
-        let converges = open.iter().any(|property| property.is_about_convergence());
+        let seeks_lasso = PropertyKind::Liveness.is_among(&open) && findings.diverging.is_none();
+        let asks_goal = open.iter().any(|property| property.kind != PropertyKind::Invariant);
         chunk.states(*space, level.depth, |place, path, state| {
             if level.last.is_some_and(|last| path > last) {
                 return ControlFlow::Break(());
@@ -196,9 +197,9 @@ impl<'a, S: Space> Explorer<'a, S> {
             {
                 news.diverging = Some(path.to_vec());
             }
-            let agreement = if converges { space.agreement(state) } else { Agreement::Apart };
-            news.agreed += u64::from(agreement != Agreement::Apart);
-            news.agreed_on_something += u64::from(agreement == Agreement::OnSomething);
+            let goal = if asks_goal { space.goal(state) } else { Goal::Missed };
+            news.agreed += u64::from(goal != Goal::Missed);
+            news.agreed_on_something += u64::from(goal == Goal::Met);
             let (before, mut index) = (marks, 0);
             space.successors(state, &mut marks, &mut |action, after| {
                 let (fingerprint, kind) = (space.fingerprint(after), space.kind(action));

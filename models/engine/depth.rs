@@ -2,17 +2,17 @@
 //! present state. Of all other visited states it keeps the fingerprint, 10 to 21 bytes with the hash table. A
 //! breadth-first search keeps whole layers, which may be millions of states.
 //!
-//! The price: counterexamples are not the shortest, and `converges` cannot be judged, because no graph of the
+//! The price: counterexamples are not the shortest, and only invariants are checked, because no graph of the
 //! steps is kept. The search uses one thread: with more, the counterexamples would depend on the number of
 //! threads.
 
-use super::coverage::Coverage;
-use super::known::Known;
-use super::limits::growth_bytes;
-use super::space::{Marks, Space};
-use super::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use crate::clock::Instant;
-use crate::scenario::Property;
+use crate::coverage::Coverage;
+use crate::known::Known;
+use crate::limits::growth_bytes;
+use crate::property::Property;
+use crate::space::{Marks, Space};
+use crate::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use std::{mem, vec};
@@ -20,9 +20,7 @@ use std::{mem, vec};
 /// New states between two reports. The limits of time and memory are checked equally often.
 const REPORT_EVERY: u64 = 1024;
 
-/// Explores `space` and judges the properties `asked`, which must not contain `converges`. It uses one
-/// thread, whatever `limits` says.
-pub fn explore_depth_first<S: Space>(
+pub(crate) fn explore<S: Space>(
     space: &S,
     asked: &[Property],
     limits: Limits,

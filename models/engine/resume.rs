@@ -1,13 +1,13 @@
 //! Rebuilds the frontier of an exploration, the states that are not expanded yet, from its checkpoint. A
 //! checkpoint contains no whole states.
 
-use super::crew::Crew;
-use super::ledger::Ledger;
-use super::search::{BATCH, PIECE, Waiting};
-use super::space::{Marks, Space};
+use crate::breadth::{BATCH, PIECE, Waiting};
+use crate::crew::Crew;
+use crate::ledger::Ledger;
+use crate::space::{Marks, Space};
 use std::{iter, mem};
 
-pub(super) enum Halt {
+pub(crate) enum Halt {
     Interrupted,
     /// No action of a state's parent leads to the state any more, so the checkpoint does not fit the model.
     LeadsElsewhere,
@@ -18,7 +18,7 @@ pub(super) enum Halt {
 /// States are numbered in the order in which their parents were expanded. So this function rebuilds them
 /// layer by layer, and needs no more whole states at a time than the search did. It rebuilds only the
 /// frontier and the ancestors of its states.
-pub(super) fn waiting<S: Space>(
+pub(crate) fn waiting<S: Space>(
     space: &S,
     ledger: &Ledger,
     crew: Crew,

@@ -1,10 +1,10 @@
-//! Decides `converges`: on every fair run without further faults, the replicas agree from some state on.
+//! Decides liveness: every fair run without further faults stays at the goal from some state on.
 //!
 //! A run is *fair* unless it starves a [`Duty`]: from some state on the duty is always pending, its action is offered again
 //! and again, and the action is never taken. This is weak fairness. It demands nothing of a duty that is held back for good,
 //! so some fair run starts at every state, and the property cannot hold for want of runs.
 //!
-//! A counterexample is a *lasso*: a run into a fair cycle that has a state without agreement, or into such a state without
+//! A counterexample is a *lasso*: a run into a fair cycle that has a state off the goal, or into such a state without
 //! any duty. The search splits the graph into strongly connected components. A component that starves no duty has a fair
 //! cycle through all its states. Otherwise the states that offer a starved duty are removed, and the rest is split again.
 
@@ -22,35 +22,35 @@ pub enum Duty {
 
 /// A pending duty of a state.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Edge {
-    pub(super) duty: u32,
+pub(crate) struct Edge {
+    pub(crate) duty: u32,
     /// The state after the duty's action, [`HELD_BACK`] or [`OUTSIDE`].
-    pub(super) to: u32,
+    pub(crate) to: u32,
 }
 
 /// The duty is pending, but no action is offered for it.
-pub(super) const HELD_BACK: u32 = u32::MAX;
+pub(crate) const HELD_BACK: u32 = u32::MAX;
 
 /// The duty's action leads to a state that is not in the graph.
-pub(super) const OUTSIDE: u32 = u32::MAX - 1;
+pub(crate) const OUTSIDE: u32 = u32::MAX - 1;
 
 /// The steps that are duties. States are numbered in the order in which they are found, and expanded in the same order.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Graph {
+pub(crate) struct Graph {
     edges: Vec<Edge>,
     /// For each expanded state, where its edges end.
     ends: Vec<u64>,
-    agreed: Vec<bool>,
+    at_goal: Vec<bool>,
     /// Short numbers for the names of recurring duties, from 1.
     numbers: HashMap<u64, u32>,
 }
 
 impl Graph {
-    pub(super) fn found(&mut self, agreed: bool) {
-        self.agreed.push(agreed);
+    pub(crate) fn found(&mut self, at_goal: bool) {
+        self.at_goal.push(at_goal);
     }
 
-    pub(super) fn edge(&mut self, duty: Duty, to: u32) -> Edge {
+    pub(crate) fn edge(&mut self, duty: Duty, to: u32) -> Edge {
         let next = self.numbers.len() as u32 + 1;
         match duty {
             Duty::Once => Edge { duty: 0, to: OUTSIDE },
@@ -59,21 +59,21 @@ impl Graph {
     }
 
     /// Adds a duty of the state that is being expanded. A state with [`Duty::Once`] must get no other.
-    pub(super) fn owes(&mut self, duty: Duty, to: u32) {
+    pub(crate) fn owes(&mut self, duty: Duty, to: u32) {
         let edge = self.edge(duty, to);
         self.edges.push(edge);
     }
 
-    pub(super) fn expanded(&mut self) {
+    pub(crate) fn expanded(&mut self) {
         self.ends.push(self.edges.len() as u64);
     }
 
-    pub(super) fn truncate(&mut self, expanded: u32) {
+    pub(crate) fn truncate(&mut self, expanded: u32) {
         self.ends.truncate(expanded as usize);
         self.edges.truncate(self.ends.last().map_or(0, |&end| end as usize));
     }
 
-    pub(super) fn edges_of(&self, state: u32) -> &[Edge] {
+    pub(crate) fn edges_of(&self, state: u32) -> &[Edge] {
         let begin = state.checked_sub(1).map_or(0, |before| self.ends[before as usize]);
         &self.edges[begin as usize..self.ends[state as usize] as usize]
     }
@@ -82,14 +82,14 @@ impl Graph {
         self.edges_of(state).iter().all(|edge| edge.to == HELD_BACK)
     }
 
-    /// The sets of states in which a fair run can stay without lasting agreement, each in ascending order. Only right once
+    /// The sets of states in which a fair run can stay without staying at the goal, each in ascending order. Only right once
     /// all states are expanded.
-    pub(super) fn diverging(&self) -> Vec<Vec<u32>> {
+    pub(crate) fn diverging(&self) -> Vec<Vec<u32>> {
         let mut components = Components::new(self);
         let (mut work, mut found) = (vec![Vec::from_iter(0..self.ends.len() as u32)], Vec::new());
         while let Some(states) = work.pop() {
             components.split(&states, &mut |component| {
-                if component.iter().all(|&state| self.agreed[state as usize]) {
+                if component.iter().all(|&state| self.at_goal[state as usize]) {
                     return;
                 }
                 component.sort_unstable();
@@ -113,14 +113,14 @@ impl Graph {
         found
     }
 
-    /// A fair cycle from `start` through a state without agreement, within a set of [`Graph::diverging`]. Empty if
+    /// A fair cycle from `start` through a state off the goal, within a set of [`Graph::diverging`]. Empty if
     /// `start` has no duty.
-    pub(super) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
+    pub(crate) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
         if self.is_final(start) {
             return Vec::new();
         }
         let mut path = self.way(component, start, &|edge| {
-            !self.agreed[start as usize] || !self.agreed[edge.to as usize]
+            !self.at_goal[start as usize] || !self.at_goal[edge.to as usize]
         });
         loop {
             let (end, mut closed) = (path[path.len() - 1].to, path.clone());
@@ -151,20 +151,20 @@ impl Graph {
         unreachable!("a fair component has every edge that its cycle needs")
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         let kept =
             self.edges.capacity() * size_of::<Edge>() + self.ends.capacity() * size_of::<u64>();
-        (kept + self.agreed.capacity()) as u64 + self.search_bytes()
+        (kept + self.at_goal.capacity()) as u64 + self.search_bytes()
     }
 
     /// The memory that [`Graph::diverging`] takes.
-    pub(super) fn search_bytes(&self) -> u64 {
-        (self.agreed.len() * 2 * size_of::<u32>()) as u64
+    pub(crate) fn search_bytes(&self) -> u64 {
+        (self.at_goal.len() * 2 * size_of::<u32>()) as u64
     }
 }
 
 /// The duties that are pending at all of `states`, offered at some, and not `taken`.
-pub(super) fn starved<'a>(
+pub(crate) fn starved<'a>(
     states: impl Iterator<Item = &'a [Edge]> + Clone,
     taken: &BTreeSet<u32>,
 ) -> Vec<u32> {

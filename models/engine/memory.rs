@@ -1,7 +1,7 @@
 //! Reads from `/proc` and `/sys` how much memory this process takes and how much is available. Only Linux has
 //! these files; on other systems there is no default limit.
 
-use super::ProcessMemory;
+use crate::ProcessMemory;
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;

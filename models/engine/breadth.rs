@@ -2,31 +2,31 @@
 //! Then one thread numbers and counts the new states in a fixed order, so results do not depend on the number
 //! of threads.
 
-use super::checkpoint::{Checkpoint, CheckpointError, Keeper};
-use super::crew::Crew;
-use super::expand::{Expanded, Numbered, expand, number};
-use super::known::Known;
-use super::lasso::cycle_at;
-use super::ledger::{Found, Judged, Ledger};
-use super::resume::{Halt, waiting};
-use super::space::{Agreement, Marks, Space};
-use super::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
+use crate::checkpoint::{Checkpoint, CheckpointError, Keeper};
 use crate::clock::Instant;
-use crate::scenario::Property;
+use crate::crew::Crew;
+use crate::expand::{Expanded, Numbered, expand, number};
+use crate::known::Known;
+use crate::lasso::cycle_at;
+use crate::ledger::{Found, Judged, Ledger};
+use crate::property::{Goal, Property, PropertyKind};
+use crate::resume::{Halt, waiting};
+use crate::space::{Marks, Space};
+use crate::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use std::mem;
 use std::time::Duration;
 
 /// The number of states in a batch. They are expanded before any of their successors gets a number.
-pub(super) const BATCH: usize = 1024;
+pub(crate) const BATCH: usize = 1024;
 
 /// The number of states that one thread takes at a time. The result for a piece must not depend on other
 /// pieces of the same batch; otherwise results would depend on the threads.
-pub(super) const PIECE: usize = 32;
+pub(crate) const PIECE: usize = 32;
 
 /// The states that a search may visit although a premise is broken, so that a small space shows what follows from that.
 const MOST_STATES_IF_BROKEN: u64 = 20_000;
 
-pub(super) struct Search<'a, S: Space> {
+pub(crate) struct BreadthFirst<'a, S: Space> {
     begin: Begin<S>,
     space: &'a S,
     limits: Limits,
@@ -56,19 +56,19 @@ type Layer<S> = Vec<(u32, <S as Space>::State)>;
 
 /// The frontier: the rest of the layer that is being expanded, and the states already found in the next
 /// layer.
-pub(super) struct Waiting<S: Space> {
-    pub(super) layer: Layer<S>,
-    pub(super) next: Layer<S>,
+pub(crate) struct Waiting<S: Space> {
+    pub(crate) layer: Layer<S>,
+    pub(crate) next: Layer<S>,
 }
 
-impl<'a, S: Space> Search<'a, S> {
-    pub(super) fn new(
+impl<'a, S: Space> BreadthFirst<'a, S> {
+    pub(crate) fn new(
         space: &'a S,
         asked: &[Property],
         limits: Limits,
         report: &'a mut dyn FnMut(&Progress) -> bool,
     ) -> Self {
-        Search {
+        BreadthFirst {
             space,
             limits,
             crew: Crew::new(limits.threads),
@@ -84,13 +84,13 @@ impl<'a, S: Space> Search<'a, S> {
     }
 
     /// Searches for all minimal sets of faults that violate a property, not only for the first violation.
-    pub(super) fn with_frontier(mut self) -> Self {
+    pub(crate) fn with_frontier(mut self) -> Self {
         self.ledger.frontier = Some(Vec::new());
         self
     }
 
     /// Writes checkpoints during the search, and continues from the existing one, if any.
-    pub(super) fn kept_in(mut self, checkpoint: &Checkpoint) -> Result<Self, CheckpointError> {
+    pub(crate) fn kept_in(mut self, checkpoint: &Checkpoint) -> Result<Self, CheckpointError> {
         let mut kept = None;
         match checkpoint.load()? {
             None => self.ledger.visited.keep_actions(),
@@ -116,7 +116,7 @@ impl<'a, S: Space> Search<'a, S> {
         }
     }
 
-    pub(super) fn explore(mut self) -> Exploration<S::Action> {
+    pub(crate) fn explore(mut self) -> Exploration<S::Action> {
         self.began = Instant::now();
         self.ledger.known.keep_to(self.limits, self.began);
         let stopped = match mem::replace(&mut self.begin, Begin::Start) {
@@ -130,7 +130,7 @@ impl<'a, S: Space> Search<'a, S> {
             Begin::Nowhere(stopped) => Some(stopped),
         };
         if stopped.is_none() {
-            self.ledger.decide_convergence();
+            self.ledger.decide_on_graphs();
         }
         let rebuild = |found: &Found| (found.property, self.rebuild(found.property, found.index));
         let mut refuted: Vec<_> = self.ledger.found.iter().map(rebuild).collect();
@@ -190,7 +190,7 @@ impl<'a, S: Space> Search<'a, S> {
     /// Expands a batch and judges the new states in parallel. Then numbers and counts everything in order, as
     /// if the states had been expanded one after the other.
     ///
-    /// Returns the reason to stop, if there is one: every property is refuted, or a search for `available-*`
+    /// Returns the reason to stop, if there is one: every property is refuted, or a search ahead
     /// was given up. In the second case some states were not judged, so the batch is undone.
     fn explore_batch(&mut self, batch: &[(u32, S::State)], next: &mut Layer<S>) -> Option<Stopped> {
         let (first, visited) = (next.len(), self.ledger.visited.len());
@@ -230,13 +230,13 @@ impl<'a, S: Space> Search<'a, S> {
     /// Judges new states in parallel. Each piece searches with its own fork of [`Known`].
     fn judge(&mut self, fresh: &[(u32, S::State)]) -> Vec<Judged> {
         let (space, open, known) = (self.space, &self.ledger.open, &self.ledger.known);
-        let asks_agreement = self.ledger.asks_agreement();
+        let asks_goal = self.ledger.asks_goal();
         let judge = |(_, state): &(u32, S::State), known: &mut Known| Judged {
             violated: space.violated(state).with(space.violated_ahead(state, open, known)),
             spent: space.spent(state),
-            agreement: match asks_agreement {
-                true => space.agreement(state),
-                false => Agreement::Apart,
+            goal: match asks_goal {
+                true => space.goal(state),
+                false => Goal::Missed,
             },
         };
         let piece = |piece: &[(u32, S::State)]| {
@@ -299,7 +299,7 @@ impl<'a, S: Space> Search<'a, S> {
     fn keep(&mut self, end: bool) {
         let elapsed = self.elapsed();
         let Ledger { expanded, all_refuted, .. } = self.ledger;
-        // Even without a newly expanded state the ledger has changed: the searches for `available-*` have
+        // Even without a newly expanded state the ledger has changed: the searches ahead have
         // learned something, or every property is refuted.
         let is_more = all_refuted || self.ledger.known.gave_up().is_some();
         let is_due = |keeper: &&mut Keeper| match end {
@@ -329,7 +329,7 @@ impl<'a, S: Space> Search<'a, S> {
             trace.push(action);
             state = next;
         }
-        if property == Property::Converges {
+        if property.kind == PropertyKind::Liveness {
             trace.extend(cycle_at(self.space, &state));
         }
         trace

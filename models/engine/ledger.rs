@@ -1,69 +1,69 @@
 //! The search's progress: everything that a checkpoint needs. The states that are not expanded yet are not
 //! part of it, because they can be rebuilt (`resume.rs`).
 
-use super::Progress;
-use super::continuations::Continuations;
-use super::coverage::Coverage;
-use super::fairness::Graph;
-use super::known::Known;
-use super::space::{Agreement, Marks};
-use super::visited::Visited;
-use crate::scenario::FaultCounts;
-use crate::scenario::Property;
-use crate::world::Violated;
+use crate::Progress;
+use crate::continuations::Continuations;
+use crate::coverage::Coverage;
+use crate::fairness::Graph;
+use crate::known::Known;
+use crate::property::{Goal, Property, PropertyKind, Spent, Violated};
+use crate::space::Marks;
+use crate::visited::Visited;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
+    asked: Vec<Property>,
     /// Properties that are not refuted yet. Those that a graph decides after the search stay in this list.
-    pub(super) open: Vec<Property>,
-    pub(super) visited: Visited,
-    /// The graph of steps; `None` unless `can-converge` is asked.
-    pub(super) continuations: Option<Continuations>,
-    /// The graph of duties; `None` unless `converges` is asked.
-    pub(super) duties: Option<Graph>,
-    pub(super) known: Known,
-    pub(super) marks: Marks,
-    pub(super) coverage: Coverage,
-    pub(super) found: Vec<Found>,
+    pub(crate) open: Vec<Property>,
+    pub(crate) visited: Visited,
+    /// The graph of steps; `None` unless a reachability property is asked.
+    pub(crate) continuations: Option<Continuations>,
+    /// The graph of duties; `None` unless a liveness property is asked.
+    pub(crate) duties: Option<Graph>,
+    pub(crate) known: Known,
+    pub(crate) marks: Marks,
+    pub(crate) coverage: Coverage,
+    pub(crate) found: Vec<Found>,
     /// `Some` if all minimal sets of faults are wanted. If there is a graph too, it holds the faults
     /// spent at each state, by the state's number. Not part of a checkpoint.
     #[serde(skip)]
-    pub(super) frontier: Option<Vec<FaultCounts>>,
-    pub(super) progress: Progress,
+    pub(crate) frontier: Option<Vec<Spent>>,
+    pub(crate) progress: Progress,
     /// The number of expanded states. They are the ones with the lowest numbers.
-    pub(super) expanded: u32,
+    pub(crate) expanded: u32,
     /// The end of the layer that is being expanded: the number after its last state.
-    pub(super) layer_end: u32,
+    pub(crate) layer_end: u32,
     /// Every property is refuted. The search then stopped in the middle of a batch, so it cannot be
     /// continued, and need not be.
-    pub(super) all_refuted: bool,
+    pub(crate) all_refuted: bool,
     /// Time spent, earlier calls included.
-    pub(super) elapsed: Duration,
+    pub(crate) elapsed: Duration,
 }
 
 /// A property is violated at the state with the number `index`, after the faults `spent`.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Found {
-    pub(super) property: Property,
-    spent: FaultCounts,
-    pub(super) index: u32,
+pub(crate) struct Found {
+    pub(crate) property: Property,
+    spent: Spent,
+    pub(crate) index: u32,
 }
 
-pub(super) struct Judged {
-    pub(super) violated: Violated,
-    pub(super) spent: FaultCounts,
-    pub(super) agreement: Agreement,
+pub(crate) struct Judged {
+    pub(crate) violated: Violated,
+    pub(crate) spent: Spent,
+    pub(crate) goal: Goal,
 }
 
 impl Ledger {
-    pub(super) fn new(asked: &[Property]) -> Ledger {
+    pub(crate) fn new(asked: &[Property]) -> Ledger {
         Ledger {
+            asked: asked.to_vec(),
             open: asked.to_vec(),
             visited: Visited::default(),
-            continuations: asked.contains(&Property::CanConverge).then(Continuations::default),
-            duties: asked.contains(&Property::Converges).then(Graph::default),
+            continuations: PropertyKind::Reachability.is_among(asked).then(Continuations::default),
+            duties: PropertyKind::Liveness.is_among(asked).then(Graph::default),
             known: Known::default(),
             marks: Marks::default(),
             coverage: Coverage::default(),
@@ -77,19 +77,18 @@ impl Ledger {
         }
     }
 
-    pub(super) fn asks_agreement(&self) -> bool {
+    pub(crate) fn asks_goal(&self) -> bool {
         self.continuations.is_some() || self.duties.is_some()
     }
 
-    pub(super) fn record(&mut self, index: u32, judged: &Judged) {
+    pub(crate) fn record(&mut self, index: u32, judged: &Judged) {
         self.progress.unique += 1;
-        if self.asks_agreement() {
-            let agreed = judged.agreement != Agreement::Apart;
-            self.progress.agreed += u64::from(agreed);
-            self.progress.agreed_on_something +=
-                u64::from(judged.agreement == Agreement::OnSomething);
-            self.continuations.iter_mut().for_each(|graph| graph.found(agreed));
-            self.duties.iter_mut().for_each(|graph| graph.found(agreed));
+        if self.asks_goal() {
+            let at_goal = judged.goal != Goal::Missed;
+            self.progress.agreed += u64::from(at_goal);
+            self.progress.agreed_on_something += u64::from(judged.goal == Goal::Met);
+            self.continuations.iter_mut().for_each(|graph| graph.found(at_goal));
+            self.duties.iter_mut().for_each(|graph| graph.found(at_goal));
             self.frontier.iter_mut().for_each(|spent| spent.push(judged.spent));
         }
         if judged.violated != Violated::default() {
@@ -106,7 +105,7 @@ impl Ledger {
     fn find(&mut self, new: Found) {
         let is_new = |old: &Found| old.property != new.property || !old.spent.is_within(new.spent);
         if self.found.iter().all(is_new) {
-            if self.frontier.is_none() || new.spent == FaultCounts::default() {
+            if self.frontier.is_none() || new.spent == Spent::default() {
                 self.open.retain(|property| *property != new.property);
             }
             let is_minimal =
@@ -117,43 +116,44 @@ impl Ledger {
     }
 
     /// Undoes a batch whose states have numbers but are not yet counted or recorded. `states` is the number
-    /// of states before the batch. What the searches for `available-*` learned in the batch stays, because it
+    /// of states before the batch. What the searches ahead learned in the batch stays, because it
     /// is still true. Afterwards the ledger can be written to a checkpoint, but this search cannot go on with
     /// it.
-    pub(super) fn forget_batch(&mut self, states: u32) {
+    pub(crate) fn forget_batch(&mut self, states: u32) {
         self.visited.truncate(states);
         self.continuations.iter_mut().for_each(|graph| graph.truncate(self.expanded));
         self.duties.iter_mut().for_each(|graph| graph.truncate(self.expanded));
     }
 
-    /// Decides `converges` and `can-converge`. Call it only when the space is exhausted.
-    pub(super) fn decide_convergence(&mut self) {
+    /// Decides liveness and reachability. Call it only when the space is exhausted.
+    pub(crate) fn decide_on_graphs(&mut self) {
         let diverging = self.duties.take().map(|graph| graph.diverging().concat());
         let cut_off = self.continuations.take().map(Continuations::cut_off);
         let all_spent = self.frontier.clone();
-        for (property, states) in
-            [(Property::Converges, diverging), (Property::CanConverge, cut_off)]
+        for (kind, states) in
+            [(PropertyKind::Liveness, diverging), (PropertyKind::Reachability, cut_off)]
         {
             let mut states = states.unwrap_or_default();
             states.sort_unstable();
-            for index in states {
-                let spent = all_spent.as_ref().map(|spent| spent[index as usize]);
-                self.find(Found { property, spent: spent.unwrap_or_default(), index });
+            for property in kind.among(&self.asked) {
+                for &index in &states {
+                    let spent = all_spent.as_ref().map(|spent| spent[index as usize]);
+                    self.find(Found { property, spent: spent.unwrap_or_default(), index });
+                }
             }
         }
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         let graph = self.continuations.as_ref().map_or(0, Continuations::bytes)
             + self.duties.as_ref().map_or(0, Graph::bytes);
-        let spent =
-            self.frontier.as_ref().map_or(0, |spent| spent.capacity() * size_of::<FaultCounts>());
+        let spent = self.frontier.as_ref().map_or(0, |spent| spent.capacity() * size_of::<Spent>());
         self.visited.bytes() + self.known.bytes() + graph + spent as u64
     }
 
     /// Bytes that the ledger is about to take: for a hash table that must grow, and for the searches of the graphs
     /// at the end.
-    pub(super) fn growth_bytes(&self) -> u64 {
+    pub(crate) fn growth_bytes(&self) -> u64 {
         let deciding = self.continuations.as_ref().map_or(0, Continuations::reversed_bytes)
             + self.duties.as_ref().map_or(0, Graph::search_bytes);
         self.visited.growth_bytes() + self.known.growth_bytes() + deciding

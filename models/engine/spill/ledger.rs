@@ -4,8 +4,8 @@ use super::backward::Sweep;
 use super::owner::BUCKET_BITS;
 use super::paths::Path;
 use super::shelf::Shelf;
-use crate::explore::{Coverage, Marks, Progress};
-use crate::scenario::Property;
+use crate::property::{Property, PropertyKind};
+use crate::{Coverage, Marks, Progress};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(super) struct Ledger {
     /// The states of each depth. Those that are not needed any more have an empty shelf.
     pub(super) layers: Vec<Layer>,
     /// Fingerprints that this worker owns, a segment for each bucket. Forward: the states of each depth. Backward: the
-    /// states that reach agreement.
+    /// states that reach the goal.
     pub(super) runs: Vec<Shelf>,
     pub(super) counts: Counts,
     pub(super) findings: Findings,
@@ -62,13 +62,22 @@ pub(super) struct Counts {
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Findings {
+    pub(super) asked: Vec<Property>,
     /// The properties that are not refuted.
     pub(super) open: Vec<Property>,
     pub(super) refuted: Vec<(Property, Path)>,
     /// The first state on the cycle of a lasso. It counts when the space is exhausted, as in the search in memory.
     pub(super) diverging: Option<Path>,
-    /// The state whose steps were the last to reach a mechanism that the space wants.
+    /// The state whose steps were the last to reach a mark that the space wants.
     pub(super) marked_at: Path,
+}
+
+impl Findings {
+    /// Refutes all properties of a kind that speaks of the goal, if there is a counterexample.
+    pub(super) fn refute(&mut self, kind: PropertyKind, path: Option<Path>) {
+        let properties = kind.among(&self.asked).into_iter();
+        self.refuted.extend(properties.filter_map(|property| Some((property, path.clone()?))));
+    }
 }
 
 impl Ledger {
@@ -80,6 +89,7 @@ impl Ledger {
             runs: Vec::new(),
             counts: Counts::default(),
             findings: Findings {
+                asked: asked.to_vec(),
                 open: asked.to_vec(),
                 refuted: Vec::new(),
                 diverging: None,
@@ -104,7 +114,7 @@ impl Ledger {
         self.phase = Phase::Done { is_exhausted };
     }
 
-    /// The states that are not known to reach agreement.
+    /// The states that are not known to reach the goal.
     pub(super) fn undecided(&self) -> u64 {
         self.layers.iter().map(|layer| layer.states).sum()
     }

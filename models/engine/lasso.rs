@@ -1,8 +1,9 @@
-//! Finds and recognises the counterexamples of `converges` near one state, without the graph of the whole space.
+//! Finds and recognises the counterexamples of liveness near one state, without the graph of the whole space.
 //! `fairness.rs` defines them.
 
-use super::fairness::{Duty, Edge, Graph, HELD_BACK, OUTSIDE, starved};
-use super::space::{Agreement, Marks, Space};
+use crate::fairness::{Duty, Edge, Graph, HELD_BACK, OUTSIDE, starved};
+use crate::property::Goal;
+use crate::space::{Marks, Space};
 use std::collections::{HashMap, HashSet};
 
 /// The most steps of [`fair_run`]. A longer run refutes nothing.
@@ -48,7 +49,7 @@ impl Closure {
         let mut queue = std::collections::VecDeque::from([root.clone()]);
         while let Some(state) = queue.pop_front() {
             goes_on(fingerprints.len() - queue.len()).then_some(())?;
-            graph.found(space.agreement(&state) != Agreement::Apart);
+            graph.found(space.goal(&state) != Goal::Missed);
             let duties = duties(space, &state);
             for (duty, action) in &duties {
                 let after = step(space, &state, action);
@@ -73,7 +74,7 @@ impl Closure {
 }
 
 /// The cycle of a lasso whose stem ends at `start`; empty if the run ends there.
-pub(super) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> {
+pub(crate) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> {
     let Some(Closure { mut graph, fingerprints }) =
         Closure::of(space, start, &HashSet::new(), &|_| true)
     else {
@@ -95,7 +96,7 @@ pub(super) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> 
 
 /// Tells for one state after another whether the cycle of a lasso can begin there. For a search that keeps no graph.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(crate) struct Survey {
     /// With each state, all that its recurring duties lead to.
     known: HashSet<u128>,
     diverging: HashSet<u128>,
@@ -103,7 +104,7 @@ pub(super) struct Survey {
 
 impl Survey {
     /// False also if `goes_on` returns false for the number of states of a search.
-    pub(super) fn diverges<S: Space>(
+    pub(crate) fn diverges<S: Space>(
         &mut self,
         space: &S,
         state: &S::State,
@@ -127,15 +128,15 @@ impl Survey {
 
 /// If a run is a lasso, the number of its actions before the cycle. `states` has one more element than `actions`.
 pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -> Option<usize> {
-    let (last, is_apart) =
-        (states.last()?, |state: &&S::State| space.agreement(state) == Agreement::Apart);
+    let (last, is_off_goal) =
+        (states.last()?, |state: &&S::State| space.goal(state) == Goal::Missed);
     if duties(space, last).is_empty() {
-        return is_apart(last).then_some(actions.len());
+        return is_off_goal(last).then_some(actions.len());
     }
     let end = space.fingerprint(last);
     (0..actions.len()).rev().find(|&begin| {
         space.fingerprint(states[begin]) == end
-            && states[begin..].iter().any(is_apart)
+            && states[begin..].iter().any(is_off_goal)
             && is_fair(space, &states[begin..], &actions[begin..])
     })
 }
@@ -155,15 +156,15 @@ fn is_fair<S: Space>(space: &S, states: &[&S::State], cycle: &[&S::Action]) -> b
     starved(pending.iter().map(Vec::as_slice), &taken.into_iter().collect()).is_empty()
 }
 
-/// The run of [`fair_steps`] if it is a lasso. It always is one if the replicas cannot agree any more.
-pub(crate) fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
+/// The run of [`fair_steps`] if it is a lasso. It always is one if the goal cannot be reached any more.
+pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     let (actions, is_lasso) = fair_steps(space, start);
     is_lasso.then_some(actions)
 }
 
 /// Follows one fair run from a state, until it ends or repeats: the duty that has waited longest comes next. Says whether
 /// the run is a lasso.
-pub(crate) fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
+pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     let (mut states, mut actions) = (vec![start.clone()], Vec::new());
     let (mut last_taken, mut visits) = (HashMap::new(), HashMap::new());
     while actions.len() < LONGEST {

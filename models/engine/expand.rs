@@ -1,14 +1,14 @@
 //! The two halves of a batch of the breadth-first search: threads expand its pieces, then one thread numbers the new states.
 
-use super::fairness::{Duty, HELD_BACK, OUTSIDE};
-use super::ledger::Ledger;
-use super::search::PIECE;
-use super::space::{Marks, Space};
+use crate::breadth::PIECE;
+use crate::fairness::{Duty, HELD_BACK, OUTSIDE};
+use crate::ledger::Ledger;
+use crate::space::{Marks, Space};
 use hashbrown::HashTable;
 
 /// The result of expanding a piece of a batch. Whole states are kept apart from the steps, because not every
 /// step leads to an unseen one.
-pub(super) struct Expanded<S> {
+pub(crate) struct Expanded<S> {
     states: Vec<Parent>,
     steps: Vec<Step>,
     /// The states to which the [`To::Unseen`] steps lead, in the same order.
@@ -20,7 +20,7 @@ struct Parent {
     index: u32,
     steps: usize,
     marks: Marks,
-    /// Its duties that are held back. `None` if it is on no fair cycle, or `converges` is not asked.
+    /// Its duties that are held back. `None` if it is on no fair cycle, or no liveness property is asked.
     held_back: Option<Vec<Duty>>,
 }
 
@@ -43,9 +43,9 @@ enum To {
 
 /// The result of a batch without the new states, in order: for each expanded state the number of its steps and
 /// their marks, and for each step its kind and whether it led to a new state.
-pub(super) type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
+pub(crate) type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
 
-pub(super) fn expand<S: Space>(
+pub(crate) fn expand<S: Space>(
     space: &S,
     ledger: &Ledger,
     piece: &[(u32, S::State)],
@@ -81,7 +81,7 @@ pub(super) fn expand<S: Space>(
 }
 
 /// Numbers the new states, and adds them to `next`. Adds the steps to the graphs.
-pub(super) fn number<S>(
+pub(crate) fn number<S>(
     ledger: &mut Ledger,
     pieces: Vec<Expanded<S>>,
     next: &mut Vec<(u32, S)>,

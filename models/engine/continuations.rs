@@ -1,37 +1,38 @@
-//! Decides `can-converge`: from every reachable state, some continuation without further faults reaches
-//! agreement (AG EF).
+//! Decides reachability: from every reachable state, some continuation without further faults reaches
+//! the goal (AG EF).
 //!
 //! The graph of all steps that are no faults is kept as one array of successors. States are numbered in the
 //! order in which they are found, and expanded in the same order, so each state needs only the end of its
-//! part of the array. When the space is exhausted, a backward search from the states of agreement finds all
+//! part of the array. When the space is exhausted, a backward search from the states at the goal finds all
 //! states that can reach one.
 
-use super::space::{Agreement, Marks, Space};
-use crate::seal::fingerprint;
+use crate::hash::fingerprint;
+use crate::property::Goal;
+use crate::space::{Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 
 /// The graph of the steps that are no faults.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Continuations {
+pub(crate) struct Continuations {
     /// The successors of all expanded states, those of state 0 first.
     successors: Vec<u32>,
     /// For each expanded state, where its successors end in `successors`.
     ends: Vec<u64>,
-    agreed: Vec<bool>,
+    at_goal: Vec<bool>,
 }
 
 impl Continuations {
-    pub(super) fn found(&mut self, agreed: bool) {
-        self.agreed.push(agreed);
+    pub(crate) fn found(&mut self, at_goal: bool) {
+        self.at_goal.push(at_goal);
     }
 
-    pub(super) fn leads_to(&mut self, to: u32) {
+    pub(crate) fn leads_to(&mut self, to: u32) {
         self.successors.push(to);
     }
 
     /// Ends the expansion of a state: removes duplicate successors and steps to the state itself.
-    pub(super) fn expanded(&mut self) {
+    pub(crate) fn expanded(&mut self) {
         let begin = self.ends.last().map_or(0, |&end| end as usize);
         // Several actions may lead to the same state, and some do not change the state.
         let own = self.ends.len() as u32;
@@ -48,17 +49,17 @@ impl Continuations {
         self.ends.push(kept as u64);
     }
 
-    pub(super) fn truncate(&mut self, expanded: u32) {
+    pub(crate) fn truncate(&mut self, expanded: u32) {
         self.ends.truncate(expanded as usize);
         self.successors.truncate(self.ends.last().map_or(0, |&end| end as usize));
     }
 
-    /// The states that cannot reach agreement. Only right once all states are expanded.
-    pub(super) fn cut_off(self) -> Vec<u32> {
+    /// The states that cannot reach the goal. Only right once all states are expanded.
+    pub(crate) fn cut_off(self) -> Vec<u32> {
         let (starts, predecessors) = self.reversed();
-        let mut reaches = self.agreed;
-        let agreed = (0..).zip(&reaches).filter(|(_, reaches)| **reaches);
-        let mut work: Vec<u32> = agreed.map(|(state, _)| state).collect();
+        let mut reaches = self.at_goal;
+        let at_goal = (0..).zip(&reaches).filter(|(_, reaches)| **reaches);
+        let mut work: Vec<u32> = at_goal.map(|(state, _)| state).collect();
         while let Some(state) = work.pop() {
             let [begin, end] = [state as usize, state as usize + 1].map(|at| starts[at] as usize);
             for &before in &predecessors[begin..end] {
@@ -72,7 +73,7 @@ impl Continuations {
     }
 
     fn reversed(&self) -> (Vec<u64>, Vec<u32>) {
-        let states = self.agreed.len();
+        let states = self.at_goal.len();
         let mut places = vec![0; states + 1];
         for &to in &self.successors {
             places[to as usize] += 1;
@@ -96,31 +97,27 @@ impl Continuations {
         (places, predecessors)
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         let [step, end] = [size_of::<u32>(), size_of::<u64>()];
-        let kept =
-            self.successors.capacity() * step + self.ends.capacity() * end + self.agreed.capacity();
+        let kept = self.successors.capacity() * step
+            + self.ends.capacity() * end
+            + self.at_goal.capacity();
         kept as u64 + self.reversed_bytes()
     }
 
-    pub(super) fn reversed_bytes(&self) -> u64 {
+    pub(crate) fn reversed_bytes(&self) -> u64 {
         let [step, end] = [size_of::<u32>(), size_of::<u64>()];
-        (self.successors.len() * step + self.agreed.len() * (end + step)) as u64
+        (self.successors.len() * step + self.at_goal.len() * (end + step)) as u64
     }
 }
 
-/// Searches for agreement from `state` without further faults. Returns `None` if it is reachable, and
-/// otherwise the number of states that the search visited, `state` included.
-pub fn cut_off<S: Space>(space: &S, state: &S::State) -> Option<usize> {
-    cut_off_within(space, state, usize::MAX)
-}
-
-/// Like [`cut_off`], but also `None` if the search would visit more than `most` states.
-pub(crate) fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
+/// Searches for the goal from `state` without further faults. Returns the number of states that it visited, `state`
+/// included. `None` if the goal is reachable, or if the search would visit more than `most` states.
+pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     let mut seen = HashSet::from([fingerprint(state)]);
     let mut work = vec![state.clone()];
     while let Some(state) = work.pop() {
-        if space.agreement(&state) != Agreement::Apart || seen.len() > most {
+        if space.goal(&state) != Goal::Missed || seen.len() > most {
             return None;
         }
         let actions = space.actions(&state).into_iter().filter(|action| !space.is_fault(action));

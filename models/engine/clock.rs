@@ -1,4 +1,4 @@
-//! The only clock of this crate.
+//! The only clock of the engine and of the models.
 
 /// [`std::time::Instant`]. In a web page, where that does not work, it is a clock that stands still.
 #[cfg(not(target_family = "wasm"))]

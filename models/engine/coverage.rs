@@ -12,19 +12,21 @@ pub struct Taken {
     pub new: u64,
 }
 
-/// The steps of each kind. The space says what each number means ([`super::Space::kind`]).
+/// The steps of each kind. The space says what each number means ([`crate::Space::kind`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage([Taken; KINDS]);
 
 impl Coverage {
-    pub(super) fn count(&mut self, kind: u8, is_new: bool) {
+    #[inline]
+    pub(crate) fn count(&mut self, kind: u8, is_new: bool) {
         let taken = &mut self.0[usize::from(kind)];
         taken.steps += 1;
         taken.new += u64::from(is_new);
     }
 
     /// Counts a step that is counted already as one that led to a new state.
-    pub(super) fn count_new(&mut self, kind: u8) {
+    #[inline]
+    pub(crate) fn count_new(&mut self, kind: u8) {
         self.0[usize::from(kind)].new += 1;
     }
 

@@ -1,10 +1,10 @@
 //! Seeded random walks. They find a long counterexample sooner than a breadth-first search, and never show that a property
 //! holds. Each walk favours other kinds of action, as in swarm testing.
 
-use super::{Exploration, KINDS, Known, Limits, Marks, Progress, Space, Stopped};
 use crate::clock::Instant;
-use crate::scenario::Property;
-use crate::seal::fingerprint;
+use crate::hash::fingerprint;
+use crate::property::Property;
+use crate::{Exploration, KINDS, Known, Limits, Marks, Progress, Space, Stopped};
 
 /// The most steps of one walk.
 const LONGEST: u64 = 128;
@@ -12,8 +12,8 @@ const LONGEST: u64 = 128;
 /// Walks between two looks at the limits.
 const LOOK_EVERY: u64 = 256;
 
-/// Takes walks until they have `steps` steps together. Properties of continuations are judged where a walk ends.
-pub(crate) fn explore_walks<S: Space>(
+/// Takes walks until they have `steps` steps together. The search ahead runs only where a walk ends.
+pub(crate) fn explore<S: Space>(
     space: &S,
     asked: &[Property],
     (steps, limits): (u64, Limits),

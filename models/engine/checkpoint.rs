@@ -4,8 +4,8 @@
 //! action that leads from there to the state. The frontier is rebuilt by stepping to it again (`resume.rs`),
 //! which takes a part of the time of the first search.
 
-use super::ledger::Ledger;
 use crate::clock::Instant;
+use crate::ledger::Ledger;
 use std::fs;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -13,6 +13,7 @@ use std::time::Duration;
 use tempfile::NamedTempFile;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
+/// The file in which a search in memory saves its progress.
 #[derive(Clone, Debug)]
 pub struct Checkpoint {
     path: PathBuf,
@@ -53,7 +54,16 @@ impl Checkpoint {
         Checkpoint { is_eager: true, ..self }
     }
 
-    pub(super) fn load(&self) -> Result<Option<Ledger>, CheckpointError> {
+    /// The checkpoint of one of several searches that answer a question together.
+    pub(crate) fn part(&self, name: &str) -> Checkpoint {
+        let folder = self.path.parent().unwrap_or(Path::new("."));
+        Checkpoint {
+            is_eager: self.is_eager,
+            ..Checkpoint::new(folder, &format!("{}{name}", self.key))
+        }
+    }
+
+    pub(crate) fn load(&self) -> Result<Option<Ledger>, CheckpointError> {
         let bytes = match fs::read(&self.path) {
             Ok(bytes) => bytes,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -74,7 +84,7 @@ impl Checkpoint {
 
     /// Writes the checkpoint and replaces the old file atomically. If the process is killed, either the old
     /// or the new checkpoint is there.
-    pub(super) fn save(&self, ledger: &Ledger) -> Result<(), CheckpointError> {
+    pub(crate) fn save(&self, ledger: &Ledger) -> Result<(), CheckpointError> {
         self.write(ledger).map_err(|error| self.io("write", error))
     }
 
@@ -94,7 +104,7 @@ impl Checkpoint {
         Ok(())
     }
 
-    pub(super) fn damaged(&self) -> CheckpointError {
+    pub(crate) fn damaged(&self) -> CheckpointError {
         CheckpointError::Damaged(self.path.clone())
     }
 
@@ -126,28 +136,28 @@ impl Write for Summed {
     }
 }
 
-pub(super) struct Keeper {
+pub(crate) struct Keeper {
     checkpoint: Checkpoint,
     /// The number of expanded states in the checkpoint on disk, if there is one.
-    pub(super) kept: Option<u32>,
+    pub(crate) kept: Option<u32>,
     /// When the last checkpoint was written, and how long that took.
     last: (Instant, Duration),
     failed: Option<String>,
 }
 
 impl Keeper {
-    pub(super) fn new(checkpoint: Checkpoint, kept: Option<u32>) -> Keeper {
+    pub(crate) fn new(checkpoint: Checkpoint, kept: Option<u32>) -> Keeper {
         let last = (Instant::now(), Duration::ZERO);
         Keeper { checkpoint, kept, last, failed: None }
     }
 
-    pub(super) fn is_due(&self) -> bool {
+    pub(crate) fn is_due(&self) -> bool {
         let (at, took) = self.last;
         self.checkpoint.is_eager || at.elapsed() >= SELDOM.max(SHARE * took)
     }
 
     /// Writes a checkpoint. If that fails, the exploration goes on, and the next write tries again.
-    pub(super) fn keep(&mut self, ledger: &Ledger) {
+    pub(crate) fn keep(&mut self, ledger: &Ledger) {
         let began = Instant::now();
         self.failed = self.checkpoint.save(ledger).err().map(|error| error.to_string());
         self.last = (Instant::now(), began.elapsed());
@@ -156,7 +166,7 @@ impl Keeper {
         }
     }
 
-    pub(super) fn why_not(self) -> Option<String> {
+    pub(crate) fn why_not(self) -> Option<String> {
         let nothing = || "its first state could not be judged within the limits".into();
         self.failed.or_else(|| self.kept.is_none().then(nothing))
     }

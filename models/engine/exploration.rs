@@ -1,0 +1,143 @@
+//! What a search reports while it runs, and at its end.
+
+use crate::{Coverage, Marks, Property};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Why a search ended before its space was exhausted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stopped {
+    States,
+    /// A single search ahead would have visited more configurations than the limit of states
+    /// allows.
+    StatesAhead,
+    Memory,
+    Time,
+    Interrupted,
+    /// Every property asked is refuted, so nothing is left to decide. Not a limit.
+    AllRefuted,
+    /// A step has broken a premise of the space, which may then have no end.
+    BrokenPremise,
+}
+
+impl Stopped {
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Stopped::States => "the limit of states",
+            Stopped::StatesAhead => "the limit of states, in a search ahead of a single one",
+            Stopped::Memory => "the limit of memory",
+            Stopped::Time => "the limit of time",
+            Stopped::Interrupted => "an interruption",
+            Stopped::AllRefuted => "every property asked is refuted",
+            Stopped::BrokenPremise => "a broken premise of the model",
+        }
+    }
+}
+
+/// The counts of a search.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    pub unique: u64,
+    /// States generated, repetitions included.
+    pub generated: u64,
+    /// Unique states not yet expanded.
+    pub queue: u64,
+    /// The layer being expanded.
+    pub depth: u32,
+    /// Memory taken, estimated, in bytes.
+    pub memory_bytes: u64,
+    /// The part of `memory_bytes` that holds the visited states: fingerprints and parents.
+    pub visited_bytes: u64,
+    /// Unique states at the goal; counted only for liveness and reachability.
+    pub agreed: u64,
+    /// The states among `agreed` that meet the goal not just vacuously.
+    pub agreed_on_something: u64,
+    /// Configurations whose fingerprints the searches ahead keep.
+    pub known: u64,
+    /// The bits of a state's fingerprint beyond 64.
+    pub extra_bits: u8,
+    /// The bytes that the workers of a search on disk have sent to each other.
+    pub exchanged_bytes: u64,
+}
+
+/// The result of a search with actions `A`. `P` names a property.
+#[derive(Clone, Debug)]
+pub struct Exploration<A, P = Property> {
+    pub progress: Progress,
+    pub stopped: Option<Stopped>,
+    pub elapsed: Duration,
+    /// For each refuted property, the actions that lead to a state that violates it. A breadth-first search finds a
+    /// shortest sequence. For liveness the sequence is a lasso: a shortest stem, and one round of the cycle.
+    pub refuted: Vec<(P, Vec<A>)>,
+    pub marks: Marks,
+    pub coverage: Coverage,
+    /// Why the final state of the exploration is not in the checkpoint, if one was wanted.
+    pub unkept: Option<String>,
+}
+
+impl Progress {
+    /// The progress of an earlier search and a later one together.
+    #[must_use]
+    pub fn and(&self, later: &Progress) -> Progress {
+        Progress {
+            unique: self.unique + later.unique,
+            generated: self.generated + later.generated,
+            depth: self.depth.max(later.depth),
+            known: self.known + later.known,
+            ..*later
+        }
+    }
+}
+
+impl<A, P> Exploration<A, P> {
+    /// An exploration that has not begun.
+    pub fn empty() -> Self {
+        Exploration {
+            progress: Progress::default(),
+            stopped: Some(Stopped::States),
+            elapsed: Duration::ZERO,
+            refuted: Vec::new(),
+            marks: Marks::default(),
+            coverage: Coverage::default(),
+            unkept: None,
+        }
+    }
+
+    /// An upper bound on the probability that two different states had the same fingerprint, so that one was
+    /// never expanded, or two configurations, so that one was never searched. The bound for each is n²/2⁶⁵
+    /// for fingerprints of 64 bits.
+    pub fn omission_odds(&self) -> f64 {
+        let odds = |n: u64| n as f64 * n as f64 / 2f64.powi(65);
+        let Progress { unique, known, extra_bits, .. } = self.progress;
+        odds(unique) / 2f64.powi(extra_bits.into()) + odds(known)
+    }
+
+    pub fn trace(&self, property: P) -> Option<&[A]>
+    where
+        P: PartialEq,
+    {
+        self.refuted.iter().find(|(p, _)| *p == property).map(|(_, trace)| trace.as_slice())
+    }
+
+    /// The same exploration with other values for its actions.
+    pub fn map<B>(self, action: impl Fn(A) -> B) -> Exploration<B, P> {
+        let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = self;
+        let trace =
+            |(property, trace): (_, Vec<A>)| (property, trace.into_iter().map(&action).collect());
+        let refuted = refuted.into_iter().map(trace).collect();
+        Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept }
+    }
+
+    /// The same exploration with other names for its properties.
+    pub fn map_properties<Q>(self, name: impl Fn(P) -> Q) -> Exploration<A, Q> {
+        let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = self;
+        let refuted =
+            refuted.into_iter().map(|(property, trace)| (name(property), trace)).collect();
+        Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept }
+    }
+
+    /// Whether a limit or an interruption ended the exploration early.
+    pub fn hit_limit(&self) -> bool {
+        !matches!(self.stopped, None | Some(Stopped::AllRefuted))
+    }
+}

@@ -1,0 +1,134 @@
+//! Searches of any [`stateright::Model`].
+//!
+//! One pass over the model's states checks `always` and `sometimes`, 64 properties at a time. Each `eventually` takes a pass
+//! of its own, in which a run ends as soon as the condition holds (`model/space.rs`). A cycle or a dead end that is left
+//! refutes the property.
+
+mod report;
+mod space;
+
+pub use report::{Finding, Report, Verdict};
+
+use crate::search::{Found, Pass, Settings};
+use crate::{
+    Exploration, Limits, MOST_PROPERTIES, Progress, Property, PropertyKind, Query, Search, Stopped,
+    fingerprint,
+};
+use space::{CROSSED_BOUNDARY, ModelSpace, Step};
+use stateright::{Expectation, Model};
+use std::hash::Hash;
+
+/// The property of the pass for an `eventually`.
+const LIVENESS: Property = Property::new(0, PropertyKind::Liveness);
+
+/// A Stateright model with all its properties: see [`Search::model`].
+pub struct ModelQuery<'a, M: Model> {
+    model: &'a M,
+    /// The name of an action's duty, under weak fairness.
+    fairness: Option<fn(&M::Action) -> u64>,
+}
+
+impl<'a, M> Search<'a, ModelQuery<'a, M>>
+where
+    M: Model + Sync,
+    M::State: Clone + Hash + PartialEq + Send + Sync,
+    M::Action: Clone + PartialEq,
+{
+    /// A search of a Stateright model that checks all its properties. Its result is a [`Report`].
+    ///
+    /// `eventually` holds if every run has a state with the condition. Unlike Stateright's checker, the search also finds
+    /// runs that go round a cycle for ever. It assumes no fairness, unless you call [`Search::weakly_fair`].
+    /// Each `eventually` takes a further pass over the states, and the limits count for each pass.
+    pub fn model(model: &'a M) -> Self {
+        Search::of(ModelQuery { model, fairness: None })
+    }
+
+    /// Checks `eventually` under weak fairness: an action that stays possible from some state on is taken again and again.
+    pub fn weakly_fair(mut self) -> Self
+    where
+        M::Action: Hash,
+    {
+        self.query.fairness = Some(fingerprint);
+        self
+    }
+}
+
+impl<'a, M> Query for ModelQuery<'a, M>
+where
+    M: Model + Sync,
+    M::State: Clone + Hash + PartialEq + Send + Sync,
+    M::Action: Clone + PartialEq,
+{
+    type Answer = Report<M::State, M::Action>;
+    type Space = ModelSpace<'a, M>;
+
+    fn answer<E>(
+        self,
+        mut settings: Settings,
+        mut search: impl FnMut(Pass<Self::Space>) -> Result<Found<Self::Space>, E>,
+    ) -> Result<Self::Answer, E> {
+        let ModelQuery { model, fairness } = self;
+        let all = model.properties();
+        let (liveness, others): (Vec<_>, Vec<_>) =
+            (0..all.len()).partition(|&place| all[place].expectation == Expectation::Eventually);
+        let mut findings = Vec::from_iter(all.iter().map(Finding::undecided));
+        let mut report = Report::empty();
+        // The first pass counts the states, so it is needed even without properties.
+        for places in others.chunks(MOST_PROPERTIES).chain(others.is_empty().then_some(&[][..])) {
+            let checked = Vec::from_iter(places.iter().map(|&place| all[place].clone()));
+            let name = format!(" {:?}", Vec::from_iter(checked.iter().map(|it| it.name)));
+            let asked = Vec::from_iter((0..checked.len() as u8).map(Property::invariant));
+            let space = ModelSpace::checking(model, checked);
+            let found = pass(&space, &asked, &name, &mut settings, &mut search)?;
+            for (&place, &property) in places.iter().zip(&asked) {
+                findings[place].decide(&space, &found, property);
+            }
+            report.count(&found);
+            if found.stopped == Some(Stopped::Interrupted) {
+                return Ok(Report { findings, ..report });
+            }
+        }
+        for place in liveness {
+            let finding = &mut findings[place];
+            if settings.only_invariants {
+                finding.verdict = Verdict::Inconclusive(
+                    "this search cannot decide `eventually`; use a breadth-first one",
+                );
+                continue;
+            }
+            let name = format!(" eventually {:?} {}", finding.name, fairness.is_some());
+            let space = ModelSpace::until(model, all[place].condition, fairness);
+            let found = pass(&space, &[LIVENESS], &name, &mut settings, &mut search)?;
+            finding.decide(&space, &found, LIVENESS);
+            if finding.verdict == Verdict::Holds && found.marks.has(CROSSED_BOUNDARY) {
+                finding.verdict =
+                    Verdict::Inconclusive("a run leaves the boundary before the condition holds");
+            }
+            report.unkept = report.unkept.or(found.unkept);
+            if found.stopped == Some(Stopped::Interrupted) {
+                break;
+            }
+        }
+        Ok(Report { findings, ..report })
+    }
+}
+
+/// Runs one pass. The root of the space is not a state of the model, so the counts and the limit of states leave it out.
+fn pass<'a, M: Model, E>(
+    space: &ModelSpace<'a, M>,
+    asked: &[Property],
+    name: &str,
+    settings: &mut Settings,
+    search: &mut impl FnMut(Pass<ModelSpace<'a, M>>) -> Result<Exploration<Step<M::Action>>, E>,
+) -> Result<Exploration<Step<M::Action>>, E> {
+    let without_root = |progress: &Progress| Progress {
+        unique: progress.unique.saturating_sub(1),
+        depth: progress.depth.saturating_sub(1),
+        ..*progress
+    };
+    let states = settings.limits.states.map(|states| states.saturating_add(1));
+    let limits = Limits { states, ..settings.limits };
+    let report = &mut |progress: &Progress| (settings.report)(&without_root(progress));
+    let found = search(Pass { space, asked, limits, report, name })?;
+    Ok(Exploration { progress: without_root(&found.progress), ..found })
+}

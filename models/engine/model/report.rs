@@ -1,0 +1,132 @@
+//! The verdicts on the properties of a Stateright model.
+
+use super::space::{ModelSpace, Step};
+use crate::{Exploration, Progress, Property, Stopped};
+use stateright::{Expectation, Model, Path};
+use std::fmt;
+use std::hash::Hash;
+
+/// The result of [`crate::Search::model`]. It prints as the verdicts with their paths.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Report<State, Action> {
+    /// The counts of the search for `always` and `sometimes`. `unique` is Stateright's `unique_state_count`, and
+    /// `generated` its `state_count`.
+    pub progress: Progress,
+    /// Why that search did not count all states.
+    pub stopped: Option<Stopped>,
+    /// Why a checkpoint could not be written, if one was wanted.
+    pub unkept: Option<String>,
+    /// One for each property, in the order of the model.
+    pub findings: Vec<Finding<State, Action>>,
+}
+
+/// The verdict on one property, with its evidence.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Finding<State, Action> {
+    pub name: &'static str,
+    pub expectation: Expectation,
+    pub verdict: Verdict,
+    /// The counterexample of an `always` or an `eventually`, or the example of a `sometimes`.
+    pub path: Option<Path<State, Action>>,
+    /// For a counterexample of `eventually` that repeats for ever: the number of actions before its cycle.
+    pub cycle_start: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// For a `sometimes`: a state has the condition.
+    Holds,
+    /// For a `sometimes`: no state has the condition.
+    Refuted,
+    /// Not decided, for this reason.
+    Inconclusive(&'static str),
+}
+
+impl<State, Action> Report<State, Action> {
+    /// Whether every property holds. False if one is inconclusive.
+    pub fn holds(&self) -> bool {
+        self.findings.iter().all(|finding| finding.verdict == Verdict::Holds)
+    }
+
+    /// `None` if the model has no property of this name.
+    pub fn finding(&self, name: &str) -> Option<&Finding<State, Action>> {
+        self.findings.iter().find(|finding| finding.name == name)
+    }
+
+    /// Keeps the counts of the pass that has seen the most states.
+    pub(super) fn count<A>(&mut self, found: &Exploration<A>) {
+        if found.progress.generated >= self.progress.generated {
+            (self.progress, self.stopped) = (found.progress, found.stopped);
+        }
+        self.unkept = self.unkept.take().or_else(|| found.unkept.clone());
+    }
+
+    pub(super) fn empty() -> Self {
+        Report { progress: Progress::default(), stopped: None, unkept: None, findings: Vec::new() }
+    }
+}
+
+impl<State, Action> Finding<State, Action>
+where
+    State: Clone + Hash + PartialEq + Send + Sync,
+    Action: Clone + PartialEq,
+{
+    /// The finding on a property whose pass has not run.
+    pub(super) fn undecided<M: Model>(property: &stateright::Property<M>) -> Self {
+        Finding {
+            name: property.name,
+            expectation: property.expectation.clone(),
+            verdict: Verdict::Inconclusive(Stopped::Interrupted.reason()),
+            path: None,
+            cycle_start: None,
+        }
+    }
+
+    pub(super) fn decide<M: Model<State = State, Action = Action> + Sync>(
+        &mut self,
+        space: &ModelSpace<M>,
+        found: &Exploration<Step<Action>>,
+        property: Property,
+    ) {
+        let trace = found.trace(property);
+        self.path = trace.and_then(|trace| space.path(trace));
+        self.cycle_start = trace.and_then(|trace| space.cycle_start(trace));
+        self.verdict = match (trace, found.stopped) {
+            (None, Some(stopped)) => Verdict::Inconclusive(stopped.reason()),
+            _ if trace.is_some() == self.expectation.discovery_is_failure() => Verdict::Refuted,
+            _ => Verdict::Holds,
+        };
+    }
+}
+
+impl<State: fmt::Debug, Action: fmt::Debug> fmt::Display for Report<State, Action> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Progress { unique, depth, .. } = self.progress;
+        let part = if self.stopped.is_some() { "at least " } else { "" };
+        writeln!(f, "{part}{unique} states, depth {depth}")?;
+        self.findings.iter().try_for_each(|finding| finding.fmt(f))
+    }
+}
+
+impl<State: fmt::Debug, Action: fmt::Debug> fmt::Display for Finding<State, Action> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = match self.expectation {
+            Expectation::Always => "always",
+            Expectation::Eventually => "eventually",
+            Expectation::Sometimes => "sometimes",
+        };
+        write!(f, "{kind} {:?}: ", self.name)?;
+        match self.verdict {
+            Verdict::Holds => writeln!(f, "holds")?,
+            Verdict::Refuted => writeln!(f, "refuted")?,
+            Verdict::Inconclusive(reason) => writeln!(f, "inconclusive ({reason})")?,
+        }
+        self.path.iter().try_for_each(|path| write!(f, "{path}"))?;
+        let mut cycle = self.cycle_start.iter();
+        cycle.try_for_each(|start| {
+            writeln!(f, "The actions from number {} on repeat for ever.", start + 1)
+        })
+    }
+}

@@ -1,0 +1,179 @@
+//! A Stateright model as a [`Space`]. A space has one initial state, so a root stands before those of the model.
+
+use crate::{Duty, Goal, Marks, Property, Space, Violated, stem};
+use stateright::{Expectation, Model, Path};
+use std::hash::Hash;
+
+/// The mark of a step that leaves the model's boundary.
+pub(super) const CROSSED_BOUNDARY: u32 = 0;
+
+type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
+
+pub struct ModelSpace<'a, M: Model> {
+    model: &'a M,
+    initial: Vec<M::State>,
+    /// The `always` and `sometimes` properties, by their numbers.
+    checked: Vec<stateright::Property<M>>,
+    /// The condition of an `eventually`. It is the goal, and runs end there.
+    until: Option<Condition<M>>,
+    fairness: Option<fn(&M::Action) -> u64>,
+}
+
+#[derive(Clone, Hash)]
+pub enum Node<S> {
+    Root,
+    State(S),
+    /// All states beyond the boundary, for `eventually` only. It counts as the goal: a run that the boundary cuts short
+    /// is not a counterexample.
+    Outside,
+}
+
+#[derive(Clone)]
+pub enum Step<A> {
+    /// From the root to the initial state with this index.
+    Start(usize),
+    Take(A),
+}
+
+impl<'a, M: Model> ModelSpace<'a, M> {
+    /// All states of the model. A `sometimes` is checked as the invariant that its condition never holds.
+    pub(super) fn checking(model: &'a M, checked: Vec<stateright::Property<M>>) -> Self {
+        let mut initial = model.init_states();
+        initial.retain(|state| model.within_boundary(state));
+        ModelSpace { model, initial, checked, until: None, fairness: None }
+    }
+
+    /// The runs of the model up to their first state with `condition`.
+    pub(super) fn until(
+        model: &'a M,
+        condition: Condition<M>,
+        fairness: Option<fn(&M::Action) -> u64>,
+    ) -> Self {
+        ModelSpace { until: Some(condition), fairness, ..ModelSpace::checking(model, Vec::new()) }
+    }
+}
+
+impl<M> ModelSpace<'_, M>
+where
+    M: Model + Sync,
+    M::State: Clone + Hash + PartialEq + Send + Sync,
+    M::Action: Clone + PartialEq,
+{
+    /// The steps that the model offers. It may still ignore some of them.
+    fn offered(&self, node: &Node<M::State>) -> Vec<Step<M::Action>> {
+        match node {
+            Node::Root => (0..self.initial.len()).map(Step::Start).collect(),
+            Node::State(state) if self.goal(node) == Goal::Missed => {
+                let mut actions = Vec::new();
+                self.model.actions(state, &mut actions);
+                actions.into_iter().map(Step::Take).collect()
+            }
+            Node::State(_) | Node::Outside => Vec::new(),
+        }
+    }
+
+    /// `None` if the step is not part of the space.
+    fn after(
+        &self,
+        node: &Node<M::State>,
+        step: &Step<M::Action>,
+        marks: &mut Marks,
+    ) -> Option<Node<M::State>> {
+        let next = match (node, step) {
+            (_, Step::Start(index)) => return Some(Node::State(self.initial[*index].clone())),
+            (Node::State(state), Step::Take(action)) => {
+                self.model.next_state(state, action.clone())?
+            }
+            (Node::Root | Node::Outside, Step::Take(_)) => return None,
+        };
+        if self.model.within_boundary(&next) {
+            return Some(Node::State(next));
+        }
+        marks.add(CROSSED_BOUNDARY);
+        self.until.map(|_| Node::Outside)
+    }
+
+    /// A trace of this space as a path of the model.
+    pub(super) fn path(&self, trace: &[Step<M::Action>]) -> Option<Path<M::State, M::Action>> {
+        let [Step::Start(index), steps @ ..] = trace else { return None };
+        let actions = steps.iter().filter_map(|step| match step {
+            Step::Start(_) => None,
+            Step::Take(action) => Some(action),
+        });
+        Path::from_actions(self.model, self.initial[*index].clone(), actions)
+    }
+
+    /// The number of the model's actions before the cycle, if a counterexample of `eventually` ends in one.
+    pub(super) fn cycle_start(&self, trace: &[Step<M::Action>]) -> Option<usize> {
+        self.until?;
+        let mut nodes = vec![Node::Root];
+        for step in trace {
+            nodes.push(self.step(nodes.last()?, step, &mut Marks::default()));
+        }
+        let stem = stem(self, &Vec::from_iter(&nodes), &Vec::from_iter(trace))?;
+        (stem < trace.len()).then(|| stem - 1)
+    }
+}
+
+impl<M> Space for ModelSpace<'_, M>
+where
+    M: Model + Sync,
+    M::State: Clone + Hash + PartialEq + Send + Sync,
+    M::Action: Clone + PartialEq,
+{
+    type State = Node<M::State>;
+    type Action = Step<M::Action>;
+
+    fn initial(&self) -> Self::State {
+        Node::Root
+    }
+
+    fn actions(&self, node: &Self::State) -> Vec<Self::Action> {
+        let mut steps = self.offered(node);
+        steps.retain(|step| self.after(node, step, &mut Marks::default()).is_some());
+        steps
+    }
+
+    fn step(&self, node: &Self::State, step: &Self::Action, marks: &mut Marks) -> Self::State {
+        self.after(node, step, marks).expect("`next_state` gives the same result at each call")
+    }
+
+    fn successors(
+        &self,
+        node: &Self::State,
+        marks: &mut Marks,
+        meet: &mut impl FnMut(&Self::Action, &mut Self::State),
+    ) {
+        for step in self.offered(node) {
+            if let Some(mut after) = self.after(node, &step, marks) {
+                meet(&step, &mut after);
+            }
+        }
+    }
+
+    fn violated(&self, node: &Self::State) -> Violated {
+        let Node::State(state) = node else { return Violated::default() };
+        let is_discovered = |property: &stateright::Property<M>| {
+            (property.condition)(self.model, state)
+                == (property.expectation == Expectation::Sometimes)
+        };
+        let discovered = (0..).zip(&self.checked).filter(|(_, property)| is_discovered(property));
+        discovered.map(|(number, _)| Property::invariant(number)).collect()
+    }
+
+    /// Without fairness all actions are one duty: a run goes on while it can, by any action.
+    fn duty(&self, _: &Self::State, step: &Self::Action) -> Option<Duty> {
+        Some(Duty::Recurring(match (step, self.fairness) {
+            (Step::Take(action), Some(name)) => name(action),
+            _ => 0,
+        }))
+    }
+
+    fn goal(&self, node: &Self::State) -> Goal {
+        match node {
+            Node::State(state) if self.until.is_some_and(|it| it(self.model, state)) => Goal::Met,
+            Node::State(_) => Goal::Missed,
+            Node::Root | Node::Outside => Goal::Vacuous,
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! [`Search`], the builder that starts every search.
+
+use crate::breadth::BreadthFirst;
+use crate::{
+    Checkpoint, CheckpointError, Exploration, Limits, Progress, Property, PropertyKind, Space,
+    Spill, SpillError, Team, depth, spill, walks,
+};
+use std::convert::Infallible;
+
+/// A search that has not started. Name what to search, set limits, and call the method of a strategy:
+///
+/// | strategy | counterexamples | decides | continues an earlier call |
+/// |---|---|---|---|
+/// | [`breadth_first`](Search::breadth_first) | shortest | all properties | no |
+/// | [`with_checkpoint`](Search::with_checkpoint) | shortest | all properties | yes |
+/// | [`on_disk`](Search::on_disk), [`in_team`](Search::in_team) | shortest | all properties | yes |
+/// | [`minimal_faults`](Search::minimal_faults) | shortest for each set of faults | all properties | no |
+/// | [`depth_first`](Search::depth_first) | any | invariants | no |
+/// | [`random_walks`](Search::random_walks) | any | nothing; it only refutes | no |
+///
+/// A search ends early when every property is refuted. Without properties it counts all states.
+#[must_use = "a search starts with a strategy, such as `breadth_first`"]
+pub struct Search<'a, Q> {
+    pub(crate) query: Q,
+    limits: Limits,
+    report: Box<dyn FnMut(&Progress) -> bool + 'a>,
+}
+
+/// What a [`Search`] takes: a space with properties, or a Stateright model. Other crates cannot implement it.
+pub trait Query {
+    /// The result of a search.
+    type Answer;
+    #[doc(hidden)]
+    type Space: Space;
+
+    /// Calls `search` for each pass that the answer needs.
+    #[doc(hidden)]
+    fn answer<E>(
+        self,
+        settings: Settings,
+        search: impl FnMut(Pass<Self::Space>) -> Result<Found<Self::Space>, E>,
+    ) -> Result<Self::Answer, E>;
+}
+
+pub(crate) use private::{Pass, Settings};
+
+pub(crate) type Found<S> = Exploration<<S as Space>::Action>;
+
+/// Types of [`Query`] that other crates cannot name.
+mod private {
+    use crate::{Limits, Progress, Property};
+
+    pub struct Settings<'a> {
+        pub(crate) limits: Limits,
+        pub(crate) report: &'a mut dyn FnMut(&Progress) -> bool,
+        /// Whether the strategy cannot decide liveness and reachability.
+        pub(crate) only_invariants: bool,
+    }
+
+    /// One search of one space.
+    pub struct Pass<'a, S> {
+        pub(crate) space: &'a S,
+        pub(crate) asked: &'a [Property],
+        pub(crate) limits: Limits,
+        pub(crate) report: &'a mut dyn FnMut(&Progress) -> bool,
+        /// Tells its files from those of the query's other passes.
+        pub(crate) name: &'a str,
+    }
+}
+
+impl<'a, S: Space> Pass<'a, S> {
+    fn breadth_first(self) -> BreadthFirst<'a, S> {
+        BreadthFirst::new(self.space, self.asked, self.limits, self.report)
+    }
+}
+
+/// A space and the properties to check: see [`Search::space`].
+pub struct SpaceQuery<'a, S> {
+    space: &'a S,
+    asked: &'a [Property],
+}
+
+impl<S: Space> Query for SpaceQuery<'_, S> {
+    type Answer = Exploration<S::Action>;
+    type Space = S;
+
+    fn answer<E>(
+        self,
+        Settings { limits, report, only_invariants }: Settings,
+        mut search: impl FnMut(Pass<S>) -> Result<Found<S>, E>,
+    ) -> Result<Self::Answer, E> {
+        let SpaceQuery { space, asked } = self;
+        assert!(
+            !only_invariants || asked.iter().all(|it| it.kind == PropertyKind::Invariant),
+            "this search checks only invariants: use `breadth_first` for liveness and reachability"
+        );
+        search(Pass { space, asked, limits, report, name: "" })
+    }
+}
+
+impl<'a, S: Space> Search<'a, SpaceQuery<'a, S>> {
+    /// A search of `space` that checks the properties `asked`. Its result is an [`Exploration`].
+    pub fn space(space: &'a S, asked: &'a [Property]) -> Self {
+        Search::of(SpaceQuery { space, asked })
+    }
+
+    /// Searches breadth-first and finds, for each property, every minimal set of faults that is enough to violate it
+    /// ([`Space::spent`]), shortest first. A property that is violated without any fault is not searched further.
+    pub fn minimal_faults(self) -> Exploration<S::Action> {
+        self.in_memory(false, |pass| pass.breadth_first().with_frontier().explore())
+    }
+}
+
+impl<'a, Q: Query> Search<'a, Q> {
+    pub(crate) fn of(query: Q) -> Self {
+        Search { query, limits: Limits::default(), report: Box::new(|_| true) }
+    }
+
+    /// Sets the limits and the number of threads. By default there is no limit, and a thread for each core.
+    pub fn limits(self, limits: Limits) -> Self {
+        Search { limits, ..self }
+    }
+
+    /// Calls `report` from time to time. The search stops if `report` returns false.
+    pub fn progress(self, report: impl FnMut(&Progress) -> bool + 'a) -> Self {
+        Search { report: Box::new(report), ..self }
+    }
+
+    /// Searches breadth-first, in memory.
+    pub fn breadth_first(self) -> Q::Answer {
+        self.in_memory(false, |pass| pass.breadth_first().explore())
+    }
+
+    /// Searches depth-first on one thread, in a fraction of the memory.
+    ///
+    /// # Panics
+    /// If a [`Space`] is asked for liveness or reachability.
+    pub fn depth_first(self) -> Q::Answer {
+        self.in_memory(true, |pass| {
+            depth::explore(pass.space, pass.asked, pass.limits, pass.report)
+        })
+    }
+
+    /// Takes seeded random walks until they have `steps` steps together.
+    ///
+    /// # Panics
+    /// If a [`Space`] is asked for liveness or reachability.
+    pub fn random_walks(self, steps: u64) -> Q::Answer {
+        self.in_memory(true, |pass| {
+            walks::explore(pass.space, pass.asked, (steps, pass.limits), pass.report)
+        })
+    }
+
+    /// Searches breadth-first, and writes checkpoints from time to time and at the end. A later call continues
+    /// from the checkpoint and finds the same as one call without interruption. The limit of time counts for each
+    /// call, from the moment at which the frontier is rebuilt.
+    pub fn with_checkpoint(self, checkpoint: &Checkpoint) -> Result<Q::Answer, CheckpointError> {
+        self.run(false, |pass| {
+            let checkpoint = checkpoint.part(pass.name);
+            Ok(pass.breadth_first().kept_in(&checkpoint)?.explore())
+        })
+    }
+
+    /// Searches breadth-first, with the visited states on disk and a worker for each thread. A later call with as
+    /// many threads continues at the level where this one ended. The limit of states counts when a level is checked.
+    pub fn on_disk(self, spill: &Spill) -> Result<Q::Answer, SpillError> {
+        self.run(false, |Pass { space, asked, limits, report, name }| {
+            spill::explore_in_threads(space, asked, limits, &spill.part(name), report)
+        })
+    }
+
+    /// Does the part of one worker in [`Search::on_disk`]. All workers of the team must start the same search, and all
+    /// get the same result. If one meets a limit, all stop.
+    pub fn in_team(self, spill: &Spill, team: &mut dyn Team) -> Result<Q::Answer, SpillError> {
+        self.run(false, |Pass { space, asked, limits, report, name }| {
+            spill::explore_in_team(space, asked, limits, &spill.part(name), team, report)
+        })
+    }
+
+    fn in_memory(
+        self,
+        only_invariants: bool,
+        mut search: impl FnMut(Pass<Q::Space>) -> Found<Q::Space>,
+    ) -> Q::Answer {
+        let Ok(answer) = self.run::<Infallible>(only_invariants, |pass| Ok(search(pass)));
+        answer
+    }
+
+    fn run<E>(
+        mut self,
+        only_invariants: bool,
+        search: impl FnMut(Pass<Q::Space>) -> Result<Found<Q::Space>, E>,
+    ) -> Result<Q::Answer, E> {
+        let settings = Settings { limits: self.limits, report: &mut *self.report, only_invariants };
+        self.query.answer(settings, search)
+    }
+}
