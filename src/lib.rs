@@ -26,6 +26,7 @@
 //! | check it, also with a property or a variant of your own | [`Check`], [`Property`], [`Snapshot`], [`check`] |
 //! | check, explore or spawn it with Stateright | [`actor`] |
 //! | step through the cluster model, or print a run | [`model`], [`trace`] |
+//! | search any Stateright model: in memory, on disk, on many machines | [`engine`] |
 //! | simulate a larger cluster with seeds | [`sim`] |
 //! | talk to real nodes | [`client`] |
 //! | read or drive the protocol itself | [`protocol`] |
@@ -36,6 +37,7 @@ pub use dynamo_node::client;
 pub use dynamo_protocol as protocol;
 #[cfg(feature = "lab")]
 pub use {
+    dynamo_engine as engine,
     dynamo_models::check::{Check, Encoding, Engine, Report, Status},
     dynamo_models::explore::Limits,
     dynamo_models::scenario::{Property, Scenario},
@@ -68,9 +70,6 @@ pub mod replay;
 pub mod report;
 #[cfg(feature = "lab")]
 pub mod torture;
-
-#[cfg(feature = "lab")]
-pub use dynamo_engine as engine;
 
 /// A node for production contains none of the wrong decisions that re-create known bugs. If this fails, some
 /// package of the same build has the feature `museum` of `dynamo-protocol`: build `-p dynamo` alone.

@@ -5,6 +5,7 @@
 
 mod actors;
 mod answers;
+mod any_model;
 mod canaries;
 mod checkpoints;
 mod clients;
