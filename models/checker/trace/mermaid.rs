@@ -31,7 +31,7 @@ pub fn mermaid(trace: &Trace) -> String {
     let ending = std::iter::once(super::text::ending(trace)).chain(trace.why());
     let ending: Vec<String> = ending.map(|line| escaped(&line)).collect();
     let _ = writeln!(text, "    Note over {all}: {}", ending.join("<br/>"));
-    text
+    trace.model.readable(&text)
 }
 
 fn begin(trace: &Trace, number: usize, step: &Step) -> String {

@@ -16,7 +16,7 @@ pub fn shiviz(trace: &Trace) -> String {
     for step in &trace.steps {
         log.step(trace, step);
     }
-    log.text
+    trace.model.readable(&log.text)
 }
 
 struct Log {

@@ -298,7 +298,7 @@ impl<'t> Picture<'t> {
                 ));
                 let name = first_word(&timer.to_string()).to_owned();
                 // Beside the last lane there is no room for a long word.
-                let is_last = node.0 as usize + 1 == self.trace.nodes() && self.is_played;
+                let is_last = node.0 as usize + 1 == self.trace.nodes();
                 let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
                 self.text("word", x, top, anchor, &name);
             }
@@ -363,6 +363,7 @@ impl<'t> Picture<'t> {
 
     /// Writes a text. A long text is shortened; the full text appears as a tooltip.
     fn text(&mut self, class: &str, x: f64, y: f64, anchor: &str, text: &str) {
+        let text = &self.trace.model.readable(text);
         let mut shown = escaped(text);
         if text.chars().count() > MAX_CHARS && class != "title" {
             let short: String = text.chars().take(MAX_CHARS - 1).collect();

@@ -52,7 +52,7 @@ pub fn text(trace: &Trace) -> String {
     for line in trace.summary() {
         let _ = writeln!(text, "  {line}");
     }
-    text
+    trace.model.readable(&text)
 }
 
 pub(super) fn ending(trace: &Trace) -> String {

@@ -1,10 +1,10 @@
-//! Prints states as text: first which properties are false, then what each node holds.
+//! Prints states as text: first which properties are false, then what each node holds. Also gives requests the names
+//! that people read.
 
-use super::names_of;
-use super::state::ONE_WAY;
-use super::state::{Client, Host, Process, State, Violated};
-use super::{ClusterModel, Disk};
+use super::state::{Client, Host, ONE_WAY, Process, State};
+use super::{ClusterModel, Disk, client_of, names_of};
 use crate::scenario::Property;
+use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use std::fmt;
@@ -16,13 +16,38 @@ impl ClusterModel {
         let truth = |property: Property| match state.violated.has(property) {
             true => format!("{property}: FALSE\n"),
             false if property.is_about_continuations() => {
-                format!("{property}: speaks of what can follow, ask `dynamo check`\n")
+                format!("{property}: depends on the states that can follow\n")
             }
-            false => format!("{property}: holds\n"),
+            false => format!("{property}: true in this state\n"),
         };
         let truths: String = self.asked().map(truth).collect();
-        format!("{truths}{}", Summary(state))
+        self.readable(&format!("{truths}{}", Summary(state)))
     }
+
+    /// Names each request in `text` by its client and its number in the client's script: `c32.3` becomes `c0.3`.
+    ///
+    /// A client continues in a new session after a timeout, and the protocol sees a session as another client. Trace
+    /// files keep the protocol's names, so only texts for people pass through here.
+    pub(crate) fn readable(&self, text: &str) -> String {
+        let is_in_word = |c: char| c.is_alphanumeric() || c == '.';
+        let is_key = |word: &str| self.plan().keys().iter().any(|key| key.0 == word.as_bytes());
+        let rename = |piece: &str| {
+            let word = piece.trim_end_matches(|c| c == '.' || !is_in_word(c));
+            match request(word).filter(|_| !is_key(word)) {
+                Some(id) => {
+                    format!("c{}.{}{}", client_of(id.client), id.sequence, &piece[word.len()..])
+                }
+                None => piece.to_owned(),
+            }
+        };
+        text.split_inclusive(|c| !is_in_word(c)).map(rename).collect()
+    }
+}
+
+/// The request that a word such as `c32.3` names.
+fn request(word: &str) -> Option<RequestId> {
+    let (session, sequence) = word.strip_prefix('c')?.split_once('.')?;
+    Some(RequestId { client: ClientId(session.parse().ok()?), sequence: sequence.parse().ok()? })
 }
 
 /// Prints the properties that are false, then the same summary as [`ClusterModel::describe`]. A state does
@@ -31,9 +56,6 @@ impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for &property in Property::ALL.iter().filter(|property| self.violated.has(**property)) {
             writeln!(f, "{property}: FALSE")?;
-        }
-        if self.violated == Violated::default() {
-            writeln!(f, "nothing that a state can tell is false here")?;
         }
         write!(f, "{}", Summary(self))
     }
