@@ -4,7 +4,7 @@
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 const STALE: &str = r#"
@@ -34,14 +34,16 @@ fn file(name: &str, text: &str) -> PathBuf {
     path
 }
 
-fn explore(file: &PathBuf, arguments: &str) -> Command {
+/// The command for a scenario; without one if `file` is empty.
+fn explore(file: &Path, arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("explore").arg(file).args(arguments.split_whitespace());
+    command.arg("explore").args(Some(file).filter(|file| *file != Path::new("")));
+    command.args(arguments.split_whitespace());
     command.current_dir(env!("CARGO_TARGET_TMPDIR"));
     command
 }
 
-fn refusal(file: &PathBuf, arguments: &str) -> String {
+fn refusal(file: &Path, arguments: &str) -> String {
     let Output { status, stdout, stderr } = explore(file, arguments).output().expect("dynamo runs");
     let stderr = String::from_utf8(stderr).expect("text is UTF-8");
     assert_eq!(status.code(), Some(64), "{stderr}");
@@ -54,7 +56,6 @@ fn refusal(file: &PathBuf, arguments: &str) -> String {
 struct Page {
     child: Child,
     sentence: String,
-    hint: String,
     /// Host and port.
     host: String,
     /// The part of the address after `/#/steps`.
@@ -62,7 +63,7 @@ struct Page {
 }
 
 impl Page {
-    fn open(file: &PathBuf, arguments: &str) -> Page {
+    fn open(file: &Path, arguments: &str) -> Page {
         let mut command = explore(file, &format!("{arguments} --port 0"));
         let mut child = command.stdout(Stdio::piped()).spawn().expect("dynamo runs");
         let mut lines = BufReader::new(child.stdout.as_mut().expect("a pipe")).lines();
@@ -71,12 +72,7 @@ impl Page {
         let rest = address.strip_prefix("http://").expect(&address);
         let (host, path) = rest.split_once("/#/steps").expect(&address);
         let (host, path) = (host.to_string(), path.to_string());
-        let hint: Vec<String> = lines
-            .map(|line| line.expect("text"))
-            .take_while(|line| line != "Ctrl-C ends.")
-            .collect();
-        let hint = hint.join("\n");
-        Page { child, sentence, hint, host, path }
+        Page { child, sentence, host, path }
     }
 
     fn ask(&self, path: &str, headers: &str) -> String {
@@ -94,15 +90,32 @@ impl Page {
         body.to_string()
     }
 
-    /// The last step of the printed address: action, state and step as text.
-    fn last_step(&self) -> [String; 3] {
-        let (before, last) = self.path.rsplit_once('/').expect("a path");
-        let last: u64 = last.parse().expect("a number");
-        let steps: Value =
-            serde_json::from_str(&self.get(&format!("/.states{before}"))).expect("JSON");
-        let mut steps = steps.as_array().expect("a list").iter();
-        let step = steps.find(|step| step["actionIndex"] == last).expect("the step");
-        ["action", "state", "outcome"].map(|field| step[field].as_str().expect(field).to_string())
+    fn json(&self, path: &str) -> Value {
+        serde_json::from_str(&self.get(path)).expect("JSON")
+    }
+
+    /// The view of the state at a path such as `/1/0/2`.
+    fn view(&self, path: &str) -> Value {
+        let (before, last) = path.rsplit_once('/').expect("a path");
+        self.json(&format!("/.states{before}"))[last.parse::<usize>().expect("a number")].take()
+    }
+
+    /// The verdict that the page lists for a property, and the view behind its link.
+    fn verdict(&self, name: &str) -> (String, Option<Value>) {
+        let status = self.json("/.status");
+        let mut lines = status["properties"].as_array().expect("a list").iter();
+        let line = lines.find(|line| line[1] == name).unwrap_or_else(|| panic!("{name}: {status}"));
+        let view = line[2].as_str().map(|link| self.view(&format!("/{link}")));
+        (text(&line[3]["summary"]).into(), view)
+    }
+
+    /// Asserts that a property is refuted, and that its link leads to a diagram that says so. Returns the diagram.
+    fn counterexample(&self, name: &str) -> String {
+        let (verdict, view) = self.verdict(name);
+        assert!(verdict.starts_with("⚠ Refuted after"), "{name}: {verdict}");
+        let diagram = text(&view.expect("a link")["svg"]).to_owned();
+        assert!(diagram.contains(&format!("{name} is false.")), "{diagram}");
+        diagram
     }
 
     /// Stops the server like Ctrl-C.
@@ -121,22 +134,24 @@ impl Drop for Page {
     }
 }
 
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_else(|| panic!("{value} is not a text"))
+}
+
 #[test]
 fn the_page_opens_at_the_bad_step() {
     let page = Page::open(&file("stale.toml", STALE), "");
-    assert_eq!(page.sentence, "monotonic-reads is refuted, in no fewer than 3 actions:");
+    assert_eq!(page.sentence, "monotonic-reads is refuted after 3 actions:");
     assert_eq!(page.path.split('/').count(), 1 + 1 + 3, "the initial state and 3 steps");
-    let [action, state, outcome] = page.last_step();
-    assert!(action.starts_with("c1 asks n1: get k"), "{action}");
+    let view = page.view(&page.path);
+    assert_eq!(view["action"], "c1 asks n1: get k");
+    let state = text(&view["state"]);
     assert!(state.starts_with("monotonic-reads: FALSE\n"), "{state}");
-    assert!(outcome.starts_with("no-lost-write: holds\nmonotonic-reads: FALSE\n"), "{outcome}");
-    for text in [&state, &outcome] {
-        assert!(text.contains("n0 holds k=v1"), "{text}");
-        assert!(text.contains("acknowledged: v1"), "{text}");
-    }
-    assert!(page.hint.starts_with("Not judged here: linearizable; use --property linearizable."));
-    assert!(page.get("/").contains("<html"), "the page itself");
-    assert!(page.get("/.states/0").contains("<svg"), "a diagram of each step");
+    assert!(state.contains("n0 holds k=v1") && state.contains("acknowledged: v1"), "{state}");
+    assert_eq!(page.verdict("no-lost-write"), ("✓ Holds".into(), None));
+    page.counterexample("monotonic-reads");
+    page.counterexample("linearizable");
+    assert_eq!(page.json("/.status")["properties"].as_array().map(Vec::len), Some(3));
     page.interrupt();
 }
 
@@ -144,23 +159,19 @@ fn the_page_opens_at_the_bad_step() {
 #[test]
 fn the_icons_are_true_at_every_state() {
     let page = Page::open(&file("stale-icons.toml", STALE), "");
-    let (mut waiting, mut seen, mut warnings) = (vec!["/0".to_string()], 0, 0);
+    let (mut waiting, mut seen, mut warnings) = (vec![String::new()], 0, 0);
     while let Some(path) = waiting.pop() {
-        let steps: Value =
-            serde_json::from_str(&page.get(&format!("/.states{path}"))).expect("JSON");
-        for step in steps.as_array().expect("a list") {
-            let (state, place) = (step["state"].as_str().expect("text"), &step["actionIndex"]);
-            for property in step["properties"].as_array().expect("a list") {
-                let name = property[1].as_str().expect("a name");
-                let is_false = state.contains(&format!("{name}: FALSE"));
-                let marked = is_false.then(|| format!("{}/{place}", &path[1..]));
-                assert_eq!(property[2].as_str(), marked.as_deref(), "{name} after {path}/{place}");
-                warnings += u32::from(is_false);
-            }
-            seen += 1;
-            if path.split('/').count() < 8 {
-                waiting.push(format!("{path}/{place}"));
-            }
+        for view in page.json(&format!("/.states{path}")).as_array().expect("a list") {
+            let here = format!("{path}/{}", view["actionIndex"]);
+            let properties = view["properties"].as_array().expect("a list").iter();
+            let warned = properties.filter(|property| property[3]["icon"] == "⚠");
+            let warned: Vec<&str> = warned.map(|property| text(&property[1])).collect();
+            let lines = text(&view["state"]).lines();
+            let wrong: Vec<&str> = lines.filter_map(|line| line.strip_suffix(": FALSE")).collect();
+            assert_eq!(warned, wrong, "at {here}");
+            assert_eq!(text(&view["svg"]).contains(" is false."), !wrong.is_empty(), "at {here}");
+            (seen, warnings) = (seen + 1, warnings + warned.len());
+            waiting.extend(Some(here).filter(|here| here.split('/').count() < 8));
         }
     }
     assert!(seen >= 30 && warnings > 0, "{seen} states, {warnings} warnings");
@@ -168,44 +179,120 @@ fn the_icons_are_true_at_every_state() {
 }
 
 #[test]
-fn linearizable_is_asked_by_name() {
-    let page = Page::open(&file("stale-linear.toml", STALE), "--property linearizable");
-    assert!(page.sentence.starts_with("linearizable is refuted"), "{}", page.sentence);
-    assert!(!page.hint.contains("Not judged"), "{}", page.hint);
-    let [_, state, _] = page.last_step();
-    assert!(state.starts_with("linearizable: FALSE\n"), "{state}");
-    page.interrupt();
-}
-
-#[test]
 fn the_actors_can_be_explored() {
     let page = Page::open(&file("stale-actors.toml", STALE), "--encoding actor");
     assert!(page.sentence.starts_with("monotonic-reads is refuted"), "{}", page.sentence);
-    let [action, ..] = page.last_step();
-    assert!(action.contains("c1.2"), "{action}");
+    assert_eq!(page.view(&page.path)["action"], "c1 asks n1: get k");
+    assert!(text(&page.json("/.status")["model"]).ends_with("ActorCluster"));
+    page.counterexample("linearizable");
     page.interrupt();
+}
+
+/// After its first put has timed out, c0 continues in the session that the protocol calls c16.
+#[test]
+fn a_request_has_the_name_of_its_client() {
+    let deletes = STALE.replace("w = 1", "w = 2").replace("put k@0", "put k@0\", \"delete k@0");
+    let deletes = deletes.replace("[expect]", "[faults]\ntimeouts = 1\n[expect]");
+    for encoding in ["cluster", "actor"] {
+        let arguments = format!("--encoding {encoding} --property no-lost-write");
+        let page = Page::open(&file("sessions.toml", &deletes), &arguments);
+        let mut path = page.path.clone();
+        for action in ["c0 asks n0: put", "FAULT n0 early request-timeout", "c0 asks n0: delete"] {
+            let views = page.json(&format!("/.states{path}"));
+            let mut views = views.as_array().expect("a list").iter();
+            let index = views.position(|view| text(&view["action"]).starts_with(action));
+            path += &format!("/{}", index.expect(action));
+        }
+        let next = page.get(&format!("/.states{path}"));
+        assert!(
+            next.contains("request-timeout c0.2") && next.contains("deleted-by-c0.2"),
+            "{next}"
+        );
+        for unreadable in ["c16.", "Id(", "RequestId"] {
+            assert!(!next.contains(unreadable), "{unreadable} in {next}");
+        }
+    }
 }
 
 #[test]
 fn a_scenario_that_holds_opens_at_the_start() {
     let page = Page::open(&file("holds.toml", STALE), "--property no-lost-write");
-    assert!(page.sentence.starts_with("Every property judged here holds"), "{}", page.sentence);
-    assert_eq!(page.path, "");
+    assert!(page.sentence.starts_with("Every property holds"), "{}", page.sentence);
+    assert_eq!(page.path, "/0");
     page.interrupt();
 }
 
 /// The page must open even if the exploration cannot finish.
 #[test]
-fn an_incomplete_exploration_opens_at_the_start() {
+fn an_incomplete_exploration_is_inconclusive() {
     let large = STALE.replace("[expect]", "[faults]\ncrashes = 8\ndrops = 8\n[expect]");
     let large = large.replace("nodes = 2", "nodes = 7").replace("n = 2", "n = 5");
     let large = large.replace("\"put k@0\"", "\"put k\", \"get k\", \"put k\", \"get k\"");
     let large = file("large.toml", &large);
     let page = Page::open(&large, "--property no-lost-write --timeout 1s");
-    assert!(page.sentence.starts_with("Nothing is refuted within"), "{}", page.sentence);
+    assert!(page.sentence.starts_with("Nothing is refuted in"), "{}", page.sentence);
     assert!(page.sentence.contains("the limit of time came first"), "{}", page.sentence);
-    assert_eq!(page.path, "");
+    assert_eq!(page.verdict("no-lost-write"), ("? Inconclusive".into(), None));
+    assert_eq!(page.path, "/0");
     page.interrupt();
+}
+
+#[test]
+fn a_mechanism_links_to_its_example_or_is_never_reached() {
+    let reaches =
+        STALE.replace("[cluster]", "reaches = [\"siblings\", \"fresh-epoch\"]\n[cluster]");
+    let page = Page::open(&file("reaches.toml", &reaches), "");
+    assert_eq!(page.verdict("siblings"), ("⚠ Never reached".into(), None));
+    let (verdict, view) = page.verdict("fresh-epoch");
+    assert_eq!(verdict, "✓ Reached after 1 action");
+    assert!(text(&view.expect("a link")["svg"]).contains("reached: fresh-epoch"));
+}
+
+/// The first placement of the key has two copies in each zone. Only another one has three in zone a.
+#[test]
+fn a_counterexample_may_need_another_placement_of_the_key() {
+    let zoned = r#"
+format = 1
+title = "Four copies in two zones"
+cluster = { nodes = 5, n = 4, r = 2, w = 3, quorum = "strict", read-repair = "off", anti-entropy = "off", zones = ["a", "b", "a", "b", "a"] }
+client = [{ steps = ["put k@0"] }]
+expect = { durable-f = "refuted" }
+"#;
+    let page = Page::open(&file("zoned.toml", zoned), "--timeout 1h");
+    assert!(page.counterexample("durable-f").contains("put k~"), "the key of another placement");
+}
+
+#[test]
+fn a_property_that_the_engine_cannot_decide_does_not_hold() {
+    let page = Page::open(Path::new("reap-livelock"), "--engine stateright-bfs");
+    assert!(page.sentence.contains("2 of 2 properties are undecided"), "{}", page.sentence);
+    assert_eq!(page.verdict("converges"), ("? Not checked".into(), None));
+}
+
+#[test]
+fn a_cluster_can_be_given_by_flags() {
+    let page = Page::open(Path::new(""), "--n 2 --r 1 --w 2 --timeout 1h");
+    page.counterexample("available-writes");
+    assert_eq!(page.verdict("available-reads").0, "✓ Holds");
+}
+
+#[test]
+fn a_bug_of_the_museum_opens_at_its_counterexample() {
+    let page = Page::open(Path::new("a1"), "--timeout 1h");
+    page.counterexample("no-lost-write");
+}
+
+#[test]
+fn a_saved_run_opens_at_its_end_and_decides_its_property() {
+    let saved = file("saved-run.json", "");
+    let mut trace = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    let traced = trace.args(["trace", "reap-livelock", "--save"]).arg(&saved).output();
+    assert!(traced.expect("dynamo runs").status.success());
+    let page = Page::open(&saved, "--timeout 0s");
+    assert!(page.sentence.starts_with("The saved run refutes converges"), "{}", page.sentence);
+    assert_eq!(page.verdict("can-converge").0, "? Inconclusive");
+    assert_eq!(page.verdict("the saved run").1, Some(page.view(&page.path)));
+    assert!(page.counterexample("converges").contains("class=\"cycle\""));
 }
 
 /// A page of another site can make a browser ask, under a name of its own (DNS rebinding) or from its own origin.
@@ -233,12 +320,13 @@ fn a_taken_port_is_reported_in_one_sentence() {
 
 #[test]
 fn bad_input_is_refused_in_one_sentence() {
-    let stale = file("stale-bad.toml", STALE);
-    let message = refusal(&stale, "--encoding actor --property regular --port 0");
-    assert!(message.contains("use --encoding cluster"), "{message}");
-    let unpinned = file("unpinned.toml", &STALE.replace("get k@1", "get k"));
-    let message = refusal(&unpinned, "--encoding actor --port 0");
-    assert!(message.contains("pin it, as in `get k@0`"), "{message}");
-    let message = refusal(&PathBuf::from("missing.toml"), "--port 0");
-    assert!(message.contains("there is no file missing.toml"), "{message}");
+    for (file, sentence) in [
+        ("missing.toml", "there is no file missing.toml"),
+        ("missing.json", "missing.json"),
+        ("E12", "E12 is a bug of a single rule"),
+        ("", "nothing to explore"),
+    ] {
+        let message = refusal(Path::new(file), "--port 0");
+        assert!(message.contains(sentence), "{message}");
+    }
 }

@@ -47,8 +47,14 @@ pub(crate) const DESKTOP: Look = Look { width: 1280, height: 860, is_dark: false
 pub(crate) const PHONE: Look = Look { width: 390, height: 844, is_dark: true };
 
 impl Page {
-    /// Opens an address.
+    /// Opens an address of `dynamo web`.
     pub(crate) fn open(address: &str, look: Look) -> Page {
+        let mut page = Page::blank(look);
+        page.go_to(address);
+        page
+    }
+
+    pub(crate) fn blank(look: Look) -> Page {
         let profile = tempfile::tempdir().unwrap();
         let binary = installed().expect("the test runs only if it is there");
         // The browser reads commands from file 3 and answers on file 4.
@@ -79,8 +85,12 @@ impl Page {
         let session = page.command("Target.attachToTarget", attach);
         page.session = session["sessionId"].as_str().map(String::from);
         page.look(look);
-        page.go_to(address);
         page
+    }
+
+    /// Begins to load any address.
+    pub(crate) fn navigate(&mut self, address: &str) {
+        self.command("Page.navigate", json!({ "url": address }));
     }
 
     /// Changes the size and the colours.
@@ -107,7 +117,7 @@ impl Page {
         if self.value("location.href.split('#')[0]") == page {
             self.value(&format!("location.hash = {question:?}"));
         } else {
-            self.command("Page.navigate", json!({ "url": address }));
+            self.navigate(address);
         }
         self.wait("document.readyState === 'complete' && typeof engine === 'object'");
         self.wait("location.hash.slice(1) === (shown ?? '')");
@@ -115,7 +125,7 @@ impl Page {
 
     /// Leaves the page, so that the next address loads it anew.
     pub(crate) fn leave(&mut self) {
-        self.command("Page.navigate", json!({ "url": "about:blank" }));
+        self.navigate("about:blank");
         self.wait("typeof engine === 'undefined'");
     }
 

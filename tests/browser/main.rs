@@ -1,7 +1,8 @@
-//! Tests of the page of `dynamo web` in a real browser, with both engines. Where there is no Chromium, or no target
-//! `wasm32-unknown-unknown` for the page without a server, they count as ignored.
+//! Tests of the page of `dynamo web` in a real browser, with both engines, and of the Explorer. Where there is no
+//! Chromium, or no target `wasm32-unknown-unknown` for the page without a server, they count as ignored.
 
 mod chromium;
+mod explorer;
 mod offline;
 mod served;
 mod tour;
@@ -35,6 +36,8 @@ fn main() {
     let trials = vec![
         trial("the_page_without_a_server", offline::everything, can_be_offline),
         trial("a_reader_breaks_a_promise_and_a_cluster_of_real_nodes", served::tour, has_browser),
+        trial("the_explorer_shows_the_verdicts_of_the_cluster", explorer::cluster, has_browser),
+        trial("the_explorer_shows_the_verdicts_of_the_actors", explorer::actors, has_browser),
         trial("other_sites_cannot_ask", served::other_sites, true),
         trial(
             "sixty_nodes_and_ten_thousand_requests_do_not_stop_the_page",

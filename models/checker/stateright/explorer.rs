@@ -1,16 +1,35 @@
 //! Runs Stateright's Explorer, which shows states and steps in a web browser.
+//!
+//! [`Explorer`] opens it with the verdicts of a check. [`serve`] opens it for a bare model, which Stateright then
+//! searches on demand.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `verdicts.rs` | [`Explorer`]: the list of verdicts, and the run behind each link |
+//! | `starts.rs` | the model that Stateright serves, with one initial state for each run; what is true in each state |
+//! | `front.rs` | relays the browser's requests to Stateright's server, and corrects the answers |
+//! | `ports.rs` | keeps the ports of both servers from other processes |
+//! | `page.js` | adapts Stateright's page, so that it shows these answers |
+
+mod front;
+mod ports;
+mod starts;
+mod verdicts;
+
+pub use ports::{free_address, listen};
+pub use verdicts::Explorer;
 
 use super::encoding::Encoded;
-use super::front::relay;
+use super::{ActorCluster, EXPLORE_EVERYTHING};
 use crate::explore::{Exploration, Limits, Marks, Progress, Space, Stopped, explore};
 use crate::scenario::Property;
-use crate::world::ClusterModel;
+use crate::world::{Action, ClusterModel};
 use ::stateright::Model;
+use front::Corrections;
+use serde_json::Value;
 use std::fmt::Debug;
 use std::hash::Hash;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use tiny_http::Server;
+use std::net::SocketAddr;
 
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -21,13 +40,9 @@ pub enum ExplorerError {
     Address { address: SocketAddr, error: std::io::Error },
     #[error("the Explorer has stopped unexpectedly: {0}")]
     Stopped(String),
-}
-
-/// Finds a free address to serve at: `address` itself, or a free port of it if its port is 0.
-pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
-    TcpListener::bind(address)
-        .and_then(|listener| listener.local_addr())
-        .map_err(|error| ExplorerError::Address { address, error })
+    /// A run has an action that the encoding does not offer.
+    #[error("this encoding cannot show the run: `{0}` is not among its actions there")]
+    Action(String),
 }
 
 /// A model that both the Explorer and our own engine can explore. Both encodings are.
@@ -73,6 +88,13 @@ impl Explorable for Encoded {
         explore(self, asked, limits, report)
     }
 }
+
+impl Explorable for ActorCluster {}
+
+/// An encoding that [`Explorer`] can show: it has the actions of the cluster model.
+pub trait Encodes: Explorable + Model<Action = Action> {}
+
+impl<M: Explorable + Model<Action = Action>> Encodes for M {}
 
 /// The page at which to open the Explorer.
 #[derive(Clone, Debug)]
@@ -132,48 +154,72 @@ pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
 /// Serves the Explorer at `address` and returns only if it fails. The Explorer checks nothing until its user
 /// asks it to run to completion.
 pub fn serve<M: Explorable>(model: M, address: SocketAddr) -> ExplorerError {
-    let front = Server::http(address)
-        .map_err(|error| ExplorerError::Address { address, error: std::io::Error::other(error) });
-    let explorer = free_address(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
-    let (front, explorer) = match (front, explorer) {
-        (Ok(front), Ok(explorer)) => (front, explorer),
-        (Err(error), _) | (_, Err(error)) => return error,
-    };
-    let ended = std::thread::scope(|scope| {
-        let ended = scope.spawn(|| {
-            let checker = model.clone().checker();
-            let served = catch_unwind(AssertUnwindSafe(|| drop(checker.serve(explorer))));
-            front.unblock();
-            served
-        });
-        relay(&front, &model, explorer);
-        ended.join().and_then(|served| served)
-    });
-    let reason = match ended {
-        Ok(()) => "the server has ended".to_string(),
-        Err(panic) => match (panic.downcast_ref::<&str>(), panic.downcast_ref::<String>()) {
-            (Some(text), _) => text.to_string(),
-            (_, Some(text)) => text.clone(),
-            _ => "its cause is on standard error".to_string(),
-        },
-    };
-    ExplorerError::Stopped(reason)
+    match listen(address) {
+        Ok(listener) => front::serve(model.clone(), listener, &OnDemand(model)),
+        Err(error) => error,
+    }
+}
+
+/// The corrections for a bare model.
+struct OnDemand<M>(M);
+
+impl<M: Explorable> Corrections for OnDemand<M> {
+    fn status(&self, status: &mut Value) {
+        hide_the_dummy(status);
+    }
+
+    /// Stateright 0.31 marks the states before, at and after the counterexample that its search has found, and every
+    /// other state as safe. Here a state has a warning exactly if the property is false in it.
+    fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
+        hide_the_dummy(view);
+        let violated = self.0.violated(&follow(&self.0, &path[1..])?.1);
+        for property in view["properties"].as_array_mut()? {
+            let name = property[1].as_str()?.parse::<Property>();
+            let is_false = name.is_ok_and(|property| violated.has(property));
+            property[2] = is_false.then(|| joined(path)).into();
+        }
+        Some(())
+    }
+}
+
+fn hide_the_dummy(answer: &mut Value) {
+    if let Some(properties) = answer["properties"].as_array_mut() {
+        properties.retain(|property| property[1] != EXPLORE_EVERYTHING);
+    }
 }
 
 /// The path of the page that shows the state after `actions`, such as `/#/steps/0/3/1`. The first number is the
 /// initial state. Each further number is the index of an action among the possible ones.
 pub fn explorer_path<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> String {
-    let mut path = String::from("/#/steps");
-    if actions.is_empty() {
-        return path;
+    match actions {
+        [] => "/#/steps".into(),
+        _ => format!("/#/steps/{}", joined(&[vec![0], indexes(model, actions)].concat())),
     }
+}
+
+/// The index of each action among the possible ones. The list ends before an action that is not possible.
+fn indexes<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> Vec<usize> {
     let mut state = model.initial();
-    path.push_str("/0");
-    for action in actions {
-        let possible = Space::actions(model, &state);
-        let Some(place) = possible.iter().position(|candidate| candidate == action) else { break };
-        path.push_str(&format!("/{place}"));
+    let index = |action| {
+        let index = Space::actions(model, &state).iter().position(|it| it == action)?;
         state = model.step(&state, action, &mut Marks::default());
+        Some(index)
+    };
+    actions.iter().map_while(index).collect()
+}
+
+/// The reverse of [`indexes`]: the actions, and the state after them.
+fn follow<M: Space>(model: &M, indexes: &[usize]) -> Option<(Vec<M::Action>, M::State)> {
+    let (mut actions, mut state) = (Vec::new(), model.initial());
+    for &index in indexes {
+        let action = model.actions(&state).into_iter().nth(index)?;
+        state = model.step(&state, &action, &mut Marks::default());
+        actions.push(action);
     }
-    path
+    Some((actions, state))
+}
+
+/// A path as Stateright writes it: `0/3/1`.
+fn joined(path: &[usize]) -> String {
+    Vec::from_iter(path.iter().map(usize::to_string)).join("/")
 }

@@ -15,7 +15,6 @@ mod actors;
 mod checker;
 mod encoding;
 mod explorer;
-mod front;
 mod history;
 pub mod json;
 mod model;
@@ -31,8 +30,8 @@ pub use encoding::{
     ActorEncoding, Encoded, EncodedAction, EncodedState, EncodingError, observed, seen,
 };
 pub use explorer::{
-    Browsable, Explorable, ExplorerError, Opening, browse_actors, browse_cluster, explorer_path,
-    free_address, serve,
+    Browsable, Encodes, Explorable, Explorer, ExplorerError, Opening, browse_actors,
+    browse_cluster, explorer_path, free_address, listen, serve,
 };
 pub use model::EXPLORE_EVERYTHING;
 pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};

@@ -12,7 +12,7 @@ mod summary;
 mod table;
 mod verdicts;
 
-pub(super) use engine::Encoding;
+pub(super) use engine::{Encoding, Search};
 pub(super) use json::merged;
 
 use super::colour::say_findings;
@@ -26,7 +26,6 @@ use dynamo_models::check::{How, Judgement, Outcome, Report};
 use dynamo_models::explore::{Crew, Limits, ProcessMemory, Progress, Stopped};
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
 use dynamo_sim::Shard;
-use engine::Search;
 use generated::Tried;
 use indicatif::HumanBytes;
 use large::Large;

@@ -1,21 +1,22 @@
-//! `dynamo explore`: shows a scenario's states and steps in a web browser, and opens at a violation.
+//! `dynamo explore`: checks a scenario, and opens Stateright's Explorer with the verdicts.
 
 use super::check::progress::Meters;
-use super::check::question::duration;
-use super::{heed_interruptions, interruptible, is_interrupted, say, scenarios};
+use super::check::question::{self, Question, duration};
+use super::check::{Encoding, Search};
+use super::{heed_interruptions, interruptible, is_interrupted, museum, say, scenarios, trace};
 use anyhow::{Context, bail};
-use dynamo_models::explore::{Limits, Progress, Stopped};
-use dynamo_models::numbers::grouped;
-use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::stateright::{
-    ActorEncoding, Browsable, Opening, browse_actors, browse_cluster, free_address,
-};
+use dynamo_models::check::Report;
+use dynamo_models::explore::Limits;
+use dynamo_models::museum::CATALOGUE;
+use dynamo_models::scenario::{Mechanism, Scenario};
+use dynamo_models::stateright::{ActorCluster, Encodes, Explorer, ExplorerError, listen};
+use dynamo_models::trace::{Found, Trace, example, replay_on_core};
 use dynamo_models::world::ClusterModel;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::PathBuf;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::thread::{sleep, spawn};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const SOFTWARE_FAILURE: u8 = 101;
 
@@ -24,30 +25,29 @@ const PAUSE: Duration = Duration::from_millis(10);
 
 /// Walk through the states of a scenario in a web browser.
 ///
-/// This is the Explorer of Stateright. `dynamo web` plays the same runs, and explains them. The command first
-/// searches for a run that breaks a promise, and opens the page at its end. Only this machine can reach the page.
-#[derive(Debug, clap::Args)]
+/// This is the Explorer of Stateright. The command first checks the scenario like `dynamo check`. The page lists every
+/// verdict with a link to its run, and opens at the shortest counterexample. Only this machine can reach the page.
+#[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 ended by Ctrl-C, 64 bad usage or input, 101 the server has stopped by itself.
 
 Examples:
-  dynamo explore lecture-322-concurrent
-  dynamo explore hint-handoff-off --property converges --port 0")]
+  dynamo explore lecture-322-concurrent --encoding actor
+  dynamo explore hint-handoff-off --property converges --port 0
+  dynamo explore --n 3 --r 1 --w 1")]
 pub(crate) struct ExploreArgs {
-    /// A scenario of the default suite by its name, or a scenario file
-    #[arg(value_name = "SCENARIO")]
-    scenario: PathBuf,
+    /// A scenario of the default suite by its name, a scenario file, a trace file (.json), or a bug of the museum
+    #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
+    scenario: Option<PathBuf>,
 
-    /// Open where this promise is broken [default: the one with the shortest run, linearizable excepted]
-    #[arg(long, value_name = "PROMISE")]
-    property: Option<Property>,
+    #[command(flatten)]
+    question: Question,
 
-    /// The model: `cluster` is that of `dynamo check`, `actor` runs the same nodes as plain Stateright
-    /// actors
-    #[arg(long, value_enum, default_value_t = Encoding::Cluster)]
-    encoding: Encoding,
+    #[command(flatten)]
+    search: Search,
 
-    /// End the search after this time and open the page at the initial state
+    /// End the check after this time; undecided properties are inconclusive. The search for examples of the
+    /// scenario's mechanisms gets the same time again
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20s")]
     timeout: Duration,
 
@@ -56,101 +56,98 @@ pub(crate) struct ExploreArgs {
     port: u16,
 }
 
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
-enum Encoding {
-    Cluster,
-    Actor,
+/// The results of all searches that come before the page.
+struct Results {
+    report: Report,
+    examples: Vec<(Mechanism, Found)>,
+    saved: Option<Trace>,
 }
 
 pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
-    let mut scenario = scenarios::load(&scenarios::file(&args.scenario)?)?;
-    if let Some(property) = args.property {
-        scenario.expect = vec![(property, None)];
+    let (scenario, saved) = args.input()?;
+    if args.question.print {
+        say(scenario.to_toml())?;
+        return Ok(ExitCode::SUCCESS);
     }
-    let address = free_address(SocketAddr::from((Ipv4Addr::LOCALHOST, args.port)))?;
-    // The search may take long: hold the port, so that no other process gets it.
-    let held = TcpListener::bind(address).with_context(|| format!("{address} is taken"))?;
+    // A taken port is reported before the search, which may take long.
+    let listener = listen(SocketAddr::from((Ipv4Addr::LOCALHOST, args.port)))?;
     heed_interruptions()?;
-    let (model, asked, hint): (Box<dyn Browsable>, Vec<Property>, String) = match args.encoding {
-        Encoding::Cluster => {
-            let mut model = ClusterModel::new(&scenario).context("the scenario has no cluster")?;
-            if args.property == Some(Property::Linearizable) {
-                model = model.with_history();
-            }
-            let asked: Vec<Property> = model.asked().collect();
-            let hint = left_out(&scenario, &asked, "--property linearizable");
-            (browse_cluster(model), asked, hint)
-        }
-        Encoding::Actor => {
-            let encoding = ActorEncoding::new(&scenario)?;
-            let asked = encoding.asked();
-            if let Some(property) = args.property.filter(|_| asked.is_empty()) {
-                bail!(
-                    "{property} cannot be told from the nodes' states and the clients' answers alone; \
-                     use --encoding cluster"
-                );
-            }
-            let hint = left_out(&scenario, &asked, "--encoding cluster");
-            (browse_actors(encoding.model()), asked, hint)
-        }
-    };
-    let Some((sentence, path)) = opening(&*model, &asked, args.timeout) else {
+    let results = args.results(&scenario, saved)?;
+    if is_interrupted() {
         eprintln!("interrupted while the scenario was being checked");
         return Ok(ExitCode::SUCCESS);
-    };
-    drop(held);
-    serve(model, address, &format!("{sentence}\nhttp://{address}{path}\n{hint}Ctrl-C ends.\n"))
-}
-
-/// The properties of the scenario that this page does not judge, and the option that does.
-fn left_out(scenario: &Scenario, asked: &[Property], instead: &str) -> String {
-    let all = scenario.expect.iter().map(|(property, _)| property);
-    let names: Vec<&str> =
-        all.filter(|property| !asked.contains(property)).map(|property| property.name()).collect();
-    match names.is_empty() {
-        true => String::new(),
-        false => format!("Not judged here: {}; use {instead}.\n", names.join(", ")),
+    }
+    match args.search.encoding {
+        Encoding::Cluster => serve(results.explorer(|cluster| cluster)?, listener),
+        Encoding::Actor => serve(results.explorer(ActorCluster::new)?, listener),
     }
 }
 
-/// The place at which the page opens, as a sentence and a path. `None` after Ctrl-C.
-fn opening(
-    model: &dyn Browsable,
-    asked: &[Property],
-    timeout: Duration,
-) -> Option<(String, String)> {
-    let meters = Meters::new(1);
-    let meter = meters.start("looking for a broken promise");
-    let limits = Limits { time: Some(timeout), ..interruptible() };
-    let found = model.search(asked, limits, &mut |progress| meter.show(progress));
-    let Opening { progress: Progress { unique, depth, .. }, stopped, refuted, path } = found;
-    let sentence = match (stopped, refuted) {
-        (Some(Stopped::Interrupted), _) => return None,
-        (_, Some((property, steps))) => {
-            format!("{property} is refuted, in no fewer than {steps} actions:")
+impl ExploreArgs {
+    /// The scenario, and the run if the command line names a trace file.
+    fn input(&self) -> anyhow::Result<(Scenario, Option<Trace>)> {
+        let Some(name) = &self.scenario else {
+            let missing = "nothing to explore: name a scenario, or describe a cluster, as in --n 3";
+            return Ok((self.question.scenario()?.context(missing)?, None));
+        };
+        let (mut scenario, saved) = if name.extension().is_some_and(|ending| ending == "json") {
+            let saved = replay_on_core(&trace::read(name)?)?;
+            (saved.model.scenario().clone(), Some(saved))
+        } else if let Some(bug) = bug(name) {
+            (exhibit(bug)?, None)
+        } else {
+            (scenarios::load(&scenarios::file(name)?)?, None)
+        };
+        self.question.narrow(&mut scenario);
+        Ok((scenario, saved))
+    }
+
+    fn results(&self, scenario: &Scenario, saved: Option<Trace>) -> anyhow::Result<Results> {
+        let limits = |time| Limits { time: Some(time), ..interruptible() };
+        let meters = Meters::new(1);
+        let meter = meters.start("checking");
+        let how = limits(self.timeout).into();
+        let report = self.search.check(scenario, &how, &mut |it| meter.show(it), &mut |_, _| ())?;
+        let (began, mut examples) = (Instant::now(), Vec::new());
+        for &mechanism in &scenario.reaches {
+            let left = limits(self.timeout.saturating_sub(began.elapsed()));
+            let found = example(scenario, &[mechanism], left, &mut |it| meter.show(it))?;
+            examples.push((mechanism, found));
         }
-        _ if asked.is_empty() => {
-            "No property is judged here; the page starts at the initial state:".into()
-        }
-        (None | Some(Stopped::AllRefuted), _) => "Every property judged here holds within the \
-            scenario's bounds; the page starts at the initial state:"
-            .into(),
-        (Some(limit), _) => format!(
-            "Nothing is refuted within {depth} actions, {} states; {} came first (--timeout searches \
-             longer). The page starts at the initial state:",
-            grouped(unique),
-            limit.reason()
-        ),
-    };
-    Some((sentence, path))
+        Ok(Results { report, examples, saved })
+    }
 }
 
-/// Serves until Ctrl-C, and prints `welcome` as soon as the server accepts connections.
-fn serve(
-    model: Box<dyn Browsable>,
-    address: SocketAddr,
-    welcome: &str,
-) -> anyhow::Result<ExitCode> {
+/// The id of the museum's bug with this name, unless a file has the name.
+fn bug(name: &Path) -> Option<&'static str> {
+    let word = name.to_str().filter(|_| !name.exists())?;
+    CATALOGUE.iter().map(|(id, _)| *id).find(|id| id.eq_ignore_ascii_case(word))
+}
+
+/// The scenario in which the protocol has the bug.
+fn exhibit(bug: &str) -> anyhow::Result<Scenario> {
+    match museum::asked(&[bug.into()])?.worlds.into_iter().next() {
+        Some(exhibit) => Ok(exhibit.broken),
+        None => bail!("{bug} is a bug of a single rule and has no run: see `dynamo museum {bug}`"),
+    }
+}
+
+impl Results {
+    fn explorer<M: Encodes>(
+        &self,
+        encode: fn(ClusterModel) -> M,
+    ) -> Result<Explorer<M>, ExplorerError> {
+        let mut explorer = Explorer::new(&self.report, encode)?;
+        self.saved.iter().try_for_each(|saved| explorer.open_at(saved))?;
+        for (mechanism, found) in &self.examples {
+            explorer.add_example(*mechanism, found)?;
+        }
+        Ok(explorer)
+    }
+}
+
+/// Prints the link, and serves until Ctrl-C. The listener queues the requests that come before the server runs.
+fn serve<M: Encodes>(explorer: Explorer<M>, listener: TcpListener) -> anyhow::Result<ExitCode> {
     let print = std::panic::take_hook();
     // A panic in one of the checker's threads ends the command, too.
     std::panic::set_hook(Box::new(move |info| {
@@ -161,15 +158,12 @@ fn serve(
     // Stateright serves the files in `./ui` if there are any. Nobody has asked for those of the present folder.
     let empty = tempfile::tempdir().context("cannot make a folder")?;
     std::env::set_current_dir(empty.path())?;
-    let server = spawn(move || eprintln!("error: {}", model.serve(address)));
-    let mut is_open = false;
+    let (summary, address, path) = (explorer.summary(), listener.local_addr()?, explorer.path());
+    say(format_args!("{summary}:\nhttp://{address}{path}\nCtrl-C ends.\n"))?;
+    let server = spawn(move || eprintln!("error: {}", explorer.serve(listener)));
     while !is_interrupted() {
         if server.is_finished() {
             return Ok(SOFTWARE_FAILURE.into());
-        }
-        if !is_open && TcpStream::connect(address).is_ok() {
-            say(welcome)?;
-            is_open = true;
         }
         sleep(PAUSE);
     }

@@ -228,7 +228,7 @@ fn listed(mechanisms: &[Mechanism]) -> String {
     }
 }
 
-fn read(path: &Path) -> anyhow::Result<TraceFile> {
+pub(super) fn read(path: &Path) -> anyhow::Result<TraceFile> {
     let file = TraceFile::from_json(&super::read(path)?);
     file.with_context(|| format!("{} is no trace; write one with --save", path.display()))
 }

@@ -107,7 +107,7 @@ impl Search {
         (self.encoding == Encoding::Actor).then_some(text)
     }
 
-    pub(super) fn check(
+    pub(in crate::cli::lab) fn check(
         self,
         scenario: &Scenario,
         how: &How,

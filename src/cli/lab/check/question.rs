@@ -15,7 +15,7 @@ use dynamo_protocol::settings::{Quorum, SETTINGS, Settings};
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub(super) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
+pub(in crate::cli::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
     let others = ["config", "nodes", "faults"];
     SETTINGS.iter().map(|setting| setting.key).chain(others)
 }

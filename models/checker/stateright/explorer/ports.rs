@@ -1,0 +1,40 @@
+//! The two ports of the Explorer: the one that the browser asks, and the one of Stateright's server behind it.
+//!
+//! A port must stay bound from the moment at which it is chosen. If it is released and bound again, the system may
+//! give it to another process in between. The browser then gets the answers of that process.
+
+use super::ExplorerError;
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+
+/// Listens at `address`, or at a free port of it if its port is 0.
+pub fn listen(address: SocketAddr) -> Result<TcpListener, ExplorerError> {
+    TcpListener::bind(address).map_err(|error| ExplorerError::Address { address, error })
+}
+
+/// Finds a free address to serve at: `address` itself, or a free port of it if its port is 0. Another process may
+/// take the port before the caller does; [`listen`] keeps it.
+pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
+    listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })
+}
+
+/// A port for Stateright's server, which takes no listener and does not report the port that it has bound.
+///
+/// An open connection keeps the port in use, so the system does not hand it out as a free one. A listener that asks
+/// for the port by its number still gets it (`SO_REUSEADDR`).
+pub(super) struct Reserved {
+    pub(super) address: SocketAddr,
+    _connection: [TcpStream; 2],
+}
+
+impl Reserved {
+    pub(super) fn on_loopback() -> Result<Reserved, ExplorerError> {
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        Reserved::of(&listen(address)?).map_err(|error| ExplorerError::Address { address, error })
+    }
+
+    fn of(listener: &TcpListener) -> io::Result<Reserved> {
+        let address = listener.local_addr()?;
+        Ok(Reserved { address, _connection: [TcpStream::connect(address)?, listener.accept()?.0] })
+    }
+}

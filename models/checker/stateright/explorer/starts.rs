@@ -1,0 +1,190 @@
+//! The model that Stateright's server gets. It has one initial state for the scenario, and one for each run that the
+//! page links to.
+//!
+//! The runs of one scenario belong to different models: `linearizable` needs the history in the state, and a
+//! counterexample may need another placement of the keys. The initial state also says what the diagram marks.
+
+use super::{Encodes, follow};
+use crate::explore::{Marks, Space};
+use crate::scenario::{Mechanism, Property};
+use crate::seal::fingerprint;
+use crate::trace::{Trace, svg};
+use crate::world::{Action, ClusterModel};
+use ::stateright::{Model, Path};
+use serde_json::{Value, json};
+
+/// The reason why a run is shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The empty run, from which the reader explores.
+    Scenario,
+    Refutes(Property),
+    Reaches(Mechanism),
+    /// A property of a user, by its name.
+    RefutesOwn(&'static str),
+    /// A goal of a user, by its name.
+    ReachesOwn(&'static str),
+    /// A run from a file, with the property that it refutes.
+    Saved(Option<Property>),
+}
+
+#[derive(Clone)]
+pub(super) struct Start<M> {
+    pub(super) purpose: Purpose,
+    pub(super) model: M,
+    /// The model that `model` encodes. It draws the diagrams.
+    pub(super) cluster: ClusterModel,
+    pub(super) run: Vec<Action>,
+    /// The index of each action of the run among the possible ones.
+    pub(super) indexes: Vec<usize>,
+}
+
+#[derive(Clone)]
+pub(super) struct Starts<M>(pub(super) Vec<Start<M>>);
+
+impl Purpose {
+    /// An entry in one of Stateright's lists of properties. `page.js` reads `more`.
+    pub(super) fn entry(self, link: Option<String>, more: Value) -> Value {
+        let (expectation, name) = self.heading();
+        json!([expectation, name, link, more])
+    }
+
+    /// Stateright's word for the kind of the property, and its name.
+    fn heading(self) -> (&'static str, &'static str) {
+        match self {
+            Purpose::Refutes(Property::Converges) => ("Eventually", Property::Converges.name()),
+            Purpose::Refutes(property) => ("Always", property.name()),
+            Purpose::Reaches(mechanism) => ("Sometimes", mechanism.name()),
+            Purpose::RefutesOwn(name) => ("Always", name),
+            Purpose::ReachesOwn(name) => ("Sometimes", name),
+            Purpose::Scenario | Purpose::Saved(_) => ("", "the saved run"),
+        }
+    }
+
+    pub(super) fn meaning(self) -> &'static str {
+        match self {
+            Purpose::Refutes(property) => property.meaning(),
+            Purpose::Reaches(mechanism) => Mechanism::NAMES[mechanism as usize].1,
+            _ => "",
+        }
+    }
+
+    fn refuted(self) -> Option<Property> {
+        match self {
+            Purpose::Refutes(property) | Purpose::Saved(Some(property)) => Some(property),
+            _ => None,
+        }
+    }
+
+    /// The name of the initial state.
+    fn label(self) -> String {
+        let (_, name) = self.heading();
+        match self {
+            Purpose::Scenario => "start".into(),
+            Purpose::Refutes(_) | Purpose::RefutesOwn(_) => {
+                format!("start of the counterexample of {name}")
+            }
+            Purpose::Reaches(_) | Purpose::ReachesOwn(_) => {
+                format!("start of the example of {name}")
+            }
+            Purpose::Saved(_) => "start of the saved run".into(),
+        }
+    }
+}
+
+impl<M: Encodes> Start<M> {
+    /// Writes into a view of Stateright the readable texts of a state, and what is true in it.
+    pub(super) fn correct(&self, indexes: &[usize], view: &mut Value) -> Option<()> {
+        let (actions, state) = follow(&self.model, indexes)?;
+        let action = actions.last().map_or(self.purpose.label(), Action::to_string);
+        view["action"] = self.cluster.readable(&action).into();
+        // The page takes states with the same text for the same state, and the text leaves out details.
+        let text = format!("{state:?}\nfingerprint: {:016x}", fingerprint(&state));
+        view["state"] = self.cluster.readable(text.trim_start()).into();
+        view["outcome"] = Value::Null;
+        let truths = self.truths(&actions, &state).into_iter();
+        let mut entries = Vec::from_iter(truths.map(|it| self.truth_entry(&actions, it)));
+        entries.extend(self.last_entry().filter(|_| actions == self.run));
+        view["properties"] = entries.into();
+        Some(())
+    }
+
+    /// Whether each property is true after `actions`; that of the start comes first. A property of the continuations is
+    /// known only at the end of its counterexample, and is left out elsewhere.
+    fn truths(&self, actions: &[Action], state: &<M as Model>::State) -> Vec<(Property, bool)> {
+        let (own, violated) = (self.purpose.refuted(), self.model.violated(state));
+        let others = self.cluster.asked().filter(|&property| Some(property) != own);
+        let truth = |property: Property| match property.is_about_continuations() {
+            _ if Some(property) == own && actions == self.run => Some((property, false)),
+            true => None,
+            false => Some((property, !violated.has(property))),
+        };
+        own.into_iter().chain(others).filter_map(truth).collect()
+    }
+
+    fn truth_entry(&self, actions: &[Action], (property, is_true): (Property, bool)) -> Value {
+        let more = match is_true {
+            true => json!({ "icon": "", "summary": "True here" }),
+            false => {
+                let why = Trace::new(&self.cluster, Some(property), actions).why();
+                let why = why.map_or(String::new(), |why| format!(": {why}"));
+                let finding = format!("{property} is false here{why}.");
+                json!({ "icon": "⚠", "summary": "False here", "finding": finding })
+            }
+        };
+        Purpose::Refutes(property).entry(None, more)
+    }
+
+    /// The entry at the end of the run, for what the model's state does not record.
+    fn last_entry(&self) -> Option<Value> {
+        let (icon, summary, verb) = match self.purpose {
+            Purpose::Reaches(_) | Purpose::ReachesOwn(_) => ("✓", "Reached here", "reached"),
+            Purpose::RefutesOwn(_) => ("⚠", "False here", "false"),
+            _ => return None,
+        };
+        let (name, meaning) = (self.purpose.heading().1, self.purpose.meaning());
+        let finding = format!("{name} is {verb} here. {meaning}");
+        Some(
+            self.purpose
+                .entry(None, json!({ "icon": icon, "summary": summary, "finding": finding })),
+        )
+    }
+
+    /// The diagram marks the first property that is false in the state, and the step that reaches the mechanism.
+    fn diagram(&self, actions: &[Action], state: &<M as Model>::State) -> String {
+        let refuted = self.truths(actions, state).into_iter().find(|(_, is_true)| !is_true);
+        let trace = Trace::new(&self.cluster, refuted.map(|(property, _)| property), actions);
+        svg::diagram(&match self.purpose {
+            Purpose::Reaches(mechanism) => trace.reaching(&[mechanism]),
+            _ => trace,
+        })
+    }
+}
+
+impl<M: Encodes> Model for Starts<M> {
+    /// The index of a start, and a state of its model.
+    type State = (usize, <M as Model>::State);
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<Self::State> {
+        self.0.iter().map(|start| start.model.initial()).enumerate().collect()
+    }
+
+    fn actions(&self, (start, state): &Self::State, actions: &mut Vec<Action>) {
+        actions.extend(Space::actions(&self.0[*start].model, state));
+    }
+
+    fn next_state(&self, (start, state): &Self::State, action: Action) -> Option<Self::State> {
+        Some((*start, self.0[*start].model.step(state, &action, &mut Marks::default())))
+    }
+
+    /// [`Start::correct`] writes the text of a state.
+    fn format_step(&self, _: &Self::State, _: Action) -> Option<String> {
+        None
+    }
+
+    fn as_svg(&self, path: Path<Self::State, Action>) -> Option<String> {
+        let (start, state) = path.last_state().clone();
+        Some(self.0[start].diagram(&path.into_actions(), &state))
+    }
+}

@@ -1,0 +1,237 @@
+//! Opens Stateright's Explorer with the verdicts of a check, and with a link to the run behind each of them.
+//!
+//! Stateright's own search does not run here. It cannot decide `converges` or availability, and it reports that a
+//! property holds as soon as it stops.
+
+use super::front::{self, Corrections};
+use super::starts::{Purpose, Start, Starts};
+use super::{Encodes, ExplorerError, indexes, joined};
+use crate::check::{Finding, Report, Status};
+use crate::numbers::{counted, grouped};
+use crate::scenario::Mechanism;
+use crate::trace::{Found, Trace};
+use crate::world::{Action, ClusterModel};
+use serde_json::{Value, json};
+use std::net::TcpListener;
+
+/// Stateright's Explorer for a checked scenario. It opens at the shortest counterexample, or at the initial state if
+/// nothing is refuted.
+///
+/// ```no_run
+/// use dynamo_checker::check::Check;
+/// use dynamo_checker::scenario::Scenario;
+/// use dynamo_checker::stateright::{ActorCluster, Explorer, listen};
+///
+/// # fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let report = Check::new(&Scenario::load("my.toml")?).run()?;
+/// let explorer = Explorer::new(&report, ActorCluster::new)?;
+/// println!("http://127.0.0.1:3000{}", explorer.path());
+/// Err(explorer.serve(listen("127.0.0.1:3000".parse()?)?).into())
+/// # }
+/// ```
+pub struct Explorer<M> {
+    report: Report,
+    encode: fn(ClusterModel) -> M,
+    starts: Starts<M>,
+    lines: Vec<Line>,
+    /// The start whose run the page shows first.
+    opening: usize,
+}
+
+/// A line in the page's list of properties.
+struct Line {
+    subject: Purpose,
+    verdict: String,
+    /// The start of the run that the line links to.
+    start: Option<usize>,
+}
+
+impl<M: Encodes> Explorer<M> {
+    /// Lists the verdicts of `report`. `encode` makes the model whose states the page shows: `ActorCluster::new`, or
+    /// `|cluster| cluster`.
+    ///
+    /// # Errors
+    /// If a counterexample is not a run of that model.
+    pub fn new(report: &Report, encode: fn(ClusterModel) -> M) -> Result<Self, ExplorerError> {
+        let (starts, lines) = (Starts(Vec::new()), Vec::new());
+        let mut explorer = Explorer { report: report.clone(), encode, starts, lines, opening: 0 };
+        explorer.add_start(Purpose::Scenario, report.model.clone(), &[])?;
+        for (index, Finding { name, status, trace }) in report.findings().enumerate() {
+            let subject = match (report.judgements.get(index), status) {
+                (Some(judgement), _) => Purpose::Refutes(judgement.property),
+                (None, Status::Reached | Status::Unreachable) => Purpose::ReachesOwn(name),
+                (None, _) => Purpose::RefutesOwn(name),
+            };
+            explorer.add_result(subject, status, trace.as_ref())?;
+        }
+        let is_judged = |property| report.judgements.iter().any(|it| it.property == property);
+        for &(property, _) in report.model.scenario().expect.iter().filter(|it| !is_judged(it.0)) {
+            explorer.add_line(Purpose::Refutes(property), "? Not checked".into(), None);
+        }
+        let runs = explorer.starts.0.iter().enumerate().skip(1);
+        let counterexamples = runs.filter(|it| !matches!(it.1.purpose, Purpose::ReachesOwn(_)));
+        let shortest = counterexamples.min_by_key(|(_, start)| start.run.len());
+        explorer.opening = shortest.map_or(0, |(index, _)| index);
+        Ok(explorer)
+    }
+
+    /// Lists a mechanism as a `sometimes` property. `found` is the result of the search for a run that reaches it.
+    ///
+    /// # Errors
+    /// If the run is not one of the model.
+    pub fn add_example(
+        &mut self,
+        mechanism: Mechanism,
+        found: &Found,
+    ) -> Result<(), ExplorerError> {
+        let (status, trace) = match found {
+            Found::Trace(trace) => (Status::Reached, Some(&**trace)),
+            Found::Holds => (Status::Unreachable, None),
+            Found::Inconclusive => (Status::Inconclusive, None),
+        };
+        self.add_result(Purpose::Reaches(mechanism), status, trace)
+    }
+
+    /// Lists a saved run of the same scenario, and opens the page at its end.
+    ///
+    /// # Errors
+    /// If the run is not one of the model.
+    pub fn open_at(&mut self, trace: &Trace) -> Result<(), ExplorerError> {
+        let refuted = trace.property.filter(|_| trace.refutes());
+        self.opening = self.add_trace(Purpose::Saved(refuted), trace)?;
+        let (start, length) = (Some(self.opening), self.length(self.opening));
+        // The run decides its property, even if the check did not.
+        if let Some(subject) = refuted.map(Purpose::Refutes)
+            && !self.lines.iter().any(|line| line.subject == subject && line.start.is_some())
+        {
+            self.lines.retain(|line| line.subject != subject);
+            self.add_line(subject, format!("{} after {length}", verdict(Status::Refuted)), start);
+        }
+        self.add_line(Purpose::Saved(refuted), format!("Opened, {length}"), start);
+        Ok(())
+    }
+
+    /// The path at which the page opens, such as `/#/steps/1/0/3`.
+    pub fn path(&self) -> String {
+        format!("/#/steps/{}", self.link(self.opening))
+    }
+
+    /// A sentence that says what the page shows at [`Explorer::path`].
+    pub fn summary(&self) -> String {
+        let (report, length) = (&self.report, self.length(self.opening));
+        let is_property =
+            |it: &&Line| matches!(it.subject, Purpose::Refutes(_) | Purpose::RefutesOwn(_));
+        let asked = self.lines.iter().filter(is_property).count();
+        let holding = report.findings().filter(|it| it.status == Status::Holds).count();
+        match self.starts.0[self.opening].purpose {
+            Purpose::Refutes(property) => format!("{property} is refuted after {length}"),
+            Purpose::RefutesOwn(name) => format!("{name} is refuted after {length}"),
+            Purpose::Saved(Some(property)) => {
+                format!("The saved run refutes {property} after {length}")
+            }
+            Purpose::Saved(None) => format!("The saved run has {length}"),
+            _ if holding == asked => "Every property holds within the scenario's bounds".into(),
+            _ => format!(
+                "Nothing is refuted in {} states, but {} of {asked} properties are undecided{}",
+                grouped(report.unique()),
+                asked - holding,
+                report.limited_by().map_or(String::new(), |limit| format!(", {limit} came first"))
+            ),
+        }
+    }
+
+    /// Serves the page, and returns only if that fails.
+    pub fn serve(self, listener: TcpListener) -> ExplorerError {
+        front::serve(self.starts.clone(), listener, &self)
+    }
+
+    fn add_result(
+        &mut self,
+        subject: Purpose,
+        status: Status,
+        trace: Option<&Trace>,
+    ) -> Result<(), ExplorerError> {
+        let start = trace.map(|trace| self.add_trace(subject, trace)).transpose()?;
+        let after = start.map_or(String::new(), |start| format!(" after {}", self.length(start)));
+        self.add_line(subject, format!("{}{after}", verdict(status)), start);
+        Ok(())
+    }
+
+    fn add_line(&mut self, subject: Purpose, verdict: String, start: Option<usize>) {
+        self.lines.push(Line { subject, verdict, start });
+    }
+
+    /// The initial state of a model is the one after the scenario's setup.
+    fn add_trace(&mut self, purpose: Purpose, trace: &Trace) -> Result<usize, ExplorerError> {
+        let steps = trace.steps.iter().skip(trace.model.setup().len());
+        let run = Vec::from_iter(steps.map(|step| step.action.clone()));
+        self.add_start(purpose, trace.model.clone(), &run)
+    }
+
+    /// Returns the index of the new start.
+    fn add_start(
+        &mut self,
+        purpose: Purpose,
+        cluster: ClusterModel,
+        run: &[Action],
+    ) -> Result<usize, ExplorerError> {
+        let model = (self.encode)(cluster.clone());
+        let indexes = indexes(&model, run);
+        if let Some(impossible) = run.get(indexes.len()) {
+            return Err(ExplorerError::Action(cluster.readable(&impossible.to_string())));
+        }
+        self.starts.0.push(Start { purpose, model, cluster, run: run.to_vec(), indexes });
+        Ok(self.starts.0.len() - 1)
+    }
+
+    /// The path to the end of a start's run.
+    fn link(&self, start: usize) -> String {
+        joined(&[&[start], &self.starts.0[start].indexes[..]].concat())
+    }
+
+    fn length(&self, start: usize) -> String {
+        counted(self.starts.0[start].run.len(), "action")
+    }
+}
+
+/// The signs are not emoji: many Linux systems have no font for those.
+fn verdict(status: Status) -> &'static str {
+    match status {
+        Status::Holds => "✓ Holds",
+        Status::Refuted => "⚠ Refuted",
+        Status::Reached => "✓ Reached",
+        Status::Unreachable => "⚠ Never reached",
+        Status::Inconclusive => "? Inconclusive",
+    }
+}
+
+impl<M: Encodes> Corrections for Explorer<M> {
+    fn script(&self) -> String {
+        let page = json!({ "opening": self.path(), "setup": self.report.model.setup().len() });
+        format!("const dynamo = {page};\n{}", include_str!("page.js"))
+    }
+
+    fn status(&self, status: &mut Value) {
+        let report = &self.report;
+        let line = |line: &Line| {
+            let link = line.start.map(|start| self.link(start));
+            let more = json!({ "summary": line.verdict, "meaning": line.subject.meaning() });
+            line.subject.entry(link, more)
+        };
+        *status = json!({
+            "done": true,
+            "model": std::any::type_name::<M>(),
+            "scenario": report.model.scenario().title,
+            "bounds": report.bounds(),
+            "state_count": report.generated(),
+            "unique_state_count": report.unique(),
+            "max_depth": report.depth(),
+            "limit": report.limited_by(),
+            "properties": Vec::from_iter(self.lines.iter().map(line)),
+        });
+    }
+
+    fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
+        self.starts.0.get(path[0])?.correct(&path[1..], view)
+    }
+}

@@ -1,0 +1,141 @@
+//! Stateright's Explorer as `dynamo explore` opens it: at first sight it shows what `dynamo check` says.
+
+use crate::chromium::{DESKTOP, Page};
+use serde_json::Value;
+use std::io::{BufRead, BufReader};
+use std::process::{Child, Command, Stdio};
+
+/// Scenarios with their flags, each with the property at whose counterexample the page opens.
+const SCENARIOS: [(&str, Option<&str>); 3] = [
+    ("lecture-322-concurrent", Some("monotonic-reads")),
+    ("hint-handoff-off", Some("converges")),
+    ("hint --property no-lost-write --property converges --property available-writes", None),
+];
+
+/// A function for the page: the first element that fits a selector, if the reader sees it without scrolling.
+const IN_SIGHT: &str = "window.inSight = (selector) => [...document.querySelectorAll(selector)].find((one) => { \
+    const box = one.getBoundingClientRect(), frame = one.closest('.hscroll')?.getBoundingClientRect(); \
+    return box.height > 0 && box.bottom > (frame?.top ?? 0) && box.bottom <= Math.min(innerHeight, frame?.bottom ?? innerHeight); })";
+
+/// A running `dynamo explore`.
+struct Explorer {
+    process: Child,
+    link: String,
+}
+
+impl Explorer {
+    fn start(scenario: &str, encoding: &str) -> Explorer {
+        let mut command = dynamo("explore", scenario, encoding);
+        let mut process = command.args(["--port", "0"]).stdout(Stdio::piped()).spawn().unwrap();
+        let link = BufReader::new(process.stdout.as_mut().unwrap()).lines().nth(1);
+        Explorer { link: link.expect("a link").unwrap(), process }
+    }
+
+    /// Opens `link`, and waits until the page shows the verdicts and a state.
+    fn show(&self, page: &mut Page, link: &str) {
+        let origin = self.link.split("/#").next();
+        page.navigate(link);
+        page.wait(&format!(
+            "location.origin === {:?} && document.querySelector('.hscroll svg') && window.app.status().properties.length",
+            origin.unwrap()
+        ));
+        page.value(IN_SIGHT);
+    }
+}
+
+impl Drop for Explorer {
+    /// Ends it like Ctrl-C, so that it removes its folder.
+    fn drop(&mut self) {
+        let _ = Command::new("kill").args(["-INT", &self.process.id().to_string()]).status();
+        let _ = self.process.wait();
+    }
+}
+
+fn dynamo(verb: &str, scenario: &str, encoding: &str) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    command.arg(verb).args(scenario.split(' ')).args(["--encoding", encoding, "--timeout", "1h"]);
+    command
+}
+
+pub(crate) fn cluster() {
+    let _shared = crate::MACHINE.read();
+    let mut page = Page::blank(DESKTOP);
+    compare(&mut page, "cluster", "ClusterModel");
+    expect_cycle(&mut page, "cluster");
+}
+
+pub(crate) fn actors() {
+    let _shared = crate::MACHINE.read();
+    let mut page = Page::blank(DESKTOP);
+    compare(&mut page, "actor", "ActorCluster");
+    expect_cycle(&mut page, "actor");
+}
+
+/// A livelock, opened by the address without a path. The names of the nodes stay in sight above its long diagram.
+fn expect_cycle(page: &mut Page, encoding: &str) {
+    let explorer = Explorer::start("reap-livelock", encoding);
+    explorer.show(page, explorer.link.split('#').next().unwrap());
+    expect_violation(page, "converges");
+    page.wait("inSight('svg .cycle') && inSight('svg .box')");
+}
+
+fn compare(page: &mut Page, encoding: &str, model: &str) {
+    for (scenario, refuted) in SCENARIOS {
+        let checked = dynamo("check", scenario, encoding).arg("--json").output().unwrap();
+        let checked: Value = serde_json::from_slice(&checked.stdout).unwrap();
+        let checked = checked["properties"].as_array().unwrap();
+        let explorer = Explorer::start(scenario, encoding);
+        explorer.show(page, &explorer.link);
+
+        let lines = page.text("document.querySelector('#verdicts').innerText");
+        let (examples, verdicts): (Vec<&str>, Vec<&str>) =
+            lines.lines().partition(|line| line.contains(": Sometimes "));
+        assert_eq!(verdicts, Vec::from_iter(checked.iter().map(line)), "{scenario}");
+        page.wait("inSight('#verdicts li:last-child')");
+        let all = page.text("document.body.innerText");
+        assert!(all.contains(&format!("Model: {model}")), "{all}");
+        for word in ["Searching", "explore everything", "Id(", "RequestId", "c16.", "c32."] {
+            assert!(!all.contains(word), "{scenario} shows {word}:\n{all}");
+        }
+        match refuted {
+            Some(property) => expect_violation(page, property),
+            None => assert!(!all.contains('⚠') && !examples.is_empty(), "{all}"),
+        }
+        if (refuted, encoding) == (Some("monotonic-reads"), "actor") {
+            page.picture("explorer");
+        }
+
+        for property in checked.iter().filter(|property| property["verdict"] == "refuted") {
+            let name = property["name"].as_str().unwrap();
+            page.click("#verdicts a", name);
+            expect_violation(page, name);
+        }
+        for mechanism in examples.iter().filter_map(|line| line.rsplit(' ').next()) {
+            page.click("#verdicts a", mechanism);
+            page.wait(&format!(
+                "inSight('#findings')?.innerText.includes('✓ {mechanism} is reached')"
+            ));
+        }
+    }
+}
+
+/// The line that the page must show for a verdict of `dynamo check --json`.
+fn line(property: &Value) -> String {
+    let name = property["name"].as_str().unwrap();
+    let kind = if name == "converges" { "Eventually" } else { "Always" };
+    match property["verdict"].as_str().unwrap() {
+        "holds" => format!("✓ Holds: {kind} {name}"),
+        "refuted" => format!("⚠ Refuted after {} actions: {kind} {name}", property["steps"]),
+        other => panic!("{name} is {other}"),
+    }
+}
+
+/// The sentence above the diagram, the diagram and the list of actions all mark the violation.
+fn expect_violation(page: &mut Page, property: &str) {
+    page.wait(&format!("inSight('#findings')?.innerText.startsWith('⚠ {property} is false here')"));
+    page.wait(&format!(
+        "[...document.querySelectorAll('svg text.bad')].some((one) => \
+         one.textContent.endsWith('{property} is false.') && inSight(`svg text.bad[y=\"${{one.getAttribute('y')}}\"]`))"
+    ));
+    page.wait("document.querySelector('.is-selected-state').innerText.startsWith('⚠')");
+}
