@@ -282,13 +282,26 @@ fn a_bug_of_the_museum_opens_at_its_counterexample() {
     page.counterexample("no-lost-write");
 }
 
+/// The file of the run that `dynamo trace` shows for a scenario.
+fn saved(name: &str, scenario: &str) -> PathBuf {
+    let saved = file(name, "");
+    let mut trace = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    let traced = trace.args(["trace", scenario, "--save"]).arg(&saved).output();
+    assert!(traced.expect("dynamo runs").status.success());
+    saved
+}
+
+#[test]
+fn a_saved_example_marks_its_mechanisms() {
+    let page =
+        Page::open(&saved("saved-example.json", "figure-3"), "--timeout 0s --encoding actor");
+    assert!(page.sentence.starts_with("The saved run has"), "{}", page.sentence);
+    assert!(text(&page.view(&page.path)["svg"]).contains("reached: reconciled"));
+}
+
 #[test]
 fn a_saved_run_opens_at_its_end_and_decides_its_property() {
-    let saved = file("saved-run.json", "");
-    let mut trace = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    let traced = trace.args(["trace", "reap-livelock", "--save"]).arg(&saved).output();
-    assert!(traced.expect("dynamo runs").status.success());
-    let page = Page::open(&saved, "--timeout 0s");
+    let page = Page::open(&saved("saved-run.json", "reap-livelock"), "--timeout 0s");
     assert!(page.sentence.starts_with("The saved run refutes converges"), "{}", page.sentence);
     assert_eq!(page.verdict("can-converge").0, "? Inconclusive");
     assert_eq!(page.verdict("the saved run").1, Some(page.view(&page.path)));

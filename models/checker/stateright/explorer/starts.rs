@@ -37,6 +37,8 @@ pub(super) struct Start<M> {
     pub(super) run: Vec<Action>,
     /// The index of each action of the run among the possible ones.
     pub(super) indexes: Vec<usize>,
+    /// The mechanisms that the run is an example of.
+    pub(super) mechanisms: Vec<Mechanism>,
 }
 
 #[derive(Clone)]
@@ -150,14 +152,11 @@ impl<M: Encodes> Start<M> {
         )
     }
 
-    /// The diagram marks the first property that is false in the state, and the step that reaches the mechanism.
+    /// The diagram marks the first property that is false in the state, and the steps that reach the mechanisms.
     fn diagram(&self, actions: &[Action], state: &<M as Model>::State) -> String {
         let refuted = self.truths(actions, state).into_iter().find(|(_, is_true)| !is_true);
         let trace = Trace::new(&self.cluster, refuted.map(|(property, _)| property), actions);
-        svg::diagram(&match self.purpose {
-            Purpose::Reaches(mechanism) => trace.reaching(&[mechanism]),
-            _ => trace,
-        })
+        svg::diagram(&trace.reaching(&self.mechanisms))
     }
 }
 

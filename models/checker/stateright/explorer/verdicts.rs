@@ -10,7 +10,7 @@ use crate::check::{Finding, Report, Status};
 use crate::numbers::{counted, grouped};
 use crate::scenario::Mechanism;
 use crate::trace::{Found, Trace};
-use crate::world::{Action, ClusterModel};
+use crate::world::ClusterModel;
 use serde_json::{Value, json};
 use std::net::TcpListener;
 
@@ -55,7 +55,7 @@ impl<M: Encodes> Explorer<M> {
     pub fn new(report: &Report, encode: fn(ClusterModel) -> M) -> Result<Self, ExplorerError> {
         let (starts, lines) = (Starts(Vec::new()), Vec::new());
         let mut explorer = Explorer { report: report.clone(), encode, starts, lines, opening: 0 };
-        explorer.add_start(Purpose::Scenario, report.model.clone(), &[])?;
+        explorer.add_start(Purpose::Scenario, &Trace::new(&report.model, None, &[]))?;
         for (index, Finding { name, status, trace }) in report.findings().enumerate() {
             let subject = match (report.judgements.get(index), status) {
                 (Some(judgement), _) => Purpose::Refutes(judgement.property),
@@ -98,7 +98,7 @@ impl<M: Encodes> Explorer<M> {
     /// If the run is not one of the model.
     pub fn open_at(&mut self, trace: &Trace) -> Result<(), ExplorerError> {
         let refuted = trace.property.filter(|_| trace.refutes());
-        self.opening = self.add_trace(Purpose::Saved(refuted), trace)?;
+        self.opening = self.add_start(Purpose::Saved(refuted), trace)?;
         let (start, length) = (Some(self.opening), self.length(self.opening));
         // The run decides its property, even if the check did not.
         if let Some(subject) = refuted.map(Purpose::Refutes)
@@ -151,7 +151,7 @@ impl<M: Encodes> Explorer<M> {
         status: Status,
         trace: Option<&Trace>,
     ) -> Result<(), ExplorerError> {
-        let start = trace.map(|trace| self.add_trace(subject, trace)).transpose()?;
+        let start = trace.map(|trace| self.add_start(subject, trace)).transpose()?;
         let after = start.map_or(String::new(), |start| format!(" after {}", self.length(start)));
         self.add_line(subject, format!("{}{after}", verdict(status)), start);
         Ok(())
@@ -161,26 +161,17 @@ impl<M: Encodes> Explorer<M> {
         self.lines.push(Line { subject, verdict, start });
     }
 
-    /// The initial state of a model is the one after the scenario's setup.
-    fn add_trace(&mut self, purpose: Purpose, trace: &Trace) -> Result<usize, ExplorerError> {
-        let steps = trace.steps.iter().skip(trace.model.setup().len());
+    /// Returns the index of the new start. Its initial state is the one after the scenario's setup.
+    fn add_start(&mut self, purpose: Purpose, trace: &Trace) -> Result<usize, ExplorerError> {
+        let (cluster, model) = (trace.model.clone(), (self.encode)(trace.model.clone()));
+        let steps = trace.steps.iter().skip(cluster.setup().len());
         let run = Vec::from_iter(steps.map(|step| step.action.clone()));
-        self.add_start(purpose, trace.model.clone(), &run)
-    }
-
-    /// Returns the index of the new start.
-    fn add_start(
-        &mut self,
-        purpose: Purpose,
-        cluster: ClusterModel,
-        run: &[Action],
-    ) -> Result<usize, ExplorerError> {
-        let model = (self.encode)(cluster.clone());
-        let indexes = indexes(&model, run);
+        let indexes = indexes(&model, &run);
         if let Some(impossible) = run.get(indexes.len()) {
             return Err(ExplorerError::Action(cluster.readable(&impossible.to_string())));
         }
-        self.starts.0.push(Start { purpose, model, cluster, run: run.to_vec(), indexes });
+        let mechanisms = trace.reaches().iter().map(|(mechanism, _)| *mechanism).collect();
+        self.starts.0.push(Start { purpose, model, cluster, run, indexes, mechanisms });
         Ok(self.starts.0.len() - 1)
     }
 
