@@ -4,8 +4,8 @@
 //!     cargo run --release --example actor -- explore
 //!     cargo run --release --example actor -- spawn
 
-use dynamo::Scenario;
-use dynamo::actor::{ActorCluster, NodeActor, json};
+use dynamo::actor::{ActorCluster, Explorer, NodeActor, json, listen};
+use dynamo::{Check, Encoding, Limits, Scenario, trace};
 use stateright::report::WriteReporter;
 use stateright::{Checker, Model};
 use std::error::Error;
@@ -37,8 +37,10 @@ fn main() -> Result<(), Box<dyn Error>> {
             checker.report(&mut WriteReporter::new(&mut std::io::stdout())).assert_properties();
         }
         Some("explore") => {
-            println!("Open http://127.0.0.1:3000");
-            ActorCluster::of(&scenario)?.checker().serve("127.0.0.1:3000");
+            let explorer = explorer(&scenario)?;
+            let listener = listen(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 3000).into())?;
+            println!("{}: http://127.0.0.1:3000{}", explorer.summary(), explorer.path());
+            return Err(explorer.serve(listener).into());
         }
         Some("spawn") => {
             let address = |node| SocketAddrV4::new(Ipv4Addr::LOCALHOST, 3000 + u16::from(node));
@@ -51,6 +53,17 @@ fn main() -> Result<(), Box<dyn Error>> {
         _ => return Err("name what to do: check, explore or spawn".into()),
     }
     Ok(())
+}
+
+/// Stateright's Explorer, with the verdicts of a check. `checker().serve(..)` works too, but opens without them.
+fn explorer(scenario: &Scenario) -> Result<Explorer<ActorCluster>, Box<dyn Error>> {
+    let report = Check::new(scenario).encoding(Encoding::Actor).run()?;
+    let mut explorer = Explorer::new(&report, ActorCluster::new)?;
+    for &mechanism in &scenario.reaches {
+        let run = trace::example(scenario, &[mechanism], Limits::default(), &mut |_| true)?;
+        explorer.add_example(mechanism, &run)?;
+    }
+    Ok(explorer)
 }
 
 fn spawn(scenario: &Scenario, address: impl Fn(u8) -> SocketAddrV4) -> Result<(), Box<dyn Error>> {
@@ -75,6 +88,12 @@ mod tests {
         checker.assert_properties();
         checker.assert_any_discovery("hint-released");
         assert_eq!(checker.model().properties().len(), 4);
+    }
+
+    #[test]
+    fn the_explorer_opens_with_the_verdicts() {
+        let summary = explorer(&scenario()).unwrap().summary();
+        assert_eq!(summary, "Every property holds within the scenario's bounds");
     }
 
     #[test]

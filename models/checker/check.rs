@@ -326,7 +326,10 @@ impl Report {
 
     pub fn limited_by(&self) -> Option<&'static str> {
         let limited = self.passes().find(|pass| pass.hit_limit())?;
-        limited.stopped.map(Stopped::reason)
+        limited.stopped.map(|stopped| match stopped {
+            Stopped::BrokenPremise => "a violation of only-merges",
+            _ => stopped.reason(),
+        })
     }
 }
 

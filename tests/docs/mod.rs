@@ -11,6 +11,7 @@
 //! | `<!-- in a clone -->` | the block needs the folder `models/` of the repository |
 //! | `<!-- numbers differ -->` | numbers, and with them the widths of columns, differ from run to run |
 //! | `<!-- not compared: REASON -->` | the block is not run |
+//! | `<!-- changes PATH -->` | the block is a diff, and each line that it removes is in this file once |
 //! | `<!-- quotes PATH -->` | the block is the whole text of this file |
 //!
 //! A command that ends with ` &` goes on while the rest of the page runs. Ports 7400 to 7409 of a page are others
@@ -22,6 +23,7 @@
 #[path = "../../examples/cart.rs"]
 #[allow(dead_code, reason = "an example has a `main` of its own")]
 mod cart;
+mod own;
 mod page;
 mod reader;
 
@@ -74,6 +76,27 @@ fn quoted_files_are_quoted_whole() {
             assert!(is_whole, "{name}:{}: copy {path} into this block", block.line);
         }
     }
+}
+
+#[test]
+fn diffs_apply() {
+    let mut count = 0;
+    for (name, page) in pages() {
+        for block in blocks(&page) {
+            let Some(path) = block.mark("changes ") else { continue };
+            let text = fs::read_to_string(root().join(path)).unwrap();
+            for old in block.lines.iter().filter_map(|line| line.strip_prefix('-')) {
+                assert_eq!(text.lines().filter(|line| *line == old).count(), 1, "{name}: {old}");
+                count += 1;
+            }
+        }
+    }
+    assert!(count > 0);
+}
+
+#[test]
+fn the_program_with_a_property_and_a_variant_runs() {
+    own::main().unwrap();
 }
 
 #[test]
