@@ -19,7 +19,7 @@ const SCENARIO: &str = r#"
     expect = { no-lost-write = "holds" }
 "#;
 
-/// Stands in place of `Node::handle`.
+/// Replaces `Node::handle`.
 fn release_on_send(node: &mut Node<Disk>, input: Input) -> Effects {
     let effects = node.handle(input);
     for effect in &effects.0 {

@@ -32,7 +32,7 @@ pub struct NodeActor {
     pub(super) machine: Machine,
 }
 
-/// The source of what the core must not make itself: time, fresh epochs, and the kind of a start.
+/// The source of time, of fresh epochs, and of the kind of a start. The core must not make these itself.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Machine {
     /// The wall clock of a spawned actor.
@@ -63,6 +63,8 @@ pub enum LocalEvent {
     Verify(Incarnation, ClientId),
     /// See [`Input::Mark`].
     Mark,
+    /// See [`Input::Suspect`].
+    Suspect(NodeId),
     /// An operator gives these commands.
     Commands(Vec<Command>),
 }
@@ -126,6 +128,7 @@ impl Actor for NodeActor {
             }
             LocalEvent::Verify(life, latest) => vec![Input::Verify { life, latest }],
             LocalEvent::Mark => vec![Input::Mark],
+            LocalEvent::Suspect(peer) => vec![Input::Suspect(peer)],
             LocalEvent::Commands(commands) => commands.into_iter().map(Input::Operator).collect(),
         };
         self.handle(state, inputs, out);
@@ -150,7 +153,7 @@ impl NodeActor {
     pub(super) fn all(model: &ClusterModel, nodes: &Arc<[Id]>) -> Vec<NodeActor> {
         let actor = |id| NodeActor {
             config: model.config().clone(),
-            variant: model.protocol().clone(),
+            variant: model.variant().clone(),
             id: NodeId(id),
             nodes: nodes.clone(),
             machine: Machine::Real,
@@ -169,7 +172,11 @@ impl NodeActor {
         effects.0 = inputs.into_iter().flat_map(|input| self.variant.handle(node, input)).collect();
         // Stateright runs commands in order, so nothing leaves the node before its writes are saved.
         if *node.store() != before {
-            out.save(node.store().after_crash());
+            out.save(match self.machine {
+                Machine::Model(..) => node.store().after_crash(),
+                // Nothing flushes the buffer of a spawned actor later.
+                Machine::Real => node.store().flushed(),
+            });
         }
         for effect in effects.0.iter().cloned() {
             match effect {

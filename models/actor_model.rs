@@ -1,6 +1,6 @@
 //! A cluster of [`NodeActor`]s as a Stateright model: Stateright's `ActorModel`, in a thin wrapper.
 //!
-//! | who | does what |
+//! | part | task |
 //! |---|---|
 //! | `ActorModel` | runs every step of a node: it delivers messages, keeps timers and storage, crashes and restarts |
 //! | the wrapper | says which actions are within the scenario's bounds, plays the clients, loses messages and disks |
@@ -10,7 +10,7 @@
 //! actions, and a counterexample of one replays in the other.
 
 use super::actor::{LocalEvent, Machine, NodeActor, NodeState};
-use super::history::History;
+use super::history::{History, reaped};
 use super::properties::Claim;
 use super::{Msg, OwnedTimer};
 use crate::explore::{Agreement, Duty, Known, Marks, Space};
@@ -60,7 +60,8 @@ pub struct ActorState {
 }
 
 impl ActorCluster {
-    /// The actors of a scenario. `linearizable` needs a model of its own: `ActorCluster::new(cluster.with_history())`.
+    /// The actors of a scenario, without `linearizable`: that needs `ActorCluster::new(cluster.with_history())`. With zones
+    /// or weights this is one placement of the keys on the ring, and [`Check`](crate::check::Check) tries all.
     pub fn of(scenario: &Scenario) -> Result<ActorCluster, ModelError> {
         Ok(ActorCluster::new(ClusterModel::new(scenario)?))
     }
@@ -84,7 +85,7 @@ impl ActorCluster {
         self.actors.init_history.answers.get_or_insert_default();
     }
 
-    /// The actors of the founded cluster, which may hold a past.
+    /// The actors before the scenario's setup. Their disks hold the scenario's `[past]`.
     fn founded(&self) -> ActorState {
         let cluster = self.cluster.founded();
         let (nodes, config) = (cluster.nodes.len(), self.cluster.config());
@@ -131,7 +132,7 @@ impl ActorCluster {
             answers.retain(|(id, _)| is_received(*id, &before.cluster, action, &cluster));
             answers.dedup_by_key(|(id, _)| *id);
             if asked.is_some() || !answers.is_empty() {
-                actors.history.record(asked, answers);
+                actors.history.record(asked, answers, &reaped(&self.cluster, &cluster));
             }
             cluster.violated.judge(Property::Linearizable, actors.history.is_linearizable);
         }
@@ -184,6 +185,7 @@ impl Hosts for Step<'_> {
             Event::Flush => local(LocalEvent::Flush),
             Event::Full(is_full) => local(LocalEvent::Full(*is_full)),
             Event::Verify(life, latest) => local(LocalEvent::Verify(*life, *latest)),
+            Event::Suspect(peer) => local(LocalEvent::Suspect(*peer)),
             Event::Mark => local(LocalEvent::Mark),
             Event::Commands(commands) => local(LocalEvent::Commands(commands.clone())),
             Event::Import(..) => unreachable!("only the abstraction imports"),
@@ -368,7 +370,7 @@ impl ActorState {
         &self.cluster
     }
 
-    /// All that distinguishes states. Stateright's own hash would count the memory of a crashed actor.
+    /// The parts that distinguish states. Stateright's own hash would count the memory of a crashed actor.
     fn identity(&self) -> impl Hash + PartialEq + '_ {
         let actors = self.actors.actor_states.iter().zip(&self.actors.crashed);
         let running = actors.filter(|(_, crashed)| !**crashed);

@@ -8,6 +8,7 @@
 //! | the node commits a batch, then sends | all effects of a step take place in the same step |
 //! | buffered writes reach the disk | [`Action::Flush`], at any time |
 //! | a deadline passes | [`Action::Fire`]. It is a fault if an answer could still come |
+//! | heartbeats stay away | the fault [`Action::Suspect`] |
 //! | a machine fails, and starts again | [`Action::Crash`], [`Action::Recover`] |
 //! | free space falls below the reserve, and rises again | [`Action::Fill`], [`Action::MakeRoom`] |
 //! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request; or the fault [`Action::LoseAnswer`] |
@@ -131,7 +132,7 @@ impl ClusterModel {
         &self.config
     }
 
-    pub(crate) fn protocol(&self) -> &Variant {
+    pub(crate) fn variant(&self) -> &Variant {
         &self.memo.variant
     }
 
@@ -151,7 +152,7 @@ impl ClusterModel {
 
     /// Distinguishes the models of one scenario, for the key of a checkpoint: with history, with symmetry
     /// reduction, with messages that can have no effect any more.
-    pub(crate) fn variant(&self) -> [bool; 3] {
+    pub(crate) fn flags(&self) -> [bool; 3] {
         [self.has_history(), self.is_symmetric(), self.keeps_the_dead]
     }
 
@@ -291,11 +292,12 @@ impl ClusterModel {
                 // A backup has been made. From now on it counts as old.
                 return self.faults().unnoticed.then_some((*node, Event::Mark));
             }
-            Action::Fill(node) => _ = self.befall(after, *node, &Event::Full(true), driver),
-            Action::MakeRoom(node) => _ = self.befall(after, *node, &Event::Full(false), driver),
+            Action::Fill(node) => self.befall(after, *node, &Event::Full(true), driver),
+            Action::MakeRoom(node) => self.befall(after, *node, &Event::Full(false), driver),
             Action::Repeat { client, node } => return Some(self.repeat(after, *client, *node)),
             Action::Partition(far) => after.far_side = *far,
             Action::OneWayPartition(unheard) => after.far_side = *unheard | ONE_WAY,
+            Action::Suspect { node, peer } => return Some((*node, Event::Suspect(*peer))),
             Action::Heal => after.far_side = 0,
             Action::Order { operator, .. } => return Some(self.order(after, *operator)),
             Action::GiveUp { client, .. } => self.give_up(after, *client),

@@ -42,6 +42,23 @@ pub(crate) struct Own {
     pub(crate) condition: Arc<dyn Fn(&Snapshot<'_>) -> bool + Send + Sync>,
 }
 
+impl Own {
+    /// Why these properties cannot be checked together; `None` if they can.
+    pub(crate) fn refusal(all: &[Own]) -> Option<&'static str> {
+        let is_taken = |(place, own): (usize, &Own)| {
+            own.name.parse::<Property>().is_ok()
+                || own.name.parse::<Mechanism>().is_ok()
+                || all[..place].iter().any(|other| other.name == own.name)
+        };
+        if all.iter().enumerate().any(is_taken) {
+            return Some(
+                "a property or goal has the name of another one, or of a mechanism: rename it",
+            );
+        }
+        (all.len() > MAX_OWN).then_some("a model takes at most 16 properties and goals of your own")
+    }
+}
+
 impl Claim {
     pub(super) fn all_of(cluster: &ClusterModel) -> Vec<Claim> {
         let can_judge = |it: &Property| *it == Property::Converges || !it.is_about_continuations();
@@ -108,10 +125,13 @@ impl ActorCluster {
     }
 
     pub(super) fn with(mut self, own: Own) -> ActorCluster {
-        let (name, claims) = (own.name, || self.claims.iter());
-        assert!(claims().all(|it| it.heading().1 != name), "two properties are named `{name}`");
-        let count = claims().filter(|it| matches!(it, Claim::Own(_))).count();
-        assert!(count < MAX_OWN, "`{name}` is one more than {MAX_OWN} properties of your own");
+        let earlier = self.claims.iter().filter_map(|claim| match claim {
+            Claim::Own(own) => Some(own.clone()),
+            _ => None,
+        });
+        if let Some(why) = Own::refusal(&Vec::from_iter(earlier.chain([own.clone()]))) {
+            panic!("`{}`: {why}", own.name);
+        }
         self.keep_answers();
         self.claims.push(Claim::Own(own));
         self
@@ -125,7 +145,8 @@ impl ActorCluster {
 /// One state of a cluster, as a property of your own sees it.
 ///
 /// Nodes are n0, n1, ..., in the order of the first key's preference list. The puts of a scenario write `v1`, `v2`, ..., in
-/// the order of its scripts.
+/// the order of its scripts. With zones or weights, the search tries each placement of a key on the ring: the key is then
+/// renamed (`cart~5`), and any node may be its first owner.
 pub struct Snapshot<'a> {
     state: &'a ActorState,
 }
@@ -176,7 +197,7 @@ impl<'a> Snapshot<'a> {
     }
 
     /// The answers that clients have got so far, each with the number of its client. They are sorted by client, then by
-    /// step. The final read is made by the client after the last.
+    /// step. The final read is made by the client after the last. The writes of `[past]` have no answers.
     pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
         let answers = self.state.actors.history.answers.iter().flatten();
         answers.map(|(id, answer)| (client_of(id.client), answer))

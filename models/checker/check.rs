@@ -178,8 +178,8 @@ pub fn can_judge_depth_first(property: Property) -> bool {
 /// The key of a checkpoint: everything that the results of an exploration depend on. If something is missing
 /// here, a check continues from a checkpoint of another question.
 fn key(model: &ClusterModel, asked: &[Property]) -> String {
-    let (scenario, variant) = (model.scenario().content_hash(), model.variant());
-    format!("{SOURCES} {scenario} {asked:?} {variant:?}")
+    let (scenario, flags) = (model.scenario().content_hash(), model.flags());
+    format!("{SOURCES} {scenario} {asked:?} {flags:?}")
 }
 
 impl Verdict {
@@ -350,5 +350,5 @@ impl Report {
 
 /// The same cluster as a model that judges `property`.
 fn asking(model: &ClusterModel, property: Property) -> Result<ClusterModel, ModelError> {
-    varied_model_for(model.scenario(), model.protocol().clone(), Some(property))
+    varied_model_for(model.scenario(), model.variant().clone(), Some(property))
 }

@@ -89,6 +89,12 @@ pub const FAMILIES: &[Family] = &[
         ..PLAIN
     },
     Family {
+        name: "failure-detector",
+        settings: &[SLOPPY, "anti-entropy = 'off'", STRICT, "reap = 'on'"],
+        faults: &[Fault::Suspicion, Fault::Suspicion, Fault::Crash, Fault::Partition],
+        ..PLAIN
+    },
+    Family {
         name: "repeated-puts",
         settings: &[STRICT, "quorum = 'strict'\ndurability = 'buffered'", SLOPPY],
         faults: &[

@@ -289,6 +289,7 @@ fn clause(fault: Fault, times: u8) -> &'static str {
         (Fault::Partition, _) => "the network splits twice",
         (Fault::FullDisk, _) => "a disk is full",
         (Fault::RepeatedPut, _) => "a put arrives again",
+        (Fault::Suspicion, _) => "a node misses heartbeats",
         (Fault::OneWayPartition, _) => "some nodes are not heard",
         (Fault::LostAnswer, _) => "an answer is lost",
     }

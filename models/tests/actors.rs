@@ -2,11 +2,14 @@
 
 use crate::{SCENARIOS, suite_up_to};
 use dynamo::actor::{ActorCluster, Order, json, run};
-use dynamo::check::{CheckError, How, Outcome, Verdict};
-use dynamo::model::{ClusterModel, Disk, Kind};
-use dynamo::protocol::door::{Effects, Input};
+use dynamo::check::{CheckError, Outcome, Verdict};
+use dynamo::model::{ClusterModel, Disk, Envelope, Kind};
+use dynamo::protocol::door::{Effect, Effects, Input};
+use dynamo::protocol::ids::NodeId;
+use dynamo::protocol::message::{AnyLayout, Message};
 use dynamo::protocol::node::Node;
-use dynamo::{Check, Encoding, Engine, Limits, Property, Report, Scenario, Status};
+use dynamo::protocol::store::{Durability, Record, RecordKey, Store as _};
+use dynamo::{Check, Encoding, Engine, Limits, Report, Scenario, Status};
 use dynamo_models::explore::{Marks, Space, explore};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -48,6 +51,7 @@ fn the_actors_take_the_steps_of_the_cluster_model() {
 
 #[test]
 fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
+    let mut compared = 0;
     for (name, mut scenario) in suite_up_to(400) {
         scenario.reaches.clear();
         let (cluster, limits) = (
@@ -64,8 +68,10 @@ fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
                 &mut |_| true,
             );
             assert_eq!(ours.progress.unique, theirs.progress.unique, "{name}");
+            compared += 1;
         }
     }
+    assert!(compared > 40, "only {compared}");
 }
 
 /// On the actors, Stateright's `LinearizabilityTester` decides `linearizable`.
@@ -75,6 +81,7 @@ fn both_encodings_give_the_same_verdicts_and_lengths() {
     for (name, scenario) in suite_up_to(1_500) {
         let (actors, cluster) = (as_actors(&scenario), Check::new(&scenario).run().unwrap());
         assert_eq!(actors.outcome(), Outcome::AsExpected, "{name}:\n{actors}");
+        assert_eq!(actors.judgements.len(), cluster.judgements.len());
         for (theirs, ours) in actors.findings().zip(cluster.findings()) {
             assert_eq!(theirs.status, ours.status, "{name}: {theirs}");
             assert!(theirs.trace.as_ref().is_none_or(|trace| trace.refutes()), "{name}: {theirs}");
@@ -124,7 +131,7 @@ fn deaf(node: &mut Node<Disk>, input: Input) -> Effects {
 }
 
 #[test]
-fn a_variant_runs_under_every_engine() {
+fn a_variant_runs_in_both_encodings() {
     let scenario = named("hint");
     let searches = [
         (Encoding::Cluster, Engine::Dynamo),
@@ -139,6 +146,71 @@ fn a_variant_runs_under_every_engine() {
         let finding = check().variant(deaf).run().unwrap().finding("converges").unwrap();
         assert!(finding.trace.is_some_and(|trace| trace.refutes()), "{encoding:?} {engine:?}");
     }
+}
+
+fn parsed(text: &str) -> Scenario {
+    Scenario::parse(&format!("format = 1\ntitle = 't'\n{text}"), "test.toml").unwrap()
+}
+
+/// The variant sends its copies to n0 when it restarts. That repairs a message which a crash has lost.
+#[test]
+fn a_message_that_a_variant_sends_at_its_start_arrives() {
+    let scenario = parsed(
+        "cluster = { nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off', read-repair = 'off' }
+        client = [{ steps = ['put k@1'] }]
+        faults = { crashes = 1 }
+        expect = { no-lost-write = 'holds' }",
+    );
+    let push = |node: &mut Node<Disk>, input: Input| {
+        let is_start = matches!(input, Input::Start(_));
+        let mut effects = node.handle(input);
+        if let Some(Record::Object(object)) =
+            node.store().get(&RecordKey::Object("k".into())).filter(|_| is_start)
+        {
+            let message = AnyLayout::Repair { key: "k".into(), object }.into();
+            effects.0.push(Effect::Send { to: NodeId(0), view: node.view(), message });
+        }
+        effects
+    };
+    let is_repair =
+        |sent: &Envelope| matches!(sent.message, Message::AnyLayout(AnyLayout::Repair { .. }));
+    let check =
+        || Check::new(&scenario).sometimes("repair", move |state| state.messages().any(is_repair));
+    let status = |check: Check| check.run().unwrap().finding("repair").unwrap().status;
+    assert_eq!(
+        (status(check()), status(check().variant(push))),
+        (Status::Unreachable, Status::Reached)
+    );
+}
+
+/// The reductions rest on `only-merges`, so nothing of a user holds for a variant that violates it.
+#[test]
+fn own_properties_are_inconclusive_if_a_variant_forgets() {
+    let scenario = named("hint");
+    let forget = |node: &mut Node<Disk>, input: Input| {
+        if matches!(input, Input::Client { .. }) {
+            node.store_mut().remove(&RecordKey::Object("k".into()), Durability::Durable);
+        }
+        node.handle(input)
+    };
+    let report = Check::new(&scenario).variant(forget).always("true", |_| true).run().unwrap();
+    let status = |name| report.finding(name).unwrap().status;
+    assert_eq!((status("only-merges"), status("true")), (Status::Refuted, Status::Inconclusive));
+}
+
+/// A get may miss a tombstone only if that is reaped.
+#[test]
+fn the_linearizability_tester_notices_a_lost_tombstone() {
+    let scenario = |faults| {
+        parsed(&format!(
+            "cluster = {{ nodes = 2, n = 1, r = 1, w = 1, anti-entropy = 'off', reap = 'on' }}
+            client = [{{ steps = ['delete k@0'] }}]
+            faults = {{ {faults} }}
+            expect = {{ linearizable = 'holds' }}"
+        ))
+    };
+    assert_eq!(as_actors(&scenario("")).outcome(), Outcome::AsExpected);
+    assert_eq!(as_actors(&scenario("disk-losses = 1")).outcome(), Outcome::Different);
 }
 
 #[test]
@@ -190,19 +262,23 @@ fn sixteen_own_properties_fit() {
 fn a_limit_makes_the_actors_inconclusive() {
     let (scenario, limits) = (named("hint"), Limits { states: Some(5), ..Limits::default() });
     let report = Check::new(&scenario).encoding(Encoding::Actor).limits(limits).run().unwrap();
-    let holds = report.judgements.iter().filter(|one| one.verdict == Verdict::Holds);
-    assert_eq!(Vec::from_iter(holds.map(|one| one.property)), [] as [Property; 0]);
+    assert!(report.judgements.iter().all(|one| one.verdict == Verdict::Inconclusive));
+    assert_eq!(
+        (report.judgements.len(), report.outcome()),
+        (scenario.expect.len(), Outcome::Inconclusive)
+    );
 }
 
 #[test]
 fn settings_that_do_not_go_together_are_refused() {
     let (scenario, folder) = (named("hint"), tempfile::tempdir().unwrap());
-    let kept = How { checkpoints: Some(folder.path().into()), ..How::default() };
     let check = || Check::new(&scenario);
     for refused in [
         check().encoding(Encoding::Actor).on_disk(folder.path()),
         check().encoding(Encoding::Actor).engine(Engine::DynamoDfs),
-        check().variant(deaf).how(&kept),
+        check().variant(deaf).checkpoints(folder.path()),
+        check().always("linearizable", |_| true),
+        check().always("twice", |_| true).sometimes("twice", |_| true),
     ] {
         assert!(matches!(refused.run(), Err(CheckError::Unsupported(_))));
     }

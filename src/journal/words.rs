@@ -24,6 +24,7 @@ pub fn of_input(input: &Input) -> String {
         Input::Operator(command) => format!("an operator commands: {command:?}"),
         Input::Verify { .. } => "it asks the others whether its disk is an old backup".into(),
         Input::Import { key, object } => format!("an operator imports {key}={object}"),
+        Input::Suspect(_) => "its failure detector suspects another node".into(),
         Input::Mark => "it marks its disk, so that older backups of it are recognised".into(),
     }
 }

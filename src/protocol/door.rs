@@ -69,6 +69,9 @@ pub enum Input {
         /// The object, with the versions that it had.
         object: Object,
     },
+    /// The failure detector has not heard from this node for a while. It is a suspect until a message of it arrives, or
+    /// [`Timer::Retry`] fires.
+    Suspect(NodeId),
 }
 
 /// How a node's process starts.

@@ -124,6 +124,7 @@ fn short(fault: Fault) -> &'static str {
         Fault::Partition => "a partition",
         Fault::OneWayPartition => "a one-way partition",
         Fault::LostAnswer => "a lost answer",
+        Fault::Suspicion => "missed heartbeats",
         Fault::FullDisk => "a full disk",
         Fault::RepeatedPut => "a repeated put",
     }

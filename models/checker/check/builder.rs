@@ -31,7 +31,7 @@ pub enum Encoding {
 pub enum Engine {
     /// Our engine, breadth-first. The default for the cluster model.
     Dynamo,
-    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and `converges` is not judged.
+    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and `converges` is not checked.
     DynamoDfs,
     /// Stateright's breadth-first checker. The default for actors.
     #[cfg(feature = "stateright")]
@@ -101,7 +101,14 @@ impl<'a> Check<'a> {
         self
     }
 
+    /// Saves a search in memory in this folder, and continues a search that is there.
+    pub fn checkpoints(mut self, folder: &Path) -> Self {
+        self.how.checkpoints = Some(folder.into());
+        self
+    }
+
     /// Sets limits, reductions and the folder for checkpoints at once.
+    #[doc(hidden)]
     pub fn how(self, how: &How) -> Self {
         Check { how: how.clone(), ..self }
     }
@@ -117,8 +124,8 @@ impl<'a> Check<'a> {
         Check { variant: Variant::new(handle), ..self }
     }
 
-    /// Adds a property that must be true in every state. Stateright checks it on the actors, in a search of its own with the
-    /// same limits. [`Check::run`] panics if a name is used twice, or with more than 16 properties and goals.
+    /// Adds a property that must be true in every state. Stateright checks it on the actors, in a further search with the same
+    /// limits. A check takes up to 16 properties and goals, each with a name that no other property or mechanism has.
     #[cfg(feature = "stateright")]
     pub fn always(
         mut self,
@@ -206,6 +213,11 @@ impl<'a> Check<'a> {
             return Err(CheckError::Unsupported(why));
         }
         let is_ours = matches!(engine, Engine::Dynamo | Engine::DynamoDfs);
+        #[cfg(feature = "stateright")]
+        let is_ours = {
+            Own::refusal(&self.own).map_or(Ok(()), |why| Err(CheckError::Unsupported(why)))?;
+            is_ours && self.own.is_empty()
+        };
         if !is_ours && self.how.limits.memory_bytes.is_some() {
             return Err(CheckError::Memory);
         }

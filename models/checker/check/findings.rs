@@ -26,7 +26,7 @@ pub enum Status {
     Reached,
     /// No run within the bounds reaches the goal.
     Unreachable,
-    /// A limit came first.
+    /// A limit came first. For a property of your own also: a variant has violated `only-merges`, on which the reductions rest.
     Inconclusive,
 }
 
@@ -64,19 +64,24 @@ impl Report {
         how: &super::How,
         report: &mut dyn FnMut(&crate::explore::Progress) -> bool,
     ) -> Result<Report, super::CheckError> {
-        use crate::{placements::Placements, stateright::own_on_actors, world::ClusterModel};
+        use crate::{
+            explore::Limits, placements::Placements, stateright::own_on_actors, world::ClusterModel,
+        };
         if own.is_empty() {
             return Ok(self);
         }
+        let began = crate::clock::Instant::now();
         let (mut traces, mut is_limited) = (vec![None; own.len()], false);
         for placed in Placements::of(self.model.scenario())?.scenarios {
-            let model = ClusterModel::varied(&placed, self.model.protocol().clone())?;
+            let model = ClusterModel::varied(&placed, self.model.variant().clone())?;
             let model = if how.reductions.is_on() { model } else { model.with_the_dead() };
-            let (runs, hit_limit) = own_on_actors(&model, own, how.limits, report);
+            let time = how.limits.time.map(|time| time.saturating_sub(began.elapsed()));
+            let (runs, is_whole) =
+                own_on_actors(&model, own, Limits { time, ..how.limits }, report);
             for (trace, run) in traces.iter_mut().zip(runs).filter(|(trace, _)| trace.is_none()) {
                 *trace = run.map(|actions| Trace::new(&model, None, &actions));
             }
-            is_limited |= hit_limit;
+            is_limited |= !is_whole;
         }
         for (own, trace) in own.iter().zip(traces) {
             let status = match (own.is_goal, trace.is_some()) {

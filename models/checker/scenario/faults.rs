@@ -40,6 +40,8 @@ named! {
         OneWayPartition = "one-way-partition",
         /// The answer to a request does not reach its client. The request goes on, and so does the client.
         LostAnswer = "lost-answer",
+        /// The failure detector of a node suspects another node, rightly or not, without a request that has timed out.
+        Suspicion = "suspicion",
     }
 }
 
@@ -84,6 +86,7 @@ impl Fault {
                 ("one-way-partitions", 'o', "one-way partition", "one-way partitions")
             }
             Fault::LostAnswer => ("lost-answers", 'a', "lost answer", "lost answers"),
+            Fault::Suspicion => ("suspicions", 's', "suspicion", "suspicions"),
         };
         Words { budget, letter, one, many }
     }

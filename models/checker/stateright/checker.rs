@@ -40,6 +40,11 @@ pub trait Judged:
     ) -> Option<Self::State> {
         self.next_state(state, action)
     }
+
+    /// Whether steps with these marks have broken a premise of the model. Its space may then have no end.
+    fn has_broken_premise(&self, _marks: Marks) -> bool {
+        false
+    }
 }
 
 impl Judged for ClusterModel {
@@ -76,6 +81,10 @@ impl Judged for ActorCluster {
     ) -> Option<Self::State> {
         Some(self.step(state, &action, marks))
     }
+
+    fn has_broken_premise(&self, marks: Marks) -> bool {
+        self.is_broken(marks)
+    }
 }
 
 /// When a search ends, unless it meets a limit.
@@ -100,6 +109,7 @@ struct Signals {
     /// While it is set, no state has actions, so the search runs out of work.
     has_ended: AtomicBool,
     marks: AtomicU32,
+    is_broken: AtomicBool,
     /// One bit for each property that has a discovery.
     discovered: AtomicU64,
 }
@@ -125,6 +135,7 @@ impl<M: Judged> Model for Watched<M> {
         let after = self.model.after(state, action, &mut marks);
         if marks != Marks::default() {
             self.signals.marks.fetch_or(marks.0, Relaxed);
+            self.signals.is_broken.fetch_or(self.model.has_broken_premise(marks), Relaxed);
         }
         after
     }
@@ -186,7 +197,7 @@ pub fn run<M: Judged + Send + Sync + 'static>(
 
 /// The result of one of Stateright's checkers.
 pub(super) struct Searched<A> {
-    /// It has no counterexamples yet.
+    /// Counts, marks and the reason to stop. Its list of counterexamples is empty.
     effort: Exploration<A>,
     /// The first counterexample or example of each property, by its name.
     pub(super) runs: HashMap<&'static str, Vec<A>>,
@@ -212,7 +223,9 @@ pub(super) fn search<M: Judged + Send + Sync + 'static>(
     signals.has_ended.store(until == Until::Decided && properties.is_empty(), Relaxed);
     let mut watch = |progress: &Progress, is_done: bool| {
         let interrupted = || (!is_done && !report(progress)).then_some(Stopped::Interrupted);
-        limits.met(progress, 0, started.elapsed()).or_else(interrupted)
+        let is_endless = signals.is_broken.load(Relaxed) && progress.unique > STATES_WHEN_BROKEN;
+        let broken = is_endless.then_some(Stopped::BrokenPremise);
+        limits.met(progress, 0, started.elapsed()).or(broken).or_else(interrupted)
     };
     let checker =
         Watched { model, properties, until, signals: signals.clone() }.checker().threads(1);
@@ -254,6 +267,9 @@ fn follow<M: Judged>(
         runs: runs.collect(),
     }
 }
+
+/// A search whose premise is broken goes on to this many states, so that it finds the short counterexamples.
+const STATES_WHEN_BROKEN: u64 = 20_000;
 
 /// Bounds of the pause between two looks at a checker's progress.
 const SHORTEST_LOOK: Duration = Duration::from_micros(50);

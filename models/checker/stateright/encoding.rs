@@ -107,6 +107,7 @@ impl ActorEncoding {
                 | Fault::FullDisk
                 | Fault::RepeatedPut
                 | Fault::OneWayPartition
+                | Fault::Suspicion
                 | Fault::LostAnswer => false,
             };
             refuse(!can_happen, &format!("budget of {}", fault.words().many), cluster)?;

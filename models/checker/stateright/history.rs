@@ -1,11 +1,10 @@
 //! The history of the actors: the clients' calls and answers, for Stateright's `LinearizabilityTester` and for properties of
 //! users.
 //!
-//! The verdict on `linearizable` shares no code with `dynamo_judge`. It is more lenient in one case: with `reap = "on"` it
-//! ignores every tombstone, and `dynamo_judge` only those that are reaped.
+//! The verdict on `linearizable` shares no code with `dynamo_judge`.
 
 use crate::scenario::Versioning;
-use crate::world::{ClusterModel, client_of, request_id};
+use crate::world::{ClusterModel, State, client_of, request_id};
 use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -18,7 +17,7 @@ type Writes = BTreeSet<RequestId>;
 pub(super) struct History {
     /// Sorted by client, then by step. `None` if no property reads them.
     pub(super) answers: Option<Vec<(RequestId, Answer)>>,
-    /// `None` unless the model judges `linearizable`.
+    /// `None` unless the model checks `linearizable`.
     operations: Option<Operations>,
     pub(super) is_linearizable: bool,
 }
@@ -40,8 +39,6 @@ struct Siblings {
     keys: BTreeMap<Key, Writes>,
     /// Whether a put replaces all writes (last-writer-wins).
     is_register: bool,
-    /// The deletes that a get need not show.
-    invisible: Writes,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -55,7 +52,11 @@ enum Ret {
     Stored,
     /// The operation has no effect.
     Refused,
-    Found(Writes),
+    /// A get need not show the tombstones that were reaped before it answered.
+    Found {
+        writes: Writes,
+        reaped: Writes,
+    },
 }
 
 impl SequentialSpec for Siblings {
@@ -64,7 +65,10 @@ impl SequentialSpec for Siblings {
 
     fn invoke(&mut self, op: &Op) -> Ret {
         match op {
-            Op::Get(key) => Ret::Found(self.keys.get(key).cloned().unwrap_or_default()),
+            Op::Get(key) => Ret::Found {
+                writes: self.keys.get(key).cloned().unwrap_or_default(),
+                reaped: Writes::new(),
+            },
             Op::Put { key, id, replaces } => {
                 let writes = self.keys.entry(key.clone()).or_default();
                 writes.retain(|write| !self.is_register && !replaces.contains(write));
@@ -79,12 +83,25 @@ impl SequentialSpec for Siblings {
             return true;
         }
         match (self.invoke(op), ret) {
-            (Ret::Found(held), Ret::Found(found)) => {
-                held.symmetric_difference(found).all(|write| self.invisible.contains(write))
+            (Ret::Found { writes: held, .. }, Ret::Found { writes, reaped }) => {
+                held.symmetric_difference(writes).all(|write| reaped.contains(write))
             }
             (result, ret) => result == *ret,
         }
     }
+}
+
+/// The deletes whose tombstones are reaped, by every name that they can have: any earlier step may have begun the session.
+pub(super) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
+    let names = |(client, step)| (0..=step as u8).map(move |first| request_id(client, first, step));
+    state
+        .run
+        .ghost
+        .reaped
+        .iter()
+        .filter_map(|put| cluster.plan().place_of(put))
+        .flat_map(names)
+        .collect()
 }
 
 impl History {
@@ -99,11 +116,20 @@ impl History {
     }
 
     /// Records one step: a call, if there is one, and then the answers.
-    pub(super) fn record(&mut self, asked: Option<Request>, answers: Vec<(RequestId, Answer)>) {
+    pub(super) fn record(
+        &mut self,
+        asked: Option<Request>,
+        answers: Vec<(RequestId, Answer)>,
+        reaped: &Writes,
+    ) {
         if let Some(operations) = &mut self.operations {
             asked.into_iter().for_each(|request| operations.call(request));
-            answers.iter().for_each(|(id, answer)| operations.answer(*id, answer));
-            self.is_linearizable = answers.is_empty() || operations.tester.is_consistent();
+            for (id, answer) in &answers {
+                operations.answer(*id, answer, reaped);
+            }
+            if !answers.is_empty() {
+                self.is_linearizable = operations.tester.is_consistent();
+            }
         }
         if let Some(all) = &mut self.answers {
             all.extend(answers);
@@ -115,15 +141,9 @@ impl History {
 impl Operations {
     fn of(cluster: &ClusterModel) -> Operations {
         let (scenario, plan) = (cluster.scenario(), cluster.plan());
-        let deletes =
-            (0..plan.puts()).filter(|&put| scenario.cluster.reap && plan.value(put).is_none());
-        // The session of a step is not known beforehand: any earlier step may have begun it.
-        let names =
-            |(client, step)| (0..=step as u8).map(move |first| request_id(client, first, step));
         let siblings = Siblings {
             keys: BTreeMap::new(),
             is_register: scenario.cluster.versioning == Versioning::LastWriterWins,
-            invisible: deletes.filter_map(|put| plan.place_of(put)).flat_map(names).collect(),
         };
         let mut operations = Operations {
             tester: LinearizabilityTester::new(siblings),
@@ -163,20 +183,21 @@ impl Operations {
     }
 
     /// After a failure the operation stays open: it may take effect at any later time, or never.
-    fn answer(&mut self, id: RequestId, answer: &Answer) {
+    fn answer(&mut self, id: RequestId, answer: &Answer, reaped: &Writes) {
         let Some(key) = self.open.remove(&id) else { return };
+        let mut found = |writes: Writes| {
+            self.read.insert((id.client, key.clone()), writes.clone());
+            Ret::Found { writes, reaped: reaped.clone() }
+        };
         let ret = match answer {
             Answer::Stored { .. } => Ret::Stored,
             Answer::Refused(_) => Ret::Refused,
-            Answer::Found { siblings, .. } => Ret::Found(siblings.iter().map(|it| it.by).collect()),
-            Answer::NotFound { deletes, .. } => Ret::Found(deletes.iter().copied().collect()),
+            Answer::Found { siblings, .. } => found(siblings.iter().map(|it| it.by).collect()),
+            Answer::NotFound { deletes, .. } => found(deletes.iter().copied().collect()),
             Answer::QuorumUnavailable { .. } | Answer::TimedOut | Answer::OtherSession { .. } => {
                 return;
             }
         };
-        if let Ret::Found(writes) = &ret {
-            self.read.insert((id.client, key), writes.clone());
-        }
         self.tester.on_return(id, ret).expect("the request is open");
     }
 }

@@ -34,6 +34,7 @@ pub(crate) fn on_actors(
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
     let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
     first.refuted.append(&mut second.refuted);
+    // Without a limit, a search stops early if it has found every run that it looks for. One whole search shows a `holds`.
     let is_early = first.stopped.is_some() && second.stopped.is_some();
     Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),
@@ -45,7 +46,7 @@ pub(crate) fn on_actors(
 }
 
 /// Searches the actors breadth-first for a violation of each property of a user, and for each goal. Returns the run that
-/// was found for each, and whether a limit has ended the search.
+/// was found for each, and whether the search shows that there are no others.
 pub(crate) fn own_on_actors(
     cluster: &ClusterModel,
     own: &[Own],
@@ -57,7 +58,8 @@ pub(crate) fn own_on_actors(
     properties.drain(..properties.len() - own.len());
     let mut found = search(actors, properties, Until::Decided, Order::BreadthFirst, limits, report);
     let runs = own.iter().map(|own| found.runs.remove(own.name)).collect();
-    (runs, found.exploration(&[]).hit_limit())
+    let effort = found.exploration(&[]);
+    (runs, !effort.hit_limit() && !cluster.is_reduced_wrongly(effort.marks))
 }
 
 /// Searches the actors breadth-first for one run that reaches all mechanisms of `goal`.

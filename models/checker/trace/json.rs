@@ -67,6 +67,7 @@ pub enum ActionName {
     GiveUp { client: String, node: String },
     Order { operator: usize, node: String, order: String },
     Fill { node: String },
+    Suspect { node: String, peer: String },
     MakeRoom { node: String },
     Repeat { client: String, node: String },
     OneWayPartition { unheard: Vec<String> },
@@ -163,6 +164,7 @@ impl ActionName {
                 ActionName::LoseAnswer { client, node, request: what.clone() }
             }
             Action::Wipe(_) => ActionName::Wipe { node },
+            Action::Suspect { peer, .. } => ActionName::Suspect { node, peer: peer.to_string() },
             Action::Fill(_) => ActionName::Fill { node },
             Action::MakeRoom(_) => ActionName::MakeRoom { node },
             Action::Repeat { client, .. } => {

@@ -74,6 +74,9 @@ impl Trace {
             Action::Wipe(node) => {
                 format!("{node} has refused its old disk and stops. The operator empties the disk.")
             }
+            Action::Suspect { node, peer } => {
+                format!("Fault: {node} misses the heartbeats of {peer}, and suspects it.")
+            }
             Action::Fill(node) => format!("Fault: the disk of {node} is full."),
             Action::MakeRoom(node) => format!("The disk of {node} has room again."),
             Action::Repeat { client, node } => {

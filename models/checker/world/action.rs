@@ -55,6 +55,8 @@ pub enum Action {
     LoseAnswer { client: usize, node: NodeId, what: String },
     /// A node has refused its restored disk and stops. The operator empties the disk, as the node's message asks.
     Wipe(NodeId),
+    /// Fault: the failure detector of `node` suspects `peer`.
+    Suspect { node: NodeId, peer: NodeId },
 }
 
 /// The names of a set of nodes.
@@ -80,6 +82,7 @@ impl Action {
             Action::Fire { node, .. }
             | Action::Order { node, .. }
             | Action::Repeat { node, .. }
+            | Action::Suspect { node, .. }
             | Action::Fill(node)
             | Action::MakeRoom(node)
             | Action::Crash(node)
@@ -131,6 +134,9 @@ impl fmt::Display for Action {
                 write!(f, "FAULT c{client} asks {node}, and will get no answer: {what}")
             }
             Action::Wipe(node) => write!(f, "the operator empties the disk of {node}"),
+            Action::Suspect { node, peer } => {
+                write!(f, "FAULT {node} misses the heartbeats of {peer}")
+            }
             Action::Heal => f.write_str("the partition heals"),
             Action::Order { operator, what, .. } => write!(f, "operator {operator}: {what}"),
             Action::GiveUp { client, node } => write!(f, "c{client} gives up on {node}"),

@@ -6,7 +6,7 @@ use super::action::Action;
 use super::driver::Driver;
 use super::idle::peer_of;
 use super::kind::Kind;
-use super::memo::{Event, Handled};
+use super::memo::Event;
 use super::network;
 use super::plan::request_id;
 use super::state::{Client, Envelope, Host, Process, State};
@@ -17,7 +17,6 @@ use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::Incarnation;
-use std::sync::Arc;
 
 impl ClusterModel {
     pub(super) fn node_actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -51,6 +50,12 @@ impl ClusterModel {
         }
         if left[Fault::DiskLoss] > 0 && host.disk().next(None).is_some() {
             actions.push(Action::LoseDisk(node));
+        }
+        if left[Fault::Suspicion] > 0 && host.up().is_some() {
+            let is_trusted =
+                |peer: &NodeId| *peer != node && !host.timers.contains(&Timer::Retry(*peer));
+            let peers = (0..state.nodes.len() as u64).map(NodeId).filter(is_trusted);
+            actions.extend(peers.map(|peer| Action::Suspect { node, peer }));
         }
         if host.disk().is_full {
             actions.push(Action::MakeRoom(node));
@@ -128,9 +133,7 @@ impl ClusterModel {
     pub(super) fn recover(&self, state: &mut State, node: NodeId, driver: &mut Driver<'_>) {
         let start = self.next_start(state, node);
         let verify = self.verify(state);
-        if let Some(handled) = self.befall(state, node, &Event::Start(node, start), driver) {
-            (driver.watch)(node, &handled.effects);
-        }
+        self.handle(state, node, &Event::Start(node, start), driver);
         if let Some(verify) = verify {
             self.handle(state, node, &verify, driver);
         }
@@ -167,16 +170,17 @@ impl ClusterModel {
         }
     }
 
+    /// An event of the machine, which has no effects.
     pub(super) fn befall(
         &self,
         state: &mut State,
         node: NodeId,
         event: &Event,
         driver: &mut Driver<'_>,
-    ) -> Option<Arc<Handled>> {
-        let handled = driver.run(self, state, node, event)?;
-        state.nodes[node.0 as usize] = handled.host.clone();
-        Some(handled)
+    ) {
+        if let Some(handled) = driver.run(self, state, node, event) {
+            state.nodes[node.0 as usize] = handled.host.clone();
+        }
     }
 }
 

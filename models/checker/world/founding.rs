@@ -40,7 +40,7 @@ impl ClusterModel {
         let mut hosts: Vec<_> = (0..nodes).map(|id| (process(id), BTreeSet::new())).collect();
         for (node, input) in self.founding() {
             let (process, timers) = &mut hosts[node.0 as usize];
-            network::set_timers(&self.protocol().handle(process, input), timers);
+            network::set_timers(&self.variant().handle(process, input), timers);
         }
         let has_past = !self.scenario.past.is_empty();
         let host = |(mut process, timers): (Node<Disk>, BTreeSet<Timer>)| {

@@ -40,6 +40,7 @@ named! {
         OneWayPartition = "one-way-partition",
         LoseAnswer = "lose-answer",
         Wipe = "wipe",
+        Suspect = "suspect",
     }
 }
 
@@ -78,6 +79,7 @@ impl Kind {
             Action::OneWayPartition(_) => Kind::OneWayPartition,
             Action::LoseAnswer { .. } => Kind::LoseAnswer,
             Action::Wipe(_) => Kind::Wipe,
+            Action::Suspect { .. } => Kind::Suspect,
         }
     }
 
@@ -93,6 +95,7 @@ impl Kind {
             Kind::Repeat => Some(Fault::RepeatedPut),
             Kind::OneWayPartition => Some(Fault::OneWayPartition),
             Kind::LoseAnswer => Some(Fault::LostAnswer),
+            Kind::Suspect => Some(Fault::Suspicion),
             _ => None,
         }
     }
@@ -108,7 +111,7 @@ impl Kind {
         let goes_down = may(Fault::Crash) || may(Fault::DiskLoss);
         let splits = may(Fault::Partition) || may(Fault::OneWayPartition);
         let loses = goes_down || may(Fault::Drop) || splits || may(Fault::FullDisk);
-        let suspects = loses || may(Fault::Timeout) || changes;
+        let suspects = loses || may(Fault::Timeout) || may(Fault::Suspicion) || changes;
         match self {
             Kind::Call => scenario.clients.iter().any(|script| !script.is_empty()),
             Kind::FinalRead => scenario.setup.is_empty(),
@@ -148,6 +151,7 @@ impl Kind {
             Kind::LoseAnswer => may(Fault::LostAnswer),
             Kind::Wipe => faults.restored_disks && cluster.reap && goes_down,
             Kind::Fill | Kind::MakeRoom => may(Fault::FullDisk),
+            Kind::Suspect => cluster.nodes > 1 && may(Fault::Suspicion),
             Kind::Repeat => may(Fault::RepeatedPut),
         }
     }

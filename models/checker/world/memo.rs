@@ -29,6 +29,7 @@ pub(crate) enum Event {
     Start(NodeId, Start),
     Verify(Incarnation, ClientId),
     Mark,
+    Suspect(NodeId),
     /// The commands of one order of an operator.
     Commands(Vec<Command>),
     /// The node merges an object. Only the abstraction gives this event.
@@ -190,6 +191,7 @@ impl Event {
             Event::Timer(timer) => Input::Timer(*timer),
             Event::Start(_, start) => Input::Start(*start),
             Event::Verify(life, latest) => Input::Verify { life: *life, latest: *latest },
+            Event::Suspect(peer) => Input::Suspect(*peer),
             Event::Mark => Input::Mark,
             Event::Import(key, object) => {
                 Input::Import { key: key.clone(), object: object.clone() }

@@ -48,7 +48,7 @@ impl ClusterModel {
         let mut commands = Vec::new();
         obey(&mut node.clone(), order, &self.scenario().placement, &mut |node, command| {
             node.check_command(&command).ok()?;
-            let _ = self.protocol().handle(node, Input::Operator(command.clone()));
+            let _ = self.variant().handle(node, Input::Operator(command.clone()));
             commands.push(command);
             Some(())
         })?;

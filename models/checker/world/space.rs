@@ -111,6 +111,12 @@ impl Space for ClusterModel {
 }
 
 impl ClusterModel {
+    /// Whether messages are left out by an argument that steps with these marks have broken.
+    #[cfg(feature = "stateright")]
+    pub(crate) fn is_reduced_wrongly(&self, marks: Marks) -> bool {
+        self.buries() && self.is_broken(marks)
+    }
+
     /// A step in which `hosts` run the nodes. `watch` gets their effects.
     #[cfg(feature = "stateright")]
     pub(crate) fn step_on(

@@ -37,8 +37,7 @@ impl ClusterModel {
     pub fn up_to_symmetry(mut self) -> ClusterModel {
         let clients = self.scenario.clients.len();
         let before = |client| (0..client).rev().find(|&other| self.are_alike(other, client));
-        self.begins_after = match can_have_symmetry(&self.scenario) && self.protocol().is_shipped()
-        {
+        self.begins_after = match can_have_symmetry(&self.scenario) && self.variant().is_shipped() {
             true => (0..clients).map(before).collect(),
             false => Vec::new(),
         };

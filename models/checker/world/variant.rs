@@ -1,4 +1,4 @@
-//! A variant of the protocol: a function that stands in place of [`Node::handle`].
+//! A variant of the protocol: a function that replaces [`Node::handle`].
 
 use super::Disk;
 use dynamo_protocol::door::{Effects, Input};

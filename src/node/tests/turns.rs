@@ -208,3 +208,42 @@ fn a_search_for_hints_ends_at_the_present_first_tree() {
     );
     assert!(matches!(store.next(None), Some((RecordKey::Tree { range: RangeId(7), .. }, _))));
 }
+
+/// One turn at this time, in which n1 answers pings and n2 does not. Returns the suspects.
+fn turn_without_n2(shell: &mut Shell<Disk>, ms: u64) -> Vec<NodeId> {
+    shell.begin(Now { at: Duration::from_millis(ms), clock_us: 0 });
+    shell.tick(true);
+    for frame in end_turn(shell).1 {
+        if let Frame::Ping { nonce } = frame {
+            receive(shell, &Frame::Pong { nonce, node: NodeId(1), clock_ms: 0 });
+        }
+    }
+    while shell.handle_next() {}
+    shell.node().suspects().collect()
+}
+
+/// The cluster has exactly N nodes, and no client.
+#[test]
+fn a_silent_member_is_suspected_after_four_pings_until_it_speaks() {
+    let folder = tempfile::tempdir().unwrap();
+    let shell = &mut started(folder.path());
+    for ms in (250..=1250).step_by(250) {
+        assert_eq!(turn_without_n2(shell, ms), [], "after {ms} ms");
+    }
+    for ms in (1500..=9000).step_by(250) {
+        assert_eq!(turn_without_n2(shell, ms), [NodeId(2)], "after {ms} ms");
+    }
+    let (view, message) = (shell.node().view(), AnyLayout::Marked { mark: 1 }.into());
+    let frame = Frame::Peer { from: NodeId(2), view, message };
+    shell.receive(Plan::default().addresses().unwrap()[2], &codec::encode(&frame, 1).unwrap()[0]);
+    assert_eq!(turn_without_n2(shell, 9250), []);
+}
+
+#[test]
+fn a_pause_of_the_node_itself_makes_no_suspect() {
+    let folder = tempfile::tempdir().unwrap();
+    let shell = &mut started(folder.path());
+    for ms in [250, 500, 60_000, 60_001] {
+        assert_eq!(turn_without_n2(shell, ms), []);
+    }
+}

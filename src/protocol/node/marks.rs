@@ -9,8 +9,9 @@
 //! Until all neighbours have answered, or the time of a request has passed, the node serves nobody. Then it goes
 //! on without the silent ones, but in *doubt*: it begins a new life, because an old disk has forgotten names that it
 //! gave to versions. And it exchanges no copies with a silent neighbour before that has answered: one that it
-//! should not have any more could bring a deleted value back. A neighbour that talks and does not answer in the time of
-//! a request runs a version without marks: the node stops asking it.
+//! should not have any more could bring a deleted value back. The first release has no marks, and never answers. The node
+//! stops asking a neighbour that talks and does not answer, but only if this disk has never got a mark of it: any other
+//! neighbour is late or does not hear the question.
 //!
 //! A node that is founded asks as well, and serves meanwhile: if somebody knows a mark of it, it has lost its disk.
 //!
@@ -173,12 +174,13 @@ impl Node {
         }
     }
 
-    /// Serves without the silent neighbours, and stops asking those that talk but cannot answer.
+    /// Serves without the silent neighbours, and stops asking those that talk and have never told a mark.
     pub(super) fn verify_timer(&mut self) {
         let Some(check) = self.check.as_mut().filter(|check| check.waits || check.doubts) else {
             return self.base.ignore(Ignored::Stale);
         };
-        let heard = core::mem::take(&mut check.heard);
+        let mut heard = core::mem::take(&mut check.heard);
+        heard.retain(|peer| number(&self.base, &RecordKey::MarkOf(*peer)) == 0);
         check.silent.retain(|peer| !heard.contains(peer));
         if check.waits {
             (check.waits, check.doubts) = (false, true);

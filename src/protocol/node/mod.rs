@@ -134,6 +134,7 @@ impl Node {
             Input::Operator(command) => self.command(command),
             Input::Clock { latest } => sessions::clock_shows(&mut self.base, latest),
             Input::Mark => self.raise_marks(),
+            Input::Suspect(node) => self.base.detected(node),
             Input::Import { key, object } => {
                 self.reaper.has_moved(&key, &object);
                 replica::import(&mut self.base, &key, &object);

@@ -68,6 +68,7 @@ impl Shell {
                     self.endpoint.counters.count("forwarded-puts");
                 }
                 let ambient = self.ambient();
+                self.heard(from);
                 self.delays.heard(from, &mut self.timers, self.now.at);
                 self.step(Input::Peer { from, view, message, ambient });
             }

@@ -18,6 +18,7 @@ mod bulk;
 mod clients;
 mod commands;
 mod comparisons;
+mod detector;
 mod effects;
 mod examine;
 mod frames;
@@ -37,6 +38,7 @@ use crate::wire::endpoint::Endpoint;
 use crate::wire::seal::{Seal, Secrets};
 use commands::Answers;
 use comparisons::Comparisons;
+use detector::Detector;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Timer};
 use dynamo_protocol::ids::NodeId;
@@ -124,6 +126,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     told: BTreeSet<(NodeId, LayoutHash)>,
     /// Suspects that were pinged, with the nonce of the ping.
     retries: BTreeMap<NodeId, u64>,
+    detector: Detector,
     answers: Answers,
     /// When the marks rise, by which other nodes recognise old backups of this disk.
     marks: Marks,
@@ -149,6 +152,8 @@ impl<S: Store> Shell<S> {
         let book = AddressBook::new(node.id(), founders);
         let mut endpoint = Endpoint::new(random.next_u64(), queue_bytes);
         endpoint.trusted = Some(book.trusted());
+        let timeout = Duration::from_millis(lengths.request_timeout_ms);
+        let detector = Detector::new(timeout, random.next_u64(), now.at);
         let mut shell = Shell {
             me,
             config,
@@ -157,7 +162,7 @@ impl<S: Store> Shell<S> {
             book,
             deferred: VecDeque::new(),
             comparisons: Comparisons::default(),
-            admission: Admission::new(Duration::from_millis(lengths.request_timeout_ms)),
+            admission: Admission::new(timeout),
             answered: Vec::new(),
             requests: Default::default(),
             timers: Timers::default(),
@@ -174,6 +179,7 @@ impl<S: Store> Shell<S> {
             offers: Offers::default(),
             told: BTreeSet::new(),
             retries: BTreeMap::new(),
+            detector,
             answers: Answers::default(),
             marks: Marks::new(now.at, 0),
             closes: None,
@@ -284,6 +290,7 @@ impl Shell {
         self.admission.adjust(self.now.at);
         self.serve_deferred();
         self.compare_on();
+        self.detect();
         self.fire_timers(is_drained);
         self.gossip();
         self.examine_on();
@@ -309,7 +316,11 @@ impl Shell {
             return Some(self.now.at);
         }
         let marks = (!self.node.is_verifying()).then(|| self.marks.deadline());
-        let timers = [self.timers.next_deadline(), self.gossip.next_deadline()];
+        let timers = [
+            self.timers.next_deadline(),
+            self.gossip.next_deadline(),
+            Some(self.detector.deadline),
+        ];
         let bulk = self.deferred.front().map(|_| self.admission.next_bulk);
         let others =
             [self.endpoint.next_deadline(), self.closes, marks, bulk, self.comparisons.deadline()];

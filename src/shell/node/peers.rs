@@ -37,13 +37,16 @@ impl Shell {
     }
 
     pub(super) fn pong(&mut self, address: SocketAddr, nonce: u64, node: NodeId) {
-        let is_expected = self.retries.get(&node) == Some(&nonce);
-        if is_expected && self.book.of(node).contains(&address) {
+        let is_expected = nonce == self.detector.nonce || self.retries.get(&node) == Some(&nonce);
+        if !is_expected || !self.book.of(node).contains(&address) {
+            return self.endpoint.counters.count("refused-unexpected");
+        }
+        self.heard(node);
+        // A heartbeat ends no suspicion: the suspect may answer pings, and be too slow or too full for requests.
+        if nonce != self.detector.nonce {
             self.retries.remove(&node);
             self.timers.cancel(Timer::Retry(node));
             self.step(Input::Timer(Timer::Retry(node)));
-        } else {
-            self.endpoint.counters.count("refused-unexpected");
         }
     }
 }

@@ -115,6 +115,16 @@ impl Base {
         }
     }
 
+    /// The failure detector suspects `node`. Unlike a timeout, this counts in a cluster without fallbacks, too: there it
+    /// tells an operator which nodes are out of reach.
+    pub(crate) fn detected(&mut self, node: NodeId) {
+        if node == self.id || !self.rings.contains(node) || !self.suspects.insert(node) {
+            return self.ignore(Ignored::Stale);
+        }
+        self.note(Note::Suspects(node));
+        self.set(Timer::Retry(node), Delay::Retry);
+    }
+
     /// Any message from a suspect clears it.
     pub(crate) fn trust(&mut self, node: NodeId) {
         if self.clear_suspicion(node) {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Forward {
     pub(super) request: Request,
-    to: NodeId,
+    pub(super) to: NodeId,
     refused: BTreeSet<NodeId>,
 }
 

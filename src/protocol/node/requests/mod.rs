@@ -308,6 +308,13 @@ impl Node {
         matches!(self.requests.open.get(&id), Some(Pending::Forward(_)))
     }
 
+    /// The open puts that this node has forwarded to `node`.
+    pub fn forwarded_to(&self, node: NodeId) -> impl Iterator<Item = RequestId> + '_ {
+        let is_there =
+            move |pending: &Pending| matches!(pending, Pending::Forward(it) if it.to == node);
+        self.requests.open.iter().filter(move |(_, pending)| is_there(pending)).map(|(id, _)| *id)
+    }
+
     /// Whether the request has its answer, and only waits for the replicas that this did not need.
     pub fn is_answered(&self, id: RequestId) -> bool {
         self.requests.open.get(&id).is_some_and(Pending::is_answered)

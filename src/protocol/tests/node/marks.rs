@@ -111,6 +111,18 @@ fn who_talks_and_cannot_answer_is_believed() {
     assert_eq!(sent(&n0.hear(3, read_for(8))), [(3, ask())], "n3 has said nothing before");
 }
 
+/// A neighbour that has told a mark can answer. Its answer is late, or it does not hear the question.
+#[test]
+fn a_neighbour_with_marks_is_waited_for() {
+    let mut n0 = in_doubt();
+    n0.hear(2, marked(1));
+    for session in 5..8 {
+        assert_eq!(sent(&n0.hear(2, read_for(session))), [(2, ask())]);
+        n0.take(Input::Timer(Timer::Verify));
+    }
+    assert!(n0.hear(2, knows(9)).contains(&Effect::Note(Note::OldDisk)));
+}
+
 /// n3 is down while n0 refills and restarts, so n3 knows a mark of the lost disk.
 #[test]
 fn a_neighbour_that_missed_a_new_disk_does_not_take_it_for_old() {

@@ -117,6 +117,7 @@ impl Abstraction {
             (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
             (scenario.faults.restored_disks, "disks are restored"),
             (scenario.batches == Batches::Small, "batches are small"),
+            (scenario.faults[Fault::Suspicion] > 0, "a failure detector suspects nodes"),
             (!scenario.setup.is_empty(), "the scenario has a setup"),
         ];
         reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
@@ -129,7 +130,7 @@ impl Abstraction {
         if let Some(reason) = Abstraction::refusal(scenario) {
             return Err(reason);
         }
-        if !model.protocol().is_shipped() {
+        if !model.variant().is_shipped() {
             return Err("the nodes run a variant of the protocol");
         }
         if model.reached.is_some() {

@@ -1,0 +1,93 @@
+//! The failure detector (paper §4.8.3): finds members that do not answer, without a request of a client.
+//!
+//! Every message of a member is a heartbeat. A member that was silent for one round is pinged, and after [`MISSED_PINGS`]
+//! unanswered pings it is a suspect. A round is a quarter of `request-timeout-ms`, so a dead node is suspected after 1.25 to
+//! 1.5 times that timeout. The detector counts pings and not time: a pause of this node makes no other node a suspect.
+//!
+//! Suspicion stays local. `peers.rs` pings a suspect until it is back.
+
+use super::Shell;
+use crate::wire::codec::Frame;
+use dynamo_protocol::door::{Input, Timer};
+use dynamo_protocol::ids::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+const MISSED_PINGS: u32 = 4;
+
+/// A very short `request-timeout-ms` must not flood the network with pings.
+const SHORTEST_ROUND: Duration = Duration::from_millis(50);
+
+#[derive(Debug)]
+pub(super) struct Detector {
+    round: Duration,
+    /// The end of the present round.
+    pub(super) deadline: Duration,
+    /// The nonce of its pings.
+    pub(super) nonce: u64,
+    /// For each member, the rounds that have ended since it was heard.
+    silent: BTreeMap<NodeId, u32>,
+    /// The members that the log has called silent.
+    reported: BTreeSet<NodeId>,
+}
+
+impl Detector {
+    pub(super) fn new(request_timeout: Duration, nonce: u64, now: Duration) -> Detector {
+        let round = SHORTEST_ROUND.max(request_timeout / MISSED_PINGS);
+        Detector {
+            round,
+            deadline: now + round,
+            nonce,
+            silent: BTreeMap::new(),
+            reported: BTreeSet::new(),
+        }
+    }
+}
+
+impl Shell {
+    /// A message or a pong of a member has arrived.
+    pub(super) fn heard(&mut self, node: NodeId) {
+        self.detector.silent.remove(&node);
+    }
+
+    /// Ends a round, if it is time.
+    pub(super) fn detect(&mut self) {
+        if self.began < self.detector.deadline {
+            return;
+        }
+        self.detector.deadline = self.now.at + self.detector.round;
+        let Some(known) = self.node.membership().filter(|_| self.node.is_member()) else { return };
+        let others = known.members().filter(|member| member.id != self.me.id);
+        let others: BTreeMap<NodeId, String> = others.map(|it| (it.id, it.name.clone())).collect();
+        let suspects: BTreeSet<NodeId> = self.node.suspects().collect();
+        self.detector.silent.retain(|node, _| others.contains_key(node));
+        for (node, name) in others {
+            let rounds = self
+                .detector
+                .silent
+                .entry(node)
+                .and_modify(|it| *it = it.saturating_add(1))
+                .or_default();
+            match *rounds {
+                0 if self.detector.reported.remove(&node) => tracing::info!("{name} answers again"),
+                0 => {}
+                1..=MISSED_PINGS => self.send(node, &Frame::Ping { nonce: self.detector.nonce }),
+                _ => self.give_up_on(node, &name, suspects.contains(&node)),
+            }
+        }
+    }
+
+    fn give_up_on(&mut self, node: NodeId, name: &str, is_suspect: bool) {
+        if self.detector.reported.insert(node) {
+            tracing::warn!("{name} does not answer {}", self.me.name);
+        }
+        if is_suspect {
+            return;
+        }
+        self.step(Input::Suspect(node));
+        // The clients of these puts need not wait any longer to hear "maybe applied".
+        for id in Vec::from_iter(self.node.forwarded_to(node)) {
+            self.timers.bring_forward(Timer::Request(id), self.now.at);
+        }
+    }
+}
