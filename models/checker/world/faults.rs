@@ -133,7 +133,12 @@ impl ClusterModel {
     pub(super) fn recover(&self, state: &mut State, node: NodeId, driver: &mut Driver<'_>) {
         let start = self.next_start(state, node);
         let verify = self.verify(state);
-        self.handle(state, node, &Event::Start(node, start), driver);
+        // Unlike `handle`, this lets a reaper's first timer fire before older messages have arrived. That allows more runs.
+        if let Some(handled) = driver.run(self, state, node, &Event::Start(node, start)) {
+            (driver.watch)(node, &handled.effects);
+            state.nodes[node.0 as usize] = handled.host.clone();
+            handled.sent.iter().for_each(|sent| state.put_in_flight(sent.clone()));
+        }
         if let Some(verify) = verify {
             self.handle(state, node, &verify, driver);
         }
