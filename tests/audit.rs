@@ -260,3 +260,17 @@ fn journals_of_two_clusters_are_not_mixed() {
     assert_eq!(output.status.code(), Some(64), "{text}");
     assert!(text.contains("name the journals of one cluster"), "{text}");
 }
+
+#[test]
+fn nodes_of_a_named_cluster_conform() {
+    let mut cluster = Cluster::start_changed(&crate::support::patient(3), &|cluster| {
+        let journal = cluster.folder().join("journals");
+        for config in &mut cluster.configs {
+            (config.cluster.name, config.journal) = (Some("shop".into()), Some(journal.clone()));
+        }
+    });
+    cluster.client(0).put(&key(0), "v".into(), None).unwrap();
+    (0..3).for_each(|node| _ = cluster.stop(node));
+    let (code, object) = audit(&cluster.folder().join("journals"));
+    assert_eq!(code, Some(0), "{object:#}");
+}

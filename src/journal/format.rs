@@ -67,6 +67,9 @@ pub struct Header {
     pub settings: Settings,
     /// The layout on which the cluster was founded.
     pub founding: Layout,
+    /// The `name` of the cluster. It is part of the cluster's identity, which the core writes and sends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
     pub gossip: bool,
     /// The name of each protocol decision with that of its choice.
     pub policy: BTreeMap<String, String>,
@@ -85,7 +88,8 @@ pub struct Checkpoint {
 }
 
 impl Header {
-    /// The header of a node's first segment; `None` if its cluster was not founded on a layout.
+    /// The header of a node's first segment; `None` if its cluster was not founded on a layout. A [`Config`] does
+    /// not keep the name of its cluster, so the caller sets [`Header::cluster`].
     pub fn new(config: &Config, node: NodeId, name: &str, run: u64) -> Option<Header> {
         let text = |(decision, choice): (&str, &str)| (decision.into(), choice.into());
         Some(Header {
@@ -97,6 +101,7 @@ impl Header {
             inputs: 0,
             settings: *config.settings(),
             founding: config.founding()?.current().clone(),
+            cluster: None,
             gossip: config.gossips(),
             policy: config.policy().choices().map(text).collect(),
         })
@@ -108,7 +113,9 @@ impl Header {
         if !self.policy.iter().all(|(decision, choice)| policy.choose(decision, choice)) {
             return None;
         }
-        let config = Config::founded_on(self.settings, self.founding.clone()).ok()?;
+        let config =
+            Config::founded_as(self.cluster.as_deref(), self.settings, self.founding.clone())
+                .ok()?;
         let config = config.with_policy(policy);
         Some(Arc::new(if self.gossip { config } else { config.without_gossip() }))
     }

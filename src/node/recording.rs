@@ -20,6 +20,7 @@ pub(super) fn open(config: &NodeConfig, protocol: &Config, node: &mut Node<Recor
     let Some(folder) = &config.journal else { return };
     let header = Header::new(protocol, node.id(), config.name(), rand::random());
     let Some(header) = header else { return };
+    let header = Header { cluster: config.cluster.name.clone(), ..header };
     let files = Files::new(folder, header, config.journal_mib << 20);
     let commit = node.store().last_commit();
     if let Err(error) = recorder::open(node, files, commit) {

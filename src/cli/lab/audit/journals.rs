@@ -119,9 +119,9 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
         let from = BufReader::new(File::open(&file)?);
         let header = Segment::open(from).map(|segment| segment.header);
         let header = header.map_err(|error| anyhow!("{} {error}", file.display()))?;
-        let first = nodes.values().next().map(|journal| &journal.header.founding);
+        let first = nodes.values().next().map(|journal| &journal.header);
         ensure!(
-            first.is_none_or(|founding| *founding == header.founding),
+            first.is_none_or(|it| it.founding == header.founding && it.cluster == header.cluster),
             "{} is of another cluster than the files before it; name the journals of one cluster",
             file.display()
         );
