@@ -88,9 +88,13 @@ fn answer(
 ) -> io::Result<()> {
     stream.set_read_timeout(Some(PATIENCE))?;
     stream.set_write_timeout(Some(PATIENCE))?;
-    let response = match read(&mut stream, most)? {
-        Ok(request) => respond(&request),
-        Err(refusal) => refusal,
+    let (response, has_body) = match read(&mut stream, most)? {
+        // HEAD is answered like GET, without the body.
+        Ok(request) if request.method == "HEAD" => {
+            (respond(&Request { method: "GET".into(), ..request }), false)
+        }
+        Ok(request) => (respond(&request), true),
+        Err(refusal) => (refusal, true),
     };
     let Response { status, kind, text } = response;
     let head = format!(
@@ -99,7 +103,9 @@ fn answer(
         text.len()
     );
     stream.write_all(head.as_bytes())?;
-    stream.write_all(text.as_bytes())?;
+    if has_body {
+        stream.write_all(text.as_bytes())?;
+    }
     stream.shutdown(Shutdown::Write)?;
     // To close a connection with unread bytes would take the answer back.
     let answered = Instant::now();
@@ -181,6 +187,11 @@ mod tests {
             drop(TcpStream::connect(address));
             answer
         })
+    }
+
+    #[test]
+    fn head_is_answered_like_get_without_the_body() {
+        assert_eq!(told(b"HEAD / HTTP/1.1\r\n\r\n") + "0", told(b"GET / HTTP/1.1\r\n\r\n"));
     }
 
     #[test]
