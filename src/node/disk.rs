@@ -181,6 +181,14 @@ impl Disk {
         folder.join(STORE).exists()
     }
 
+    pub(super) fn log(&self) -> &Log<LogFiles> {
+        &self.log
+    }
+
+    pub(super) fn free_mib(&self) -> Option<u64> {
+        room::free_mib(&self.folder)
+    }
+
     /// The number of the last commit.
     pub(super) fn last_commit(&self) -> u64 {
         self.log.last().number

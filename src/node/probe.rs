@@ -1,5 +1,7 @@
 //! Asks a node for its metrics from another thread. The event loop answers, so an answer also shows that it runs.
 
+use super::recording::RecordedDisk;
+use dynamo_shell::Shell;
 use dynamo_shell::metrics::Metrics;
 use mio::Waker;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -33,10 +35,13 @@ impl Probe {
         question.answer.clone().filter(|_| !question.is_open)
     }
 
-    pub(super) fn answer(&self, shell: &dynamo_shell::Shell) {
+    pub(super) fn answer(&self, shell: &Shell<RecordedDisk>) {
         let mut question = self.shared.0.lock().unwrap_or_else(PoisonError::into_inner);
         if question.is_open {
-            *question = Question { is_open: false, answer: Some(shell.metrics()) };
+            let disk = shell.node().store();
+            let free_bytes = disk.free_mib().map(|mib| mib << 20);
+            let metrics = shell.metrics().with_disk(disk.log().usage(), free_bytes);
+            *question = Question { is_open: false, answer: Some(metrics) };
             self.shared.1.notify_all();
         }
     }

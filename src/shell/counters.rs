@@ -1,15 +1,33 @@
 //! Named counters of events: datagrams, commits, refused messages, and the core's notes. `dynamo status` and
 //! the end of a node's log show them.
 
+use crate::wire::codec::Refused;
 use dynamo_protocol::door::{Ignored, Note};
 use std::collections::BTreeMap;
 use std::fmt;
+
+/// The counters of a node, beside those of [`Refused`] and of injected faults. `tests/health.rs` names one that is missing.
+const OF_A_NODE: &str = "\
+    acknowledgements commits deferred dropped-copies exchanged fallback-puts fallback-reads flushes forwarded-puts \
+    fresh-epoch ignored-bad-command ignored-bad-start ignored-disk-full ignored-duplicate ignored-foreign-object \
+    ignored-key-too-long ignored-not-a-replica ignored-not-started ignored-other-cluster ignored-other-view \
+    ignored-stale ignored-stranger ignored-while-verifying imported incomplete-frames journal-failed kept-hints \
+    layouts merged-hints old-disks pieces-repeated reaped received records refilled refused-busy \
+    refused-examination refused-future-session refused-spoofed refused-unexpected rehomed-hints released-hints \
+    repaired scanned-pages send-failed sent siblings suspects transfers-given-up transfers-refused trusts \
+    unsendable withdrawn-changes";
 
 /// Counters that start at 0. They print as `name=value name=value`, sorted by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 impl Counters {
+    /// Every counter of a node, at 0. Prometheus misses the first event of a series that does not begin at 0.
+    pub fn zeros() -> Counters {
+        let refusals = Refused::ALL.iter().map(|why| why.name());
+        Counters(OF_A_NODE.split(' ').chain(refusals).map(|name| (name, 0)).collect())
+    }
+
     pub fn count(&mut self, name: &'static str) {
         self.add(name, 1);
     }

@@ -1,6 +1,7 @@
 //! The latencies of a node's answers, and all its figures in the text format of Prometheus.
 
 use crate::counters::Counters;
+use crate::log::Usage;
 use dynamo_protocol::message::Answer;
 use std::fmt::{Display, Write as _};
 use std::time::Duration;
@@ -50,6 +51,19 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    /// Adds the figures of the disk, which only the driver knows.
+    #[must_use]
+    pub fn with_disk(mut self, usage: Usage, free_bytes: Option<u64>) -> Metrics {
+        self.gauges.extend([
+            ("keys", "Keys with a copy here, tombstones included.", usage.objects as f64),
+            ("disk_bytes", "The length of the store's files.", usage.bytes as f64),
+            ("disk_live_bytes", "The records that compaction keeps.", usage.live_bytes as f64),
+        ]);
+        let help = "Free on the file system of the data folder.";
+        self.gauges.extend(free_bytes.map(|free| ("disk_free_bytes", help, free as f64)));
+        self
+    }
+
     pub fn text(&self) -> String {
         let mut out = Text::default();
         for (name, help, value) in &self.gauges {
@@ -57,7 +71,9 @@ impl Metrics {
             out.sample("", value);
         }
         out.family("events_total", "counter", "The counters that docs/formats.md explains.");
-        for (event, count) in self.counters.iter() {
+        let mut counters = Counters::zeros();
+        counters.add_all(&self.counters);
+        for (event, count) in counters.iter() {
             out.sample(&format!("{{event=\"{event}\"}}"), &count);
         }
         let requests =

@@ -10,7 +10,9 @@ use dynamo_node::wire::status::{DISK_FULL, Digests, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::RangeId;
+use dynamo_shell::counters::Counters;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -159,6 +161,8 @@ fn as_json(node: SocketAddr, status: &Option<Status>) -> Value {
         return json!({ "node": node.to_string(), "answers": false });
     };
     let range = |(range, hash): &(RangeId, Hash)| json!([range.0, hex(&hash.0)]);
+    let mut counters: BTreeMap<&str, u64> = Counters::zeros().iter().collect();
+    counters.extend(status.counters.iter().map(|(name, count)| (name.as_str(), *count)));
     json!({
         "node": node.to_string(),
         "answers": true,
@@ -169,6 +173,6 @@ fn as_json(node: SocketAddr, status: &Option<Status>) -> Value {
         "pending": status.pending,
         "faults": status.faults,
         "ranges": status.ranges.iter().map(range).collect::<Vec<_>>(),
-        "counters": status.counters,
+        "counters": counters,
     })
 }

@@ -1,7 +1,7 @@
 //! Where each record of a log lies, in the order of the records' names.
 
 use super::Place;
-use super::records::{decode_key, spell};
+use super::records::{OBJECT_TAG, decode_key, spell};
 use dynamo_protocol::store::RecordKey;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
@@ -12,6 +12,8 @@ pub(super) struct Index {
     places: BTreeMap<Name, Place>,
     /// The bytes that the log needs for all these records.
     pub(super) live: u64,
+    /// How many of the records are objects.
+    pub(super) objects: u64,
 }
 
 const HEAD_BYTES: usize = 24;
@@ -42,6 +44,10 @@ impl Name {
         Name::new(&bytes)
     }
 
+    fn is_object(&self) -> bool {
+        self.head.0.to_be_bytes()[0] == OBJECT_TAG
+    }
+
     fn key(&self) -> RecordKey {
         let head = <[u64; 3]>::from(self.head).map(u64::to_be_bytes);
         let bytes = [&head.as_flattened()[..self.used.into()], &self.tail].concat();
@@ -56,12 +62,19 @@ impl Index {
 
     pub(super) fn insert(&mut self, name: Name, place: Place) {
         self.live += place.bytes();
-        self.live -= self.places.insert(name, place).map_or(0, Place::bytes);
+        let is_object = name.is_object();
+        match self.places.insert(name, place) {
+            Some(old) => self.live -= old.bytes(),
+            None => self.objects += u64::from(is_object),
+        }
     }
 
     /// Returns whether there was such a record.
     pub(super) fn remove(&mut self, name: &Name) -> bool {
-        self.places.remove(name).inspect(|old| self.live -= old.bytes()).is_some()
+        let Some(old) = self.places.remove(name) else { return false };
+        self.live -= old.bytes();
+        self.objects -= u64::from(name.is_object());
+        true
     }
 
     /// The records after `key`, or all of them.
@@ -78,6 +91,18 @@ impl Index {
 mod tests {
     use super::*;
     use dynamo_protocol::ids::Key;
+
+    #[test]
+    fn each_object_is_counted_once_until_it_is_removed() {
+        let (mut index, place) = (Index::default(), Place { file: 0, at: 0, content: 1, name: 1 });
+        let [a, b] = ["a", "b"].map(|key| RecordKey::Object(key.into()));
+        for key in [&a, &a, &b, &RecordKey::Counter("a".into())] {
+            index.insert(Name::of(key), place);
+        }
+        assert_eq!(index.objects, 2);
+        (0..2).for_each(|_| _ = index.remove(&Name::of(&a)));
+        assert_eq!(index.objects, 1);
+    }
 
     #[test]
     fn names_sort_like_keys_around_the_end_of_the_head() {

@@ -23,9 +23,11 @@ pub mod records;
 mod recover;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 pub use batch::{Commit, Life};
 pub use recover::Opened;
+pub use usage::Usage;
 
 use batch::{ENTRY_BYTES, HEAD_BYTES, REMOVED};
 use clean::Cleaner;

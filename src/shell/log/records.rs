@@ -29,6 +29,8 @@ use dynamo_protocol::store::{Record, RecordKey};
 
 const CHECKSUM_BYTES: usize = 4;
 
+pub(super) const OBJECT_TAG: u8 = 3;
+
 /// Appends a record's name. The order of the bytes is the order of [`RecordKey`].
 pub fn append_key(key: &RecordKey, to: &mut Vec<u8>) {
     spell(key, |part| to.extend_from_slice(part));
@@ -44,7 +46,7 @@ pub(super) fn spell(key: &RecordKey, mut write: impl FnMut(&[u8])) {
         RecordKey::Identity => named(0, &[]),
         RecordKey::Sessions => named(1, &[]),
         RecordKey::Session(client) => named(2, &[&client.0.to_be_bytes()]),
-        RecordKey::Object(key) => named(3, &[&key.0]),
+        RecordKey::Object(key) => named(OBJECT_TAG, &[&key.0]),
         RecordKey::Counter(key) => named(4, &[&key.0]),
         RecordKey::Hint { home, key } => named(5, &[&home.0.to_be_bytes(), &key.0]),
         RecordKey::Refill => named(6, &[]),
