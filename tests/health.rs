@@ -2,6 +2,7 @@
 
 use crate::support::{Cluster, free_tcp_address, patient, wait_until};
 use dynamo_node::local::Plan;
+use dynamo_protocol::versions::Versioning;
 use dynamo_shell::counters::Counters;
 use std::fs;
 use std::io::{Read as _, Write as _};
@@ -68,4 +69,28 @@ fn every_counter_in_the_sources_exists_from_zero() {
             assert!(exists, "add {name} to OF_A_NODE in src/shell/counters.rs");
         }
     }
+}
+
+#[test]
+fn a_context_outlives_a_restart_but_not_its_cluster() {
+    let mut plan = patient(3);
+    plan.cluster.versioning = Versioning::VectorClock { limit: None };
+    let mut cluster = Cluster::start_plan(&plan);
+    cluster.succeeds("put k old --no-context");
+    cluster.succeeds("get k --context first");
+    cluster.succeeds("get k --context second");
+    (0..3).for_each(|node| _ = cluster.stop(node));
+    (0..3).for_each(|node| cluster.spawn(node, &[]));
+    assert!((0..3).all(|node| cluster.came_up(node)));
+    let said = cluster.command("put k next --context first").output().unwrap().stderr;
+    assert!(!String::from_utf8(said).unwrap().contains("another cluster"));
+
+    (0..3).for_each(|node| cluster.kill(node));
+    for node in 0..3 {
+        fs::remove_dir_all(&cluster.configs[node].data).unwrap();
+        cluster.spawn(node, &["--bootstrap"]);
+    }
+    assert!((0..3).all(|node| cluster.came_up(node)));
+    let said = cluster.succeeds("put k new --context second");
+    assert!(said.contains("another cluster") && said.contains("blind"), "{said}");
 }

@@ -11,6 +11,9 @@
 //! closed terminals.
 
 mod callers;
+mod origin;
+
+pub(crate) use origin::Origin;
 
 use crate::hex;
 use anyhow::{Context as _, Result, bail};
@@ -18,6 +21,7 @@ use callers::{Process, callers, machine, myself, script};
 use dynamo_protocol::versions::Context;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -40,7 +44,14 @@ pub struct Loaded {
     pub context: Context,
     /// The cluster that it was read from, if that is known.
     pub cluster: Option<String>,
+    stores: BTreeMap<String, u64>,
     file: PathBuf,
+}
+
+impl Loaded {
+    pub(crate) fn origin(&self) -> Origin {
+        Origin { cluster: self.cluster.clone(), stores: self.stores.clone() }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -55,6 +66,9 @@ struct Kept {
     /// The founding identity of the cluster. Another cluster may have the same addresses later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cluster: Option<String>,
+    /// See [`Origin`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    stores: BTreeMap<String, u64>,
     /// When the get ended, in nanoseconds since 1970.
     #[serde(default)]
     read_at: u64,
@@ -108,7 +122,7 @@ impl Contexts {
             bail!("{} holds the context of key {:?}; name another", file.display(), kept.key);
         }
         let context = kept.context().with_context(broken)?;
-        Ok(Some(Loaded { context, cluster: kept.cluster, file }))
+        Ok(Some(Loaded { context, cluster: kept.cluster, stores: kept.stores, file }))
     }
 
     /// The latest context that belongs to the script or shell that runs this command.
@@ -119,7 +133,7 @@ impl Contexts {
         let usable = usable.filter_map(|(file, kept)| Some((rank(kept.owner()?)?, file, kept)));
         let (_, file, kept) =
             usable.min_by_key(|(rank, _, kept)| (*rank, Reverse(kept.read_at)))?;
-        Some(Loaded { context: kept.context()?, cluster: kept.cluster, file })
+        Some(Loaded { context: kept.context()?, cluster: kept.cluster, stores: kept.stores, file })
     }
 
     /// The processes of the script or shell that runs this command, and this process itself.
@@ -147,6 +161,10 @@ impl Contexts {
 
     /// Keeps a context that was read from this cluster.
     pub fn store_from(&self, context: &Context, cluster: Option<String>) -> Result<()> {
+        self.store_with(context, Origin { cluster, ..Origin::default() })
+    }
+
+    pub(crate) fn store_with(&self, context: &Context, origin: Origin) -> Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let kept = Kept {
@@ -154,7 +172,8 @@ impl Contexts {
             key: self.key.clone(),
             context: hex(&postcard::to_allocvec(context)?),
             callers: self.callers.clone(),
-            cluster,
+            cluster: origin.cluster,
+            stores: origin.stores,
             read_at: now.as_nanos().try_into().unwrap_or(u64::MAX),
         };
         let text = serde_json::to_string_pretty(&kept)? + "\n";

@@ -88,6 +88,7 @@ impl Server {
         if let Some(secrets) = secrets {
             server.shell.seal(secrets, rand::random());
         }
+        server.shell.store_id = Some(server.shell.node().store().log().last().life.store());
         server.shell.step(Input::Verify { life: incarnation, latest });
         Ok(server)
     }

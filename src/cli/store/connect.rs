@@ -1,6 +1,6 @@
 //! The options that clients share: the nodes to ask, the secrets, and the place of contexts.
 
-use crate::contexts::Contexts;
+use crate::contexts::{Contexts, Origin};
 use anyhow::{Context, Result};
 use clap::builder::{RangedU64ValueParser, TypedValueParser};
 use dynamo_node::client::{Bulk, Client, Secrets};
@@ -10,6 +10,7 @@ use dynamo_node::wire::status::{Digests, Status};
 use dynamo_protocol::settings::Quorum;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 /// The default for `--node`: the nodes of `dynamo cluster`.
@@ -18,7 +19,10 @@ pub(super) const NODES: [&str; 5] =
 
 pub(super) const TIMEOUT_MS: &str = "3000";
 
-#[derive(clap::Args)]
+/// How long a dead node delays a command that asks all nodes for their cluster.
+const STRAGGLERS: Duration = Duration::from_millis(10);
+
+#[derive(Clone, clap::Args)]
 pub(super) struct Sealing {
     /// A file of `dynamo secrets`, if the nodes have one
     #[arg(long, value_name = "FILE", env = "DYNAMO_SECRETS", global = true, value_parser = secrets)]
@@ -135,12 +139,25 @@ impl ConnectArgs {
         })
     }
 
-    /// The cluster that the nodes belong to; `None` if none of them says it.
-    pub(super) fn cluster(&self) -> Option<String> {
-        let ask = |&node: &SocketAddr| {
-            self.contact.sealing.examine(node, Digests::Nothing, PING_TIMEOUT).ok()??.members
-        };
-        Some(self.contact.nodes.iter().find_map(ask)?.membership.cluster().to_string())
+    /// The cluster that the nodes belong to. Asks all of them at once, and stops waiting [`STRAGGLERS`] after the
+    /// answers are `enough`.
+    pub(super) fn origin(&self, enough: impl Fn(&Origin) -> bool) -> Origin {
+        let (sender, answers) = mpsc::channel();
+        for &node in &self.contact.nodes {
+            let (sender, sealing) = (sender.clone(), self.contact.sealing.clone());
+            let ask = move || {
+                sender.send(sealing.examine(node, Digests::Layout, PING_TIMEOUT).ok()??).ok()
+            };
+            // A node that cannot be asked is like one that does not answer.
+            let _ = std::thread::Builder::new().spawn(ask);
+        }
+        drop(sender);
+        let mut origin = Origin::default();
+        let patience = |origin: &Origin| if enough(origin) { STRAGGLERS } else { Duration::MAX };
+        while let Ok(status) = answers.recv_timeout(patience(&origin)) {
+            origin.learn(&status);
+        }
+        origin
     }
 
     pub(super) fn contexts(&self, key: &str) -> Contexts {

@@ -2,6 +2,7 @@
 
 use super::connect::ConnectArgs;
 use super::{fail, replicas, say, say_bytes, tell, visible, write};
+use crate::contexts::Origin;
 use crate::hex;
 use anyhow::{Context, Result, ensure};
 use dynamo_node::client::Read;
@@ -67,8 +68,8 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     }
     // Store the context before the value is printed: the reader of the pipe may put at once.
     if let Read::Found { context, .. } | Read::NotFound { context, .. } = &read {
-        let cluster = if contexts.are_kept() { args.connect.cluster() } else { None };
-        match contexts.store_from(context, cluster) {
+        let origin = contexts.are_kept().then(|| args.connect.origin(Origin::is_known));
+        match contexts.store_with(context, origin.unwrap_or_default()) {
             Err(error) if contexts.are_of_callers() => {
                 tell(format_args!("{error:#}. The next put replaces nothing"));
             }

@@ -71,9 +71,10 @@ pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
 fn write(connect: &ConnectArgs, key: &str, value: Option<Value>) -> Result<ExitCode> {
     let contexts = connect.contexts(key);
     let loaded = contexts.load()?.filter(|loaded| {
-        let here = loaded.cluster.as_ref().and_then(|_| connect.cluster());
+        let read = loaded.origin();
         // If no node answers, the put will say so.
-        let is_same = here.is_none() || loaded.cluster == here;
+        let is_same =
+            !read.is_known() || !read.is_other(&connect.origin(|here| read.is_same(here)));
         if !is_same {
             eprintln!(
                 "what was read of {key:?} is of another cluster at these addresses, and is not used"

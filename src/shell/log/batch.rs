@@ -32,8 +32,13 @@ impl Life {
         Life(self.max(other).0.wrapping_add(1))
     }
 
+    /// The random number that all lives of one store share.
+    pub fn store(self) -> u64 {
+        self.0 >> Life::COUNT_BITS
+    }
+
     fn is_of_store(self, other: Life) -> bool {
-        self.0 >> Life::COUNT_BITS == other.0 >> Life::COUNT_BITS
+        self.store() == other.store()
     }
 }
 

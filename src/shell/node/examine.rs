@@ -4,7 +4,7 @@
 use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
-use crate::wire::status::{DISK_FULL, Digests, Members, Status};
+use crate::wire::status::{DISK_FULL, Digests, Members, STORE_ID, Status};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::node::Node;
@@ -138,6 +138,7 @@ impl Shell {
             },
             hints: asked.hints.clone(),
         });
+        let store_id = self.store_id.filter(|_| asked.digests == Digests::Layout);
         Status {
             hints: asked.hints.values().sum(),
             refilling: node.is_refilling(),
@@ -151,6 +152,7 @@ impl Shell {
                 .counters
                 .iter()
                 .chain(node.store().is_full().then_some((DISK_FULL, 1)))
+                .chain(store_id.map(|id| (STORE_ID, id)))
                 .map(|(name, value)| (name.into(), value))
                 .collect(),
             members: members.map(Box::new),

@@ -118,6 +118,8 @@ pub struct Shell<S: ?Sized = dyn Store> {
     pub ambient: Option<Ambient>,
     /// Whether the driver makes faults on purpose, for status requests.
     pub is_faulty: bool,
+    /// The random number of the node's store, for status requests. See [`STORE_ID`](crate::wire::status::STORE_ID).
+    pub store_id: Option<u64>,
     examined: Examined,
     examination: Option<Examination>,
     /// Hints offered to their homes and not yet released.
@@ -174,6 +176,7 @@ impl<S: Store> Shell<S> {
             random,
             ambient: None,
             is_faulty: false,
+            store_id: None,
             examined: Examined::default(),
             examination: None,
             offers: Offers::default(),

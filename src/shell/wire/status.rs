@@ -31,6 +31,10 @@ pub struct Status {
 /// The counter that a node shows while its disk is full and it refuses puts.
 pub const DISK_FULL: &str = "disk-full";
 
+/// The entry of [`Status::counters`], under [`Digests::Layout`], with the random number that the node's store was
+/// created with. It tells a cluster from an earlier one with the same configuration.
+pub const STORE_ID: &str = "store-id";
+
 /// The membership of a cluster, as one node knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Members {

@@ -1,0 +1,69 @@
+//! The cluster that a context was read from.
+//!
+//! A cluster that is founded again from the same files has the same founding hash, and its vector clocks start at 1
+//! again. An old context would replace values there that nobody has read. So a context also names the stores of the
+//! nodes, each by the random number that it was created with.
+
+use dynamo_node::wire::status::{STORE_ID, Status};
+use std::collections::BTreeMap;
+
+#[derive(Debug, Default)]
+pub(crate) struct Origin {
+    /// The founding hash; `None` if no node has told it.
+    pub(super) cluster: Option<String>,
+    /// The number of each store, by the name of its node. Nodes of earlier versions tell none.
+    pub(super) stores: BTreeMap<String, u64>,
+}
+
+impl Origin {
+    /// Adds what a node has told. Ignores a node of another cluster than the first.
+    pub(crate) fn learn(&mut self, status: &Status) {
+        let Some(members) = &status.members else { return };
+        let cluster = members.membership.cluster().to_string();
+        if *self.cluster.get_or_insert_with(|| cluster.clone()) == cluster {
+            self.stores
+                .extend(status.counters.get(STORE_ID).map(|id| (members.me.name.clone(), *id)));
+        }
+    }
+
+    pub(crate) fn is_known(&self) -> bool {
+        self.cluster.is_some()
+    }
+
+    /// Whether the answers so far show that `other` is this cluster.
+    pub(crate) fn is_same(&self, other: &Origin) -> bool {
+        let has_no_stores = self.stores.is_empty();
+        self.cluster == other.cluster && (has_no_stores || self.kept_stores(other).any(|is| is))
+    }
+
+    /// Whether `other` is another cluster. One store that is still there is enough: a node may have lost its disk.
+    pub(crate) fn is_other(&self, other: &Origin) -> bool {
+        let is_compared = self.cluster != other.cluster || self.kept_stores(other).next().is_some();
+        self.is_known() && other.is_known() && is_compared && !self.is_same(other)
+    }
+
+    /// For each node that both name, whether it has the same store.
+    fn kept_stores(&self, other: &Origin) -> impl Iterator<Item = bool> {
+        self.stores.iter().filter_map(|(node, id)| Some(other.stores.get(node)? == id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn origin(cluster: &str, stores: &[(&str, u64)]) -> Origin {
+        let stores = stores.iter().map(|(node, id)| ((*node).into(), *id)).collect();
+        Origin { cluster: Some(cluster.into()), stores }
+    }
+
+    #[test]
+    fn a_cluster_is_another_one_if_its_hash_or_every_compared_store_differs() {
+        let read = origin("x", &[("a", 1), ("b", 2)]);
+        assert!(read.is_other(&origin("y", &[])));
+        assert!(read.is_other(&origin("x", &[("a", 3), ("c", 2)])));
+        assert!(!read.is_other(&origin("x", &[("a", 3), ("b", 2)])), "a has lost its disk");
+        assert!(!read.is_other(&origin("x", &[])), "nodes of an earlier version");
+        assert!(!read.is_other(&Origin::default()), "no node answers");
+    }
+}
