@@ -1,5 +1,7 @@
 //! The options that clients share: the nodes to ask, the secrets, and the place of contexts.
 
+mod slow;
+
 use crate::contexts::{Contexts, Origin};
 use anyhow::{Context, Result};
 use clap::builder::{RangedU64ValueParser, TypedValueParser};
@@ -102,11 +104,12 @@ impl Sealing {
         timeout: Duration,
     ) -> Result<Option<Status>> {
         let mut caller = self.caller(address)?;
+        if matches!(digests, Digests::Roots | Digests::Objects) {
+            return slow::examine(&mut caller, address, digests, timeout)
+                .context("cannot ask the node");
+        }
         // The question or the answer may be lost: ask again until the deadline.
-        let patience = match digests {
-            Digests::Layout | Digests::Nothing => timeout.min(PING_TIMEOUT),
-            Digests::Roots | Digests::Objects => timeout,
-        };
+        let patience = timeout.min(PING_TIMEOUT);
         let deadline = Instant::now() + timeout;
         loop {
             let status =

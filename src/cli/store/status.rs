@@ -41,7 +41,7 @@ pub(crate) struct StatusArgs {
     /// Have every node read all of its objects
     #[arg(long)]
     deep: bool,
-    /// Time to wait for each node, in milliseconds
+    /// Time after which a silent node counts as down, in milliseconds
     #[arg(long = "timeout-ms", value_name = "MS", default_value = TIMEOUT_MS, value_parser = milliseconds())]
     timeout: Duration,
     /// Print one JSON object

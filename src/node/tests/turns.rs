@@ -12,8 +12,8 @@ use dynamo_protocol::message::{
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{RangeId, Strategy};
 use dynamo_protocol::settings::Settings;
-use dynamo_protocol::store::{Durability, RecordKey, Store};
-use dynamo_protocol::versions::Incarnation;
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
+use dynamo_protocol::versions::{Incarnation, Versioning};
 use dynamo_shell::Shell;
 use dynamo_shell::node::Now;
 use dynamo_shell::trees::WithTrees;
@@ -125,6 +125,24 @@ fn a_turn_answers_256_requests_for_the_layout() {
             .for_each(|nonce| receive(shell, &Frame::Examine { nonce, digests: Digests::Layout }));
         shell.tick(true);
         assert_eq!(shell.counters().get("refused-examination"), refused, "so far, after {asked}");
+    }
+}
+
+#[test]
+fn a_request_that_reads_all_objects_does_not_keep_out_other_requests() {
+    let folder = tempfile::tempdir().unwrap();
+    let shell = &mut started(folder.path());
+    for number in 0..2000 {
+        let name = RecordKey::Object(number.to_string().as_str().into());
+        let object = Record::Object(Versioning::Dotted.empty_object());
+        shell.node_mut().store_mut().put(name, object, Durability::Buffered);
+    }
+    let (deep, roots) = (Digests::Objects, Digests::Roots);
+    for (nonce, digests, refused) in [(1, deep, 0), (1, deep, 0), (2, roots, 0), (3, deep, 1)] {
+        shell.begin(Now::default());
+        receive(shell, &Frame::Examine { nonce, digests });
+        shell.tick(true);
+        assert_eq!(shell.counters().get("refused-examination"), refused, "after {nonce}");
     }
 }
 

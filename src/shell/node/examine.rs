@@ -29,8 +29,26 @@ pub(super) struct Examined {
     others: usize,
 }
 
+/// The status requests that take more than one turn. One that reads all objects can take minutes, so it does not
+/// keep out the others.
+#[derive(Debug, Default)]
+pub(super) struct Examinations {
+    deep: Option<Examination>,
+    other: Option<Examination>,
+}
+
+impl Examinations {
+    pub(super) fn is_empty(&self) -> bool {
+        self.deep.is_none() && self.other.is_none()
+    }
+
+    fn slot(&mut self, digests: Digests) -> &mut Option<Examination> {
+        if digests == Digests::Objects { &mut self.deep } else { &mut self.other }
+    }
+}
+
 #[derive(Debug)]
-pub(super) struct Examination {
+struct Examination {
     address: SocketAddr,
     nonce: u64,
     digests: Digests,
@@ -78,12 +96,18 @@ impl Shell {
         Metrics { unready, gauges, requests: self.requests, counters: self.counters().clone() }
     }
 
-    /// Begins to answer a status request. Drops it if another one is in progress, or if this turn has begun
+    /// Begins to answer a status request. Drops it if another one of its kind is in progress, or if this turn has begun
     /// too many: the client asks again.
     pub(super) fn examine(&mut self, address: SocketAddr, nonce: u64, digests: Digests) {
+        let running = self.examinations.slot(digests).as_ref();
+        // A client repeats its request while it waits.
+        if running.is_some_and(|it| (it.address, it.nonce) == (address, nonce)) {
+            return;
+        }
         let (begun, most) = match digests {
             Digests::Layout => (&mut self.examined.layouts, LAYOUTS_A_TURN),
-            _ => (&mut self.examined.others, usize::from(self.examination.is_none())),
+            _ if running.is_some() => return self.endpoint.counters.count("refused-examination"),
+            _ => (&mut self.examined.others, 1),
         };
         *begun += 1;
         if *begun > most {
@@ -97,7 +121,8 @@ impl Shell {
     }
 
     pub(super) fn examine_on(&mut self) {
-        if let Some(asked) = self.examination.take() {
+        let Examinations { deep, other } = std::mem::take(&mut self.examinations);
+        for asked in [deep, other].into_iter().flatten() {
             self.go_on(asked);
         }
     }
@@ -116,7 +141,8 @@ impl Shell {
         }
         let reads = asked.digests == Digests::Objects;
         if asked.after.is_some() || (reads && !asked.objects.look(&self.node)) {
-            self.examination = Some(asked);
+            let slot = self.examinations.slot(asked.digests);
+            *slot = Some(asked);
             return;
         }
         let status = Box::new(self.status(&asked));

@@ -47,7 +47,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
-use examine::{Examination, Examined};
+use examine::{Examinations, Examined};
 use marks::Marks;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -121,7 +121,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// The random number of the node's store, for status requests. See [`STORE_ID`](crate::wire::status::STORE_ID).
     pub store_id: Option<u64>,
     examined: Examined,
-    examination: Option<Examination>,
+    examinations: Examinations,
     /// Hints offered to their homes and not yet released.
     offers: Offers,
     /// The memberships that this turn sends, and to which nodes.
@@ -178,7 +178,7 @@ impl<S: Store> Shell<S> {
             is_faulty: false,
             store_id: None,
             examined: Examined::default(),
-            examination: None,
+            examinations: Examinations::default(),
             offers: Offers::default(),
             told: BTreeSet::new(),
             retries: BTreeMap::new(),
@@ -315,7 +315,7 @@ impl Shell {
 
     /// When the next turn must begin, although nothing arrives.
     pub fn next_deadline(&self) -> Option<Duration> {
-        if self.examination.is_some() {
+        if !self.examinations.is_empty() {
             return Some(self.now.at);
         }
         let marks = (!self.node.is_verifying()).then(|| self.marks.deadline());

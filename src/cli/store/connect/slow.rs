@@ -1,0 +1,70 @@
+//! Waits for a status that a node needs long for, because it counts its hints or reads all its objects.
+
+use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
+use dynamo_node::wire::codec::Frame;
+use dynamo_node::wire::status::{Digests, Status};
+use std::io::Result;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+/// The longest wait for a node that answers pings and reads its objects.
+const MAX_READING: Duration = Duration::from_secs(3600);
+
+/// The same for a node that only counts its hints.
+const MAX_COUNTING: Duration = Duration::from_secs(30);
+
+/// The status of `node`; `None` once the node has not answered a ping for `timeout`.
+pub(super) fn examine(
+    caller: &mut Caller,
+    node: SocketAddr,
+    digests: Digests,
+    timeout: Duration,
+) -> Result<Option<Status>> {
+    let (asked, began) = (rand::random(), Instant::now());
+    let longest = if digests == Digests::Objects { MAX_READING } else { MAX_COUNTING };
+    let (mut heard, end) = (began, began + longest.max(timeout));
+    while Instant::now() < end.min(heard + timeout) {
+        // The request may be lost, or dropped by a busy node. Each copy has the same nonce, so that any answer counts.
+        caller.queue(node, &Frame::Examine { nonce: asked, digests })?;
+        caller.send(node, &Frame::Ping { nonce: asked })?;
+        let again = Instant::now() + PING_TIMEOUT.min(timeout / 3);
+        while let Some((from, frame)) = caller.receive(again)? {
+            match frame {
+                _ if from != node => {}
+                Frame::Examined { nonce, status } if nonce == asked => return Ok(Some(*status)),
+                Frame::Pong { nonce, .. } if nonce == asked => heard = Instant::now(),
+                _ => {}
+            }
+        }
+    }
+    Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::ids::NodeId;
+
+    #[test]
+    fn a_node_that_answers_pings_may_take_longer_than_the_timeout() {
+        let mut node = Caller::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let address = node.address().unwrap();
+        let timeout = Duration::from_secs(3);
+        std::thread::spawn(move || {
+            let mut first = None;
+            while let Some((from, frame)) = node.receive(Instant::now() + MAX_COUNTING).unwrap() {
+                let is_done = first.get_or_insert_with(Instant::now).elapsed() > timeout;
+                let answer = match frame {
+                    Frame::Ping { nonce } => Frame::Pong { nonce, node: NodeId(0), clock_ms: 0 },
+                    Frame::Examine { nonce, .. } if is_done => {
+                        Frame::Examined { nonce, status: Box::default() }
+                    }
+                    _ => continue,
+                };
+                node.send(from, &answer).unwrap();
+            }
+        });
+        let mut caller = Caller::towards(address).unwrap();
+        assert!(examine(&mut caller, address, Digests::Objects, timeout).unwrap().is_some());
+    }
+}
