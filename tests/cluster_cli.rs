@@ -174,7 +174,7 @@ fn the_replicas_that_answered_are_printed() {
     let (_, said) = user.run(&["get", "cart", "--json"]);
     assert!(said.contains(r#""replicas":{"fallbacks":[],"owners":["n"#), "{said}");
     let all: Vec<String> = (0..NODES).map(|i| format!("127.0.0.1:{}", user.port + i)).collect();
-    let (code, said) = user.run(&["status", "--deep", "--node", &all.join(",")]);
+    let (code, said) = user.run(&["status", "--deep", "--wait", "60", "--node", &all.join(",")]);
     assert_eq!(code, Some(0), "{said}");
     assert!(said.contains("ready") && said.contains("replicas"), "{said}");
     user.stop();

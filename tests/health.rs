@@ -4,6 +4,7 @@ use crate::support::{Cluster, free_tcp_address, patient, wait_until};
 use dynamo_node::local::Plan;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::counters::Counters;
+use serde_json::{Value, json};
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -93,4 +94,89 @@ fn a_context_outlives_a_restart_but_not_its_cluster() {
     assert!((0..3).all(|node| cluster.came_up(node)));
     let said = cluster.succeeds("put k new --context second");
     assert!(said.contains("another cluster") && said.contains("blind"), "{said}");
+}
+
+/// The exit code and the object of `dynamo status --json`.
+fn status(cluster: &Cluster, flags: &str) -> (i32, Value) {
+    let output = cluster.command(format!("status --json {flags}").trim()).output().unwrap();
+    (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap())
+}
+
+fn wait_until_whole(cluster: &Cluster) {
+    assert!(cluster.succeeds("status --wait 60").contains("the cluster is whole"));
+    let nodes = 0..cluster.configs.len();
+    wait_until("whole", || nodes.clone().all(|node| metric(cluster, node, "whole") == Some(1)));
+}
+
+#[test]
+fn a_cluster_is_not_whole_until_a_node_has_the_writes_that_it_missed() {
+    let mut cluster = monitored(&patient(3));
+    wait_until_whole(&cluster);
+    let (_, object) = status(&cluster, &format!("--node {}", cluster.address(0)));
+    assert_ne!(object["whole"], true, "two members were not asked");
+
+    cluster.kill(2);
+    cluster.client(0).put(&"k".into(), "v".into(), None).unwrap();
+    assert_eq!(status(&cluster, "--timeout-ms 200").0, 1);
+    // No node begins an exchange, so the write stays missing.
+    let restart_all = |cluster: &mut Cluster, exchange_ms| {
+        for node in 0..3 {
+            cluster.configs[node].exchange_ms = exchange_ms;
+            cluster.write_config(&cluster.configs[node]);
+            cluster.restart(node);
+        }
+    };
+    (0..2).for_each(|node| cluster.kill(node));
+    restart_all(&mut cluster, 600_000);
+    wait_until("only the range differs", || {
+        let (code, object) = status(&cluster, "");
+        assert_ne!(code, 0, "{object}");
+        code == 2 && object["reasons"] == json!(["the replicas of 1 ranges differ"])
+    });
+    assert_eq!(metric(&cluster, 2, "whole"), Some(0));
+
+    (0..3).for_each(|node| cluster.kill(node));
+    restart_all(&mut cluster, 200);
+    wait_until_whole(&cluster);
+    assert_eq!(metric(&cluster, 2, "keys"), Some(1));
+}
+
+#[test]
+fn a_node_that_rebuilds_its_trees_is_not_compared() {
+    let mut cluster = monitored(&patient(3));
+    let lines = (0..200).map(|key| format!("{{\"key\":\"{key}\",\"values\":[\"v\"]}}\n"));
+    fs::write(cluster.folder().join("keys"), lines.collect::<String>()).unwrap();
+    cluster.succeeds("import keys");
+    wait_until_whole(&cluster);
+    cluster.stop(0);
+    // The node indexes its first batch, and then pauses.
+    cluster.configs[0].settle_ms = 600_000;
+    cluster.write_config(&cluster.configs[0]);
+    cluster.restart(0);
+    wait_until("the trees are the only reason", || {
+        let (code, object) = status(&cluster, "");
+        assert!(code != 0 && object["ranges-that-differ"].as_u64().unwrap_or(0) == 0, "{object}");
+        object["reasons"] == json!([format!("{} rebuilds its Merkle trees", cluster.address(0))])
+    });
+    assert_eq!(metric(&cluster, 0, "whole"), Some(0));
+    wait_until("n1 distrusts the copies of n0", || metric(&cluster, 1, "whole") == Some(0));
+    cluster.succeeds("status --deep --wait 60");
+}
+
+#[test]
+fn a_node_that_reaches_no_quorum_is_not_ready() {
+    let mut cluster = monitored(&Plan { nodes: 4, ..Plan::default() });
+    wait_until_whole(&cluster);
+    (1..4).for_each(|node| cluster.kill(node));
+    let mut keys = 0..;
+    wait_until("n0 is cut off", || {
+        let _ = cluster.client(0).get(&keys.next().unwrap().to_string().as_str().into());
+        http(&cluster, 0, "GET /readyz") == "503 cut off\n"
+    });
+    assert_eq!(http(&cluster, 0, "GET /livez"), "200 ok\n");
+    assert_eq!(metric(&cluster, 0, "whole"), Some(0));
+    let (code, object) = status(&cluster, &format!("--node {}", cluster.address(0)));
+    assert_eq!((code, &object["nodes"][0]["state"]), (2, &json!("cut-off")));
+    (1..4).for_each(|node| cluster.restart(node));
+    wait_until_whole(&cluster);
 }

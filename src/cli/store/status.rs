@@ -1,4 +1,6 @@
-//! `dynamo status`: the state of nodes.
+//! `dynamo status`: the state of nodes, and whether the cluster is whole.
+
+mod survey;
 
 use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};
 use super::{say, tell};
@@ -6,8 +8,7 @@ use crate::hex;
 use anyhow::{Result, anyhow};
 use comfy_table::Table;
 use dynamo_node::wire::caller::PING_TIMEOUT;
-use dynamo_node::wire::status::{DISK_FULL, Digests, Status, disagreements};
-use dynamo_protocol::ids::NodeId;
+use dynamo_node::wire::status::{Digests, Status};
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::RangeId;
 use dynamo_shell::counters::Counters;
@@ -15,18 +16,37 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::process::ExitCode;
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
+use survey::{Round, Survey, state, suspects};
 
-/// Show the state of nodes: hints, recovery, suspects, and whether replicas agree.
+/// The exit code if every node answers, and the cluster is not whole.
+const NOT_WHOLE: u8 = 2;
+
+/// How often differing roots are compared without --wait. Puts on their way make some roots differ in each round.
+const ROUNDS: u32 = 20;
+
+/// The pause after each of the first [`ROUNDS`]. Later rounds are ten times as far apart.
+const PAUSE: Duration = Duration::from_millis(25);
+
+/// The nodes that are asked at once, each by a thread with a socket.
+const AT_ONCE: usize = 64;
+
+/// Show the state of nodes, and whether the cluster is whole.
+///
+/// The cluster is whole if every member is ready, suspects no node and keeps no hints, the layout does not change, and
+/// the replicas of every range agree. Then you may take the next node down.
 ///
 /// The replicas of a range agree if they have the same hash for it. By default that is the root of the range's
 /// Merkle tree. With --deep every node reads all of its objects instead.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 every node answers, 1 one does not, 64 bad usage or input.
+Exit codes: 0 the cluster is whole, 1 a node does not answer, 2 all answer but the cluster is not whole, 64 bad
+usage or input. If --node leaves members out, 0 only says that the named nodes show no fault.
 
 Examples:
   dynamo status
+  dynamo status --wait 600
   dynamo status --node 127.0.0.1:7400,127.0.0.1:7401 --deep")]
 pub(crate) struct StatusArgs {
     /// The nodes [default: all members that a node in DYNAMO_NODES or a node of `dynamo cluster` knows]
@@ -41,6 +61,9 @@ pub(crate) struct StatusArgs {
     /// Have every node read all of its objects
     #[arg(long)]
     deep: bool,
+    /// Ask all members until the cluster is whole, for at most this many seconds
+    #[arg(long, value_name = "SECONDS")]
+    wait: Option<u32>,
     /// Time after which a silent node counts as down, in milliseconds
     #[arg(long = "timeout-ms", value_name = "MS", default_value = TIMEOUT_MS, value_parser = milliseconds())]
     timeout: Duration,
@@ -52,27 +75,80 @@ pub(crate) struct StatusArgs {
 }
 
 pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
-    let digests = if args.deep { Digests::Objects } else { Digests::Roots };
-    let ask =
-        |&node: &SocketAddr| anyhow::Ok((node, args.sealing.examine(node, digests, args.timeout)?));
-    let nodes = if args.nodes.is_empty() { members(&args.sealing)? } else { args.nodes };
-    let all: Vec<(SocketAddr, Option<Status>)> = nodes.iter().map(ask).collect::<Result<_>>()?;
-    let absent = all.iter().filter(|(_, status)| status.is_none()).count();
-    let there = all.iter().filter_map(|(_, status)| status.clone());
-    let there: Vec<Status> = there.filter(|status| state(status) != NO_MEMBER).collect();
-    let differ = disagreements(&there).len();
-    if args.json {
-        let nodes: Vec<Value> = all.iter().map(|(node, status)| as_json(*node, status)).collect();
-        say(format_args!("{}\n", json!({ "nodes": nodes, "ranges-that-differ": differ })))?;
-    } else {
-        say(format_args!("{}\n", table(&all)))?;
-        tell(agreement(&there, differ, absent));
+    let survey = survey(&args)?;
+    let (mut reasons, is_whole) = (survey.reasons(), survey.is_whole());
+    let is_partial = reasons.is_empty() && !is_whole;
+    if is_partial {
+        reasons.push(match Vec::from_iter(survey.unheard()).join(" ") {
+            names if names.is_empty() => "no member was asked".into(),
+            names => format!("members that were not asked: {names}"),
+        });
     }
-    Ok(if absent == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    if args.json {
+        let nodes = Vec::from_iter(survey.nodes.iter().map(|(node, its)| as_json(*node, its)));
+        let object = json!({
+            "whole": (!is_partial).then_some(is_whole),
+            "reasons": reasons,
+            "nodes": nodes,
+            "ranges-that-differ": survey.ranges_that_differ(),
+        });
+        say(format_args!("{object}\n"))?;
+    } else {
+        say(format_args!("{}\n", table(&survey.nodes)))?;
+        tell(match (is_whole, is_partial) {
+            (true, _) => "the cluster is whole: the replicas agree, and you may take a node down",
+            (_, true) => "it is unknown whether the cluster is whole:",
+            _ => "the cluster is not whole, so take no node down:",
+        });
+        reasons.iter().for_each(|reason| tell(format_args!("  {reason}")));
+    }
+    Ok(match survey.all_answer() {
+        false => ExitCode::FAILURE,
+        true if is_whole || (is_partial && args.asks_named_nodes()) => ExitCode::SUCCESS,
+        true => NOT_WHOLE.into(),
+    })
 }
 
-/// The addresses of all members, as the first node that answers knows them.
-fn members(sealing: &Sealing) -> Result<Vec<SocketAddr>> {
+impl StatusArgs {
+    fn asks_named_nodes(&self) -> bool {
+        !self.nodes.is_empty() && self.wait.is_none()
+    }
+}
+
+/// Asks the nodes until the cluster is whole, or another round would not help.
+fn survey(args: &StatusArgs) -> Result<Survey> {
+    let end = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0).into());
+    let known = if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() };
+    let (mut survey, mut nodes, mut rounds) = (Survey::default(), known.clone(), 0);
+    loop {
+        if !args.asks_named_nodes() && !survey.is_complete() {
+            nodes = members(&args.sealing, &known)?;
+        }
+        survey.add(ask(args, &nodes)?);
+        rounds += 1;
+        let compares_again = survey.is_complete() && !args.deep && rounds < ROUNDS;
+        if survey.is_whole() || (!compares_again && Instant::now() >= end) {
+            return Ok(survey);
+        }
+        thread::sleep(if compares_again { PAUSE } else { 10 * PAUSE });
+    }
+}
+
+/// Asks the nodes at the same time, so that few puts fall between their answers.
+fn ask(args: &StatusArgs, nodes: &[SocketAddr]) -> Result<Round> {
+    let digests = if args.deep { Digests::Objects } else { Digests::Roots };
+    let ask = |node| anyhow::Ok((node, args.sealing.examine(node, digests, args.timeout)?));
+    let together = |nodes: &[SocketAddr]| {
+        thread::scope(|scope| {
+            let threads = Vec::from_iter(nodes.iter().map(|&node| scope.spawn(move || ask(node))));
+            Vec::from_iter(threads.into_iter().map(|it| it.join().expect("asking does not panic")))
+        })
+    };
+    nodes.chunks(AT_ONCE).flat_map(together).collect()
+}
+
+/// The nodes in `DYNAMO_NODES`, or those of `dynamo cluster`.
+fn default_nodes() -> Result<Vec<SocketAddr>> {
     let given = std::env::var("DYNAMO_NODES").unwrap_or_default();
     let known = match given.is_empty() {
         true => NODES.to_vec(),
@@ -81,38 +157,20 @@ fn members(sealing: &Sealing) -> Result<Vec<SocketAddr>> {
     let known = known.into_iter().map(|node| {
         address(node.trim()).map_err(|why| anyhow!("DYNAMO_NODES names {node:?}: {why}"))
     });
-    let known: Vec<SocketAddr> = known.collect::<Result<_>>()?;
-    for &node in &known {
+    known.collect()
+}
+
+/// The addresses of all members, as the first of `known` that answers knows them.
+fn members(sealing: &Sealing, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
+    for &node in known {
         if let Some(Status { members: Some(its), .. }) =
-            sealing.examine(node, Digests::Nothing, PING_TIMEOUT)?
+            sealing.examine(node, Digests::Layout, PING_TIMEOUT)?
         {
             let addresses = its.membership.members().map(|member| member.address.parse());
             return Ok(addresses.collect::<Result<_, _>>()?);
         }
     }
-    Ok(known)
-}
-
-/// Whether the replicas agree, as far as their hashes were compared. `absent` is the number of nodes that do not
-/// answer.
-fn agreement(there: &[Status], differ: usize, absent: usize) -> String {
-    let silent = there.iter().filter(|status| status.ranges.is_empty()).count();
-    match (there.len(), there.len() - silent, differ) {
-        (0, ..) if absent == 0 => "no member was asked".into(),
-        (0, ..) => "no member answers".into(),
-        (1, ..) => "one node alone: there is nothing to compare".into(),
-        (_, 0 | 1, _) => "too few nodes have hashes: they store nothing, or keep no Merkle trees; \
-                          compare the replicas with --deep"
-            .into(),
-        (.., 0) if silent > 0 => {
-            format!("the replicas that were compared agree; nodes without hashes: {silent}")
-        }
-        (.., 0) if absent > 0 => {
-            format!("the replicas that answer agree; nodes without an answer: {absent}")
-        }
-        (.., 0) => "the replicas agree".into(),
-        (.., differ) => format!("the replicas of {differ} ranges differ"),
-    }
+    Ok(known.to_vec())
 }
 
 fn table(all: &[(SocketAddr, Option<Status>)]) -> Table {
@@ -134,26 +192,6 @@ fn table(all: &[(SocketAddr, Option<Status>)]) -> Table {
         table.add_row(row);
     }
     table
-}
-
-/// The state of a node that has not joined, or was removed.
-const NO_MEMBER: &str = "no member";
-
-fn state(status: &Status) -> &'static str {
-    match &status.members {
-        Some(its) if !its.membership.has(its.me.id) => NO_MEMBER,
-        _ if status.counters.contains_key(DISK_FULL) => "disk full",
-        _ if status.refilling => "refilling",
-        _ => "ready",
-    }
-}
-
-fn suspects(status: &Status) -> Vec<String> {
-    let name = |node: &NodeId| match &status.members {
-        Some(members) => members.name_of(*node),
-        None => node.to_string(),
-    };
-    status.suspects.iter().map(name).collect()
 }
 
 fn as_json(node: SocketAddr, status: &Option<Status>) -> Value {

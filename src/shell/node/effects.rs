@@ -61,6 +61,9 @@ impl Shell {
         if note == Note::OldDisk {
             self.tell_old_disk();
         }
+        if let Note::Suspects(node) = note {
+            self.confirmations.take_back(node);
+        }
         let is_foreign = note == Note::Ignored(Ignored::OtherCluster);
         if is_foreign && self.endpoint.counters.get(counters::of_note(note)) == 1 {
             tracing::warn!(

@@ -4,12 +4,12 @@
 use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
-use crate::wire::status::{DISK_FULL, Digests, Members, STORE_ID, Status};
+use crate::wire::status::{CUT_OFF, DISK_FULL, Digests, INDEXING, Members, STORE_ID, Status};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::RangeId;
-use dynamo_protocol::store::{Record, RecordKey, first_from, records_from};
+use dynamo_protocol::store::{Record, RecordKey, records_from};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -63,26 +63,22 @@ impl Shell {
     /// The figures that need no counting of records.
     pub fn metrics(&self) -> Metrics {
         let (node, flag) = (&self.node, f64::from);
-        let reasons = [
-            (self.closes.is_some(), "stopping"),
-            (node.is_verifying(), "starting"),
-            (!node.is_member(), "no member"),
-            (node.is_refilling(), "refilling"),
-            (node.store().is_full(), "disk full"),
-        ];
-        let unready = reasons.into_iter().find(|(is, _)| *is).map(|(_, why)| why);
-        let first = RecordKey::Hint { home: NodeId(0), key: Key::default() };
-        let has_hints =
-            matches!(first_from(node.store(), first), Some((RecordKey::Hint { .. }, _)));
+        let unready = self.unready();
         let gauges = vec![
             ("ready", "Whether /readyz succeeds.", flag(unready.is_none())),
+            ("whole", "The cluster is whole if this is 1 at every member.", flag(self.is_whole())),
+            (
+                "unconfirmed_ranges",
+                "Not seen equal at an owner with a lower id.",
+                self.unconfirmed_ranges() as f64,
+            ),
             ("refilling", "Whether the node still fetches copies.", flag(node.is_refilling())),
             (
                 "disk_full",
                 "Whether puts are refused for want of room.",
                 flag(node.store().is_full()),
             ),
-            ("has_hints", "Whether writes for other nodes wait here.", flag(has_hints)),
+            ("has_hints", "Whether writes for other nodes wait here.", flag(self.has_hints())),
             ("suspects", "Nodes that did not answer in time.", node.suspects().count() as f64),
             ("pending_requests", "Requests under way.", node.pending().count() as f64),
             ("layout_version", "The layout that the node acts on.", node.view().version as f64),
@@ -165,6 +161,11 @@ impl Shell {
             hints: asked.hints.clone(),
         });
         let store_id = self.store_id.filter(|_| asked.digests == Digests::Layout);
+        let states = [
+            (DISK_FULL, node.store().is_full()),
+            (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
+            (INDEXING, node.is_sweeping()),
+        ];
         Status {
             hints: asked.hints.values().sum(),
             refilling: node.is_refilling(),
@@ -177,7 +178,7 @@ impl Shell {
                 .endpoint
                 .counters
                 .iter()
-                .chain(node.store().is_full().then_some((DISK_FULL, 1)))
+                .chain(states.into_iter().filter(|(_, is)| *is).map(|(name, _)| (name, 1)))
                 .chain(store_id.map(|id| (STORE_ID, id)))
                 .map(|(name, value)| (name.into(), value))
                 .collect(),
@@ -188,9 +189,9 @@ impl Shell {
     /// A hash of each range that the node owns. Ranges without objects have one too. Otherwise a node that lacks
     /// a whole range would not seem to differ from the others.
     fn hashes(&self, asked: &Examination) -> BTreeMap<RangeId, Hash> {
-        let (node, settings) = (&self.node, self.config.settings());
+        let node = &self.node;
         let found: Vec<(RangeId, Hash)> = match asked.digests {
-            Digests::Roots if settings.anti_entropy => merkle::roots(node.store()).collect(),
+            Digests::Roots if self.has_trees() => merkle::roots(node.store()).collect(),
             Digests::Objects => asked.objects.hashes().collect(),
             _ => return BTreeMap::new(),
         };

@@ -67,6 +67,7 @@ impl Shell {
                 if matches!(message, Message::AnyLayout(AnyLayout::Forward(_))) {
                     self.endpoint.counters.count("forwarded-puts");
                 }
+                self.confirm(from, view, &message);
                 let ambient = self.ambient();
                 self.heard(from);
                 self.delays.heard(from, &mut self.timers, self.now.at);

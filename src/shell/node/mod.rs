@@ -22,6 +22,7 @@ mod detector;
 mod effects;
 mod examine;
 mod frames;
+mod health;
 mod marks;
 mod peers;
 
@@ -48,6 +49,7 @@ use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
 use examine::{Examinations, Examined};
+use health::Confirmations;
 use marks::Marks;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -122,6 +124,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     pub store_id: Option<u64>,
     examined: Examined,
     examinations: Examinations,
+    confirmations: Confirmations,
     /// Hints offered to their homes and not yet released.
     offers: Offers,
     /// The memberships that this turn sends, and to which nodes.
@@ -179,6 +182,7 @@ impl<S: Store> Shell<S> {
             store_id: None,
             examined: Examined::default(),
             examinations: Examinations::default(),
+            confirmations: Confirmations::default(),
             offers: Offers::default(),
             told: BTreeSet::new(),
             retries: BTreeMap::new(),
@@ -263,6 +267,7 @@ impl Shell {
 
     /// Begins a turn.
     pub fn begin(&mut self, now: Now) {
+        self.notice_stall(now.at);
         (self.now, self.began) = (now, now.at);
         self.examined = Examined::default();
         self.correct_forgotten_sessions();

@@ -31,6 +31,12 @@ pub struct Status {
 /// The counter that a node shows while its disk is full and it refuses puts.
 pub const DISK_FULL: &str = "disk-full";
 
+/// The counter that a node shows while it reaches too few nodes for its quorums.
+pub const CUT_OFF: &str = "cut-off";
+
+/// The counter that a node shows while it rebuilds its Merkle trees. It has no roots then.
+pub const INDEXING: &str = "indexing";
+
 /// The entry of [`Status::counters`], under [`Digests::Layout`], with the random number that the node's store was
 /// created with. It tells a cluster from an earlier one with the same configuration.
 pub const STORE_ID: &str = "store-id";
@@ -65,7 +71,7 @@ impl Members {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Digests {
     Nothing,
-    /// The roots of the Merkle trees. Fast; no hashes if anti-entropy is off.
+    /// The roots of the Merkle trees. Fast; no hashes if anti-entropy is off, or while the node is [`INDEXING`].
     Roots,
     /// Hashes of all objects, read from the store. Slow, but independent of the Merkle trees.
     Objects,

@@ -1,0 +1,186 @@
+//! Decides from the answers of all nodes whether the cluster is whole.
+//!
+//! Under load some ranges differ at every moment, because puts are on their way. So a survey takes several rounds, and
+//! a range counts as equal once its owners have shown equal hashes in one of them. Each owner then holds every write
+//! that any owner held when the survey began.
+
+use dynamo_node::wire::status::{CUT_OFF, DISK_FULL, INDEXING, Members, Status, disagreements};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::ring::{RangeId, Ring};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+/// The state of a node that has not joined, or was removed.
+const NO_MEMBER: &str = "no member";
+
+const READY: &str = "ready";
+
+/// The answer of each node that was asked; `None` if it is silent.
+pub(super) type Round = Vec<(SocketAddr, Option<Status>)>;
+
+#[derive(Default)]
+pub(super) struct Survey {
+    /// The latest round.
+    pub(super) nodes: Round,
+    /// The ranges that have differed in every round since the last one with faults.
+    differ: Vec<RangeId>,
+}
+
+impl Survey {
+    pub(super) fn add(&mut self, round: Round) {
+        // A round with a fault proves nothing: an owner that was not compared may lack writes.
+        let was_complete = self.is_complete();
+        self.nodes = round;
+        let mut differ = disagreements(&Vec::from_iter(self.members().cloned()));
+        if was_complete && self.is_complete() {
+            differ.retain(|range| self.differ.binary_search(range).is_ok());
+        }
+        self.differ = differ;
+    }
+
+    /// Whether all members were compared, and nothing but differing ranges is wrong.
+    pub(super) fn is_complete(&self) -> bool {
+        self.members().next().is_some() && self.faults().is_empty() && self.unheard().is_empty()
+    }
+
+    pub(super) fn is_whole(&self) -> bool {
+        self.is_complete() && self.differ.is_empty()
+    }
+
+    pub(super) fn all_answer(&self) -> bool {
+        self.nodes.iter().all(|(_, status)| status.is_some())
+    }
+
+    /// `None` if no range is known to differ, and a node cannot be compared yet.
+    pub(super) fn ranges_that_differ(&self) -> Option<usize> {
+        let is_open = self.differ.is_empty() && self.members().any(is_indexing);
+        (!is_open).then_some(self.differ.len())
+    }
+
+    /// Why the cluster is not whole, as far as the nodes that were asked show it.
+    pub(super) fn reasons(&self) -> Vec<String> {
+        let count = self.differ.len();
+        let differ = (count > 0).then(|| format!("the replicas of {count} ranges differ"));
+        self.faults().into_iter().chain(differ).collect()
+    }
+
+    /// The names of the members that were not asked, or have not answered.
+    pub(super) fn unheard(&self) -> BTreeSet<&str> {
+        let heard: BTreeSet<NodeId> = self.views().map(|its| its.me.id).collect();
+        let known = self.views().flat_map(|its| its.membership.members());
+        known.filter(|member| !heard.contains(&member.id)).map(|member| &*member.name).collect()
+    }
+
+    fn members(&self) -> impl Iterator<Item = &Status> {
+        let answers = self.nodes.iter().filter_map(|(_, status)| status.as_ref());
+        answers.filter(|status| state(status) != NO_MEMBER)
+    }
+
+    fn views(&self) -> impl Iterator<Item = &Members> {
+        self.members().filter_map(|status| status.members.as_deref())
+    }
+
+    fn faults(&self) -> Vec<String> {
+        let mut faults = Vec::new();
+        for (node, status) in &self.nodes {
+            let fault = status.as_ref().map_or(Some("does not answer".into()), fault);
+            faults.extend(fault.map(|fault| format!("{node} {fault}")));
+        }
+        let layouts: BTreeSet<_> = self.views().map(|its| its.membership.digest()).collect();
+        if self.views().any(|its| its.membership.change().is_some() || its.is_settling) {
+            faults.push("a change of the layout has not ended".into());
+        } else if layouts.len() > 1 {
+            faults.push("the nodes know different layouts".into());
+        }
+        faults
+    }
+}
+
+/// The first thing that is wrong with a node, as the rest of a sentence about it.
+fn fault(status: &Status) -> Option<String> {
+    Some(match state(status) {
+        NO_MEMBER => return None,
+        READY if !status.suspects.is_empty() => format!("suspects {}", suspects(status).join(" ")),
+        READY if status.hints > 0 => format!("keeps {} hints", status.hints),
+        READY if is_indexing(status) => "rebuilds its Merkle trees".into(),
+        READY if lacks_hashes(status) => "keeps no Merkle trees: compare with --deep".into(),
+        READY => return None,
+        "disk full" => "has a full disk".into(),
+        state => format!("is {state}"),
+    })
+}
+
+fn is_indexing(status: &Status) -> bool {
+    status.counters.contains_key(INDEXING) && status.ranges.is_empty()
+}
+
+/// Whether a node shares ranges with others, and shows no hash of them.
+fn lacks_hashes(status: &Status) -> bool {
+    let shares = |its: &Members| {
+        let is_shared = |owners: &[NodeId]| owners.len() > 1 && owners.contains(&its.me.id);
+        Ring::new(its.membership.current()).ranges().any(|(_, list)| is_shared(list.primaries()))
+    };
+    status.ranges.is_empty() && status.members.as_deref().is_none_or(shares)
+}
+
+pub(super) fn state(status: &Status) -> &'static str {
+    match &status.members {
+        Some(its) if !its.membership.has(its.me.id) => NO_MEMBER,
+        _ if status.counters.contains_key(CUT_OFF) => "cut off",
+        _ if status.counters.contains_key(DISK_FULL) => "disk full",
+        _ if status.refilling => "refilling",
+        _ => READY,
+    }
+}
+
+pub(super) fn suspects(status: &Status) -> Vec<String> {
+    let name = |node: &NodeId| match &status.members {
+        Some(members) => members.name_of(*node),
+        None => node.to_string(),
+    };
+    status.suspects.iter().map(name).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::merkle::Hash;
+
+    /// Two nodes with two ranges. The hashes of the first are 0.
+    fn round(hashes: [u8; 2], change: fn(&mut Status)) -> Round {
+        let status = |hashes: [u8; 2]| Status {
+            ranges: (0..).map(RangeId).zip(hashes.map(|byte| Hash([byte; 16]))).collect(),
+            ..Status::default()
+        };
+        let (mut second, address) = (status(hashes), ([127, 0, 0, 1], 1).into());
+        change(&mut second);
+        vec![(address, Some(status([0, 0]))), (address, Some(second))]
+    }
+
+    #[test]
+    fn each_range_must_be_equal_in_one_round() {
+        let mut survey = Survey::default();
+        for (hashes, is_whole) in [([1, 1], false), ([0, 1], false), ([1, 0], true)] {
+            survey.add(round(hashes, |_| ()));
+            assert_eq!(survey.is_whole(), is_whole, "{hashes:?}");
+        }
+    }
+
+    #[test]
+    fn a_round_with_a_fault_confirms_no_range() {
+        let faults: [fn(&mut Status); 5] = [
+            |it| it.hints = 1,
+            |it| it.refilling = true,
+            |it| it.suspects.push(NodeId(0)),
+            |it| it.ranges.clear(),
+            |it| _ = it.counters.insert(DISK_FULL.into(), 1),
+        ];
+        for fault in faults {
+            let mut survey = Survey::default();
+            survey.add(round([0, 0], fault));
+            assert!(!survey.is_whole() && survey.reasons().len() == 1);
+            survey.add(round([0, 1], |_| ()));
+            assert_eq!(survey.reasons(), ["the replicas of 1 ranges differ"]);
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! What a node can tell of the cluster's health: whether it reaches a quorum, and whether its copies equal those of
+//! the other owners. The protocol uses none of it.
+//!
+//! In anti-entropy, a node gets the roots of each neighbour with a lower id. So the node with the higher id checks a pair,
+//! and only all nodes together speak for the cluster. An equal root *confirms* a range: both nodes held the same at
+//! that moment. Under load some roots differ in each exchange, so a range stays confirmed until it has differed
+//! [`MAX_DIFFERENCES`] times in a row, or one of the two may have missed writes: by a start, a stall or a suspicion.
+
+use super::Shell;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::membership::View;
+use dynamo_protocol::merkle::Hash;
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::ring::{PreferenceList, RangeId, Ring};
+use dynamo_protocol::settings::{Quorum, Settings};
+use dynamo_protocol::store::{RecordKey, first_from};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// About half a minute with the default `exchange-ms`.
+const MAX_DIFFERENCES: u8 = 16;
+
+/// A node that is this late for a deadline was stopped, or its disk hung.
+const STALL: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Confirmations {
+    /// The view that numbers the ranges.
+    view: View,
+    /// For each confirmed range of a neighbour, how often the roots have differed since.
+    ranges: BTreeMap<(NodeId, RangeId), u8>,
+}
+
+impl Confirmations {
+    fn compared(&mut self, peer: NodeId, range: RangeId, is_equal: bool) {
+        if is_equal {
+            self.ranges.insert((peer, range), 0);
+        } else if let Some(differences) = self.ranges.get_mut(&(peer, range)) {
+            *differences += 1;
+            if *differences == MAX_DIFFERENCES {
+                self.ranges.remove(&(peer, range));
+            }
+        }
+    }
+
+    /// `neighbour` may have missed writes.
+    pub(super) fn take_back(&mut self, neighbour: NodeId) {
+        self.ranges.retain(|(peer, _), _| *peer != neighbour);
+    }
+}
+
+impl Shell {
+    /// Takes all confirmations back if the turn that begins `at` this time follows a stall.
+    pub(super) fn notice_stall(&mut self, at: Duration) {
+        if at > self.began + STALL && self.next_deadline().is_some_and(|due| at > due + STALL) {
+            self.confirmations.ranges.clear();
+        }
+    }
+
+    /// Compares the roots in a message of anti-entropy with this node's.
+    pub(super) fn confirm(&mut self, peer: NodeId, view: View, message: &Message) {
+        // A node asks for its mark after each start.
+        if matches!(message, Message::AnyLayout(AnyLayout::AskMark { .. })) {
+            self.confirmations.take_back(peer);
+        }
+        let Message::SameLayout(SameLayout::Roots { from, to, roots }) = message else { return };
+        let node = &self.node;
+        if peer > node.id() || view != node.view() || !self.has_trees() {
+            return;
+        }
+        if self.confirmations.view != view {
+            self.confirmations = Confirmations { view, ranges: BTreeMap::new() };
+        }
+        let owners = |range| Some((range, node.ring().preference_list_of(range)?));
+        for (range, list) in (from.0..=to.0).map(RangeId).map_while(owners) {
+            if list.contains_primary(node.id()) && list.contains_primary(peer) {
+                let place = roots.binary_search_by_key(&range, |(range, _)| *range);
+                let theirs = place.map_or(Hash::EMPTY, |place| roots[place].1);
+                self.confirmations.compared(peer, range, node.store().root(range) == theirs);
+            }
+        }
+    }
+
+    /// Whether the Merkle trees cover all objects. After a start the node rebuilds them.
+    pub(super) fn has_trees(&self) -> bool {
+        self.config.settings().anti_entropy && !self.node.is_sweeping()
+    }
+
+    /// The ranges of this node that are not confirmed, once for each other owner with a lower id.
+    pub(super) fn unconfirmed_ranges(&self) -> usize {
+        let me = self.node.id();
+        let owners = own_lists(self.node.ring(), me).flat_map(PreferenceList::primaries);
+        let shared = owners.filter(|owner| **owner < me).count();
+        let is_current = self.confirmations.view == self.node.view();
+        shared.saturating_sub(if is_current { self.confirmations.ranges.len() } else { 0 })
+    }
+
+    pub(super) fn is_cut_off(&self) -> bool {
+        let suspects: BTreeSet<NodeId> = self.node.suspects().collect();
+        !suspects.is_empty()
+            && is_cut_off(self.node.ring(), self.config.settings(), self.node.id(), &suspects)
+    }
+
+    pub(super) fn has_hints(&self) -> bool {
+        let first = RecordKey::Hint { home: NodeId(0), key: Key::default() };
+        matches!(first_from(self.node.store(), first), Some((RecordKey::Hint { .. }, _)))
+    }
+
+    /// Why the node is not ready; `None` if it is.
+    pub(super) fn unready(&self) -> Option<&'static str> {
+        let reasons = [
+            (self.closes.is_some(), "stopping"),
+            (self.node.is_verifying(), "starting"),
+            (!self.node.is_member(), "no member"),
+            (self.is_cut_off(), "cut off"),
+            (self.node.is_refilling(), "refilling"),
+            (self.node.store().is_full(), "disk full"),
+        ];
+        reasons.into_iter().find(|(is, _)| *is).map(|(_, why)| why)
+    }
+
+    /// Whether this node knows of nothing that keeps the cluster from being whole.
+    pub(super) fn is_whole(&self) -> bool {
+        let is_changing = self.node.membership().is_some_and(|known| known.change().is_some());
+        self.unready().is_none()
+            && self.node.suspects().next().is_none()
+            && !(is_changing || self.node.is_settling() || self.has_hints())
+            && !self.node.is_sweeping()
+            && self.unconfirmed_ranges() == 0
+    }
+}
+
+fn own_lists(ring: &Ring, me: NodeId) -> impl Iterator<Item = PreferenceList<'_>> {
+    ring.ranges().map(|(_, list)| list).filter(move |list| list.contains_primary(me))
+}
+
+/// Whether `me` reaches too few nodes for R or W in every range that it owns. If one range without a quorum were
+/// enough, two dead nodes could make a load balancer drop all the others.
+fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<NodeId>) -> bool {
+    let reached = |nodes: &[NodeId]| nodes.iter().filter(|node| !suspects.contains(node)).count();
+    let most = match settings.quorum {
+        Quorum::Strict => own_lists(ring, me).map(|it| reached(it.primaries())).max().unwrap_or(0),
+        // Any node can be a fallback.
+        Quorum::Sloppy => reached(ring.nodes()),
+    };
+    // 0 means that the node owns no range.
+    (1..usize::from(settings.r.max(settings.w))).contains(&most)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::ring::Position;
+
+    #[test]
+    fn a_range_stays_confirmed_until_it_has_differed_16_times_in_a_row() {
+        let (mut all, peer) = (Confirmations::default(), NodeId(1));
+        let mut after = |is_equal, times| {
+            (0..times).for_each(|_| all.compared(peer, RangeId(0), is_equal));
+            all.ranges.len()
+        };
+        assert_eq!([after(false, 1), after(true, 1), after(false, 15)], [0, 1, 1]);
+        assert_eq!([after(true, 1), after(false, 15), after(false, 1)], [1, 1, 0]);
+        after(true, 1);
+        all.take_back(peer);
+        assert!(all.ranges.is_empty());
+    }
+
+    #[test]
+    fn a_node_is_cut_off_if_none_of_its_ranges_has_a_quorum() {
+        let tokens = [0, 1, 2, 3, 4, 5].map(|id| (Position(id.into()), NodeId(id)));
+        let ring = Ring::from_tokens(3, &tokens).unwrap();
+        let without = |suspects: &[usize], quorum, w| {
+            let settings = Settings { quorum, ..Settings::new(3, 1, w) };
+            let suspects = suspects.iter().map(|place| tokens[*place].1).collect();
+            is_cut_off(&ring, &settings, NodeId(0), &suspects)
+        };
+        assert!(!without(&[1, 2, 4], Quorum::Strict, 2));
+        assert!(without(&[1, 5], Quorum::Strict, 3) && !without(&[1, 5], Quorum::Sloppy, 3));
+        assert!(without(&[1, 2, 3, 4, 5], Quorum::Sloppy, 2));
+        assert!(!without(&[1, 2, 3, 4, 5], Quorum::Sloppy, 1));
+    }
+}
