@@ -165,18 +165,14 @@ fn a_node_that_rebuilds_its_trees_is_not_compared() {
 
 #[test]
 fn a_node_that_reaches_no_quorum_is_not_ready() {
-    let mut cluster = monitored(&Plan { nodes: 4, ..Plan::default() });
+    let mut cluster = monitored(&patient(3));
     wait_until_whole(&cluster);
-    (1..4).for_each(|node| cluster.kill(node));
-    let mut keys = 0..;
-    wait_until("n0 is cut off", || {
-        let _ = cluster.client(0).get(&keys.next().unwrap().to_string().as_str().into());
-        http(&cluster, 0, "GET /readyz") == "503 cut off\n"
-    });
+    (1..3).for_each(|node| cluster.kill(node));
+    wait_until("n0 is cut off", || http(&cluster, 0, "GET /readyz") == "503 cut off\n");
     assert_eq!(http(&cluster, 0, "GET /livez"), "200 ok\n");
     assert_eq!(metric(&cluster, 0, "whole"), Some(0));
     let (code, object) = status(&cluster, &format!("--node {}", cluster.address(0)));
     assert_eq!((code, &object["nodes"][0]["state"]), (2, &json!("cut-off")));
-    (1..4).for_each(|node| cluster.restart(node));
+    (1..3).for_each(|node| cluster.restart(node));
     wait_until_whole(&cluster);
 }
