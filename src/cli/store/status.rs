@@ -35,7 +35,7 @@ const AT_ONCE: usize = 64;
 /// Show the state of nodes, and whether the cluster is whole.
 ///
 /// The cluster is whole if every member is ready, suspects no node and keeps no hints, the layout does not change, and
-/// the replicas of every range agree. Then you may take the next node down.
+/// the replicas of every range agree. Only then take the next node down.
 ///
 /// The replicas of a range agree if they have the same hash for it. By default that is the root of the range's
 /// Merkle tree. With --deep every node reads all of its objects instead.
@@ -96,7 +96,7 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
     } else {
         say(format_args!("{}\n", table(&survey.nodes)))?;
         tell(match (is_whole, is_partial) {
-            (true, _) => "the cluster is whole: the replicas agree, and you may take a node down",
+            (true, _) => "the cluster is whole: all members are ready, and the replicas agree",
             (_, true) => "it is unknown whether the cluster is whole:",
             _ => "the cluster is not whole, so take no node down:",
         });
