@@ -10,6 +10,7 @@ mod disks;
 mod docs;
 mod explore_cli;
 mod export;
+mod failover;
 mod health;
 mod help_cli;
 mod histories_cli;

@@ -1,4 +1,4 @@
-//! A blocking client library: one request at a time. Its errors say whether a put was certainly not applied,
+//! A blocking client library. Its errors say whether a put was certainly not applied,
 //! or may have been.
 //!
 //! ```no_run
@@ -16,10 +16,14 @@
 #![warn(missing_docs)]
 
 mod bulk;
+mod gets;
 mod outcome;
+mod puts;
 mod recorder;
 mod routing;
 mod session;
+mod suspects;
+mod watch;
 
 pub use crate::wire::scan::{Copies, Span};
 pub use crate::wire::seal::Secrets;
@@ -28,19 +32,21 @@ pub use dynamo_protocol::config::Quorum;
 pub use dynamo_protocol::ids::{Key, Value};
 pub use dynamo_protocol::versions::Context;
 pub use outcome::{ClientError, Doubt, PutError, Read};
+pub use puts::Put;
 pub use recorder::{Recorder, context_name, value_name};
 pub use routing::POLL_EVERY;
 
 use crate::wire::caller::{Caller, PING_TIMEOUT};
+use crate::wire::codec::Frame;
 use crate::wire::status::Digests;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::membership::View;
-use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
 use routing::Routing;
 use session::Session;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
+use suspects::suspects;
 
 /// The default time to wait for an answer. It is longer than a coordinator takes to ask the owners and then
 /// the fallbacks, so the coordinator's own verdict arrives first.
@@ -50,7 +56,8 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 ///
 /// If a node does not answer a get, the client asks the next node. It never repeats a put that may have been
 /// applied, because the repetition would become a sibling of the first. It returns [`PutError::MaybeApplied`]
-/// and continues as a new session.
+/// and continues as a new session. So it sends a put only to a node that has just answered. The clients of one
+/// process share which nodes are silent, and try those last.
 ///
 /// By default the client sends every request to one of the nodes that it was given, and that node finds the
 /// key's owners (server-driven coordination, paper §6.4). A [partition-aware](Client::partition_aware) client
@@ -59,18 +66,30 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct Client {
     caller: Caller,
     nodes: Vec<SocketAddr>,
-    /// The node that the next request goes to.
+    /// The node that was asked last, or that [`Client::next_node`] has chosen.
     current: SocketAddr,
-    /// Nodes that answered the last request or ping sent to them. Others are pinged before a request.
-    proven: BTreeSet<SocketAddr>,
+    /// The node that a request goes to first, unless it is a suspect.
+    preferred: SocketAddr,
+    /// When each node last answered. A node is removed if it lets a request time out.
+    heard: BTreeMap<SocketAddr, Instant>,
+    /// How long the latest ping took.
+    round_trip: Duration,
+    /// The latency of requests, smoothed.
+    usual: Duration,
+    /// Whether the sessions were compared with a node's clock.
+    knows_clock: bool,
+    is_sealed: bool,
     /// `None` unless the client is partition-aware.
     routing: Option<Routing>,
-    session: Session,
+    /// One session for each put that can be under way; never empty. Gets use the first.
+    sessions: Vec<Session>,
     timeout: Duration,
     quorum: Option<Quorum>,
     /// The id of the latest request.
     last: RequestId,
     recorder: Option<Recorder>,
+    /// The put whose answer the recorder waits for.
+    recorded: Option<recorder::Open>,
 }
 
 impl Client {
@@ -81,17 +100,25 @@ impl Client {
     pub fn connect(nodes: &[SocketAddr]) -> Result<Client, ClientError> {
         let first = nodes.first().ok_or(ClientError::NoNodes)?;
         let session = Session::new();
+        // This machine may lack IPv6, or IPv4.
+        let other = |error| nodes.iter().find_map(|node| Caller::towards(*node).ok()).ok_or(error);
         Ok(Client {
-            caller: Caller::towards(*first).map_err(ClientError::Io)?,
+            caller: Caller::towards(*first).or_else(other).map_err(ClientError::Io)?,
             nodes: distinct(nodes),
             current: *first,
-            proven: BTreeSet::new(),
+            preferred: *first,
+            heard: BTreeMap::new(),
+            round_trip: Duration::ZERO,
+            usual: Duration::ZERO,
+            knows_clock: false,
+            is_sealed: false,
             routing: None,
-            session,
+            sessions: vec![session],
             timeout: DEFAULT_TIMEOUT,
             quorum: None,
             last: session.last_id(),
             recorder: None,
+            recorded: None,
         })
     }
 
@@ -106,6 +133,7 @@ impl Client {
     #[must_use]
     pub fn with_secrets(mut self, secrets: &Secrets) -> Client {
         self.caller = self.caller.sealed(Some(secrets));
+        self.is_sealed = true;
         self
     }
 
@@ -146,54 +174,74 @@ impl Client {
     /// Switches to the next of the nodes that the client was given. A partition-aware client ignores this: it
     /// picks a node for each key.
     pub fn next_node(&mut self) {
-        let place = self.nodes.iter().position(|node| *node == self.current);
-        self.current = self.nodes[place.map_or(0, |place| (place + 1) % self.nodes.len())];
-        self.proven.remove(&self.current);
+        self.turn_away();
+        self.current = self.preferred;
     }
 
-    /// Switches to the next node, unless the client is partition-aware and picks a node for each request
-    /// anyway.
+    /// Lets later requests begin at the node after the current one.
     fn turn_away(&mut self) {
-        if self.routing.is_none() {
-            self.next_node();
-        }
+        let place = self.nodes.iter().position(|node| *node == self.current);
+        self.preferred = self.nodes[place.map_or(0, |place| (place + 1) % self.nodes.len())];
     }
 
-    /// The node that serves this client, or the one that a partition-aware client asked last.
+    /// The node that this client asked last, or that [`Client::next_node`] has switched to.
     pub fn node(&self) -> SocketAddr {
         self.current
     }
 
     /// The nodes to ask for `key`, in this order. Fetches the layout first if it is due.
-    fn candidates(&mut self, key: &Key, is_put: bool) -> Result<Vec<SocketAddr>, ClientError> {
-        let Some(routing) = &mut self.routing else {
-            let mut nodes = self.nodes.clone();
-            let place = nodes.iter().position(|node| *node == self.current);
-            nodes.rotate_left(place.unwrap_or(0));
-            return Ok(nodes);
+    fn candidates(&mut self, key: &Key, is_put: bool) -> std::io::Result<Vec<SocketAddr>> {
+        self.poll_layout()?;
+        let nodes = match &self.routing {
+            Some(routing) => routing.order(key, is_put, &self.nodes, Instant::now()),
+            None => self.given_nodes(),
         };
-        let draw = |count| rand::random_range(0..count);
-        if let Some(node) = routing.next_poll(&self.nodes, Instant::now(), draw) {
-            let status = self.caller.examine(node, Digests::Layout, PING_TIMEOUT);
-            let members = status.map_err(ClientError::Io)?.and_then(|status| status.members);
-            routing.polled(members.map(|members| members.membership), Instant::now());
-        }
-        Ok(routing.order(key, is_put, &self.nodes, Instant::now()))
+        self.suspects_last(nodes)
     }
 
-    /// Records whether the current node has answered.
-    fn prove(&mut self, has_answered: bool) {
-        let node = self.current;
-        if has_answered {
-            self.proven.insert(node);
-        } else {
-            self.proven.remove(&node);
+    /// The nodes that the client was given, from the preferred one on.
+    fn given_nodes(&self) -> Vec<SocketAddr> {
+        let mut nodes = self.nodes.clone();
+        nodes.rotate_left(self.nodes.iter().position(|it| *it == self.preferred).unwrap_or(0));
+        nodes
+    }
+
+    /// Also pings suspects now and then. Their answers are read during later requests.
+    fn suspects_last(&mut self, mut nodes: Vec<SocketAddr>) -> std::io::Result<Vec<SocketAddr>> {
+        let due = suspects().demote(&mut nodes, Instant::now());
+        for node in due {
+            self.caller.queue(node, &Frame::Ping { nonce: rand::random() })?;
         }
-        match &mut self.routing {
-            Some(routing) if has_answered => routing.heard(node),
-            Some(routing) => routing.silent(node, Instant::now()),
-            None => {}
+        Ok(nodes)
+    }
+
+    /// Fetches the layout if it is due, from a node that is alive.
+    fn poll_layout(&mut self) -> std::io::Result<()> {
+        let draw = |count| rand::random_range(0..count);
+        let due =
+            self.routing.as_mut().and_then(|it| it.next_poll(&self.nodes, Instant::now(), draw));
+        let Some(drawn) = due else { return Ok(()) };
+        let others = self.heard.keys().chain(&self.nodes).copied();
+        let nodes = distinct(&Vec::from_iter([drawn].into_iter().chain(others)));
+        let mut nodes = self.suspects_last(nodes)?;
+        let status = match self.choose(&mut nodes)? {
+            Some(node) => self.caller.examine(node, Digests::Layout, PING_TIMEOUT)?,
+            None => None,
+        };
+        if let Some(routing) = &mut self.routing {
+            let members = status.and_then(|status| status.members);
+            routing.polled(members.map(|members| members.membership), Instant::now());
         }
+        Ok(())
+    }
+
+    /// Returns one of the client's nodes that is alive, or `None` if none answers.
+    ///
+    /// # Errors
+    /// `Io` if the socket fails.
+    pub fn live_node(&mut self) -> Result<Option<SocketAddr>, ClientError> {
+        let mut nodes = self.suspects_last(self.given_nodes()).map_err(ClientError::Io)?;
+        self.choose(&mut nodes).map_err(ClientError::Io)
     }
 
     /// Pings the current node. Returns its id, or `None` if it does not answer.
@@ -203,147 +251,26 @@ impl Client {
     pub fn ping(&mut self) -> Result<Option<dynamo_protocol::ids::NodeId>, ClientError> {
         let node = self.node();
         let pong = self.caller.ping(node, PING_TIMEOUT).map_err(ClientError::Io)?;
-        self.prove(pong.is_some());
-        Ok(pong.map(|(node, clock_ms)| {
-            self.session.compare_clocks(clock_ms);
-            node
-        }))
+        let Some((id, clock_ms)) = pong else {
+            self.lost(node);
+            return Ok(None);
+        };
+        suspects().remove(node);
+        self.heard(node, Instant::now());
+        self.compare_clocks(clock_ms);
+        Ok(Some(id))
     }
 
-    /// Whether the current node answered the last time, or answers a ping now. Only such a node is sent a
-    /// request, so that fewer puts end as "maybe applied".
-    fn is_there(&mut self) -> Result<bool, ClientError> {
-        Ok(self.proven.contains(&self.current) || self.ping()?.is_some())
-    }
-
-    /// Reads a key (paper §4.1). Asks one node after the other until one returns a result.
-    ///
-    /// # Errors
-    /// `Refused` if no node serves the request; `Io` if the socket fails.
-    pub fn get(&mut self, key: &Key) -> Result<Read, ClientError> {
-        let mut last = Ok(Read::TimedOut);
-        for node in self.candidates(key, false)? {
-            self.current = node;
-            if !self.is_there()? {
-                self.turn_away();
-                continue;
-            }
-            let request = self.request(key, Operation::Get);
-            let id = request.id;
-            let answer = self.ask(request).map_err(ClientError::Io)?;
-            last = match answer {
-                Some(answer) => outcome::read(answer),
-                None => {
-                    self.session.renew();
-                    tracing::debug!("{} does not answer {id}", self.node());
-                    Ok(Read::TimedOut)
-                }
-            };
-            if let Ok(Read::Found { .. } | Read::NotFound { .. }) = last {
-                return last;
-            }
-            self.turn_away();
-        }
-        last
-    }
-
-    /// Writes a key (paper §4.1), and returns the replicas that hold it. With a context the put replaces the
-    /// versions that the context's get returned. Without one it replaces nothing, and becomes a sibling of
-    /// what is there.
-    ///
-    /// # Errors
-    /// [`PutError`] says whether the put was certainly not applied.
-    pub fn put(
-        &mut self,
-        key: &Key,
-        value: Value,
-        context: Option<Context>,
-    ) -> Result<Replicas, PutError> {
-        self.write(key, context, Some(value))
-    }
-
-    /// Deletes a key: a put of a tombstone.
-    ///
-    /// # Errors
-    /// As [`Client::put`].
-    pub fn delete(&mut self, key: &Key, context: Option<Context>) -> Result<Replicas, PutError> {
-        self.write(key, context, None)
-    }
-
-    fn write(
-        &mut self,
-        key: &Key,
-        context: Option<Context>,
-        value: Option<Value>,
-    ) -> Result<Replicas, PutError> {
-        let mut last = PutError::NobodyThere;
-        for node in self.candidates(key, true).map_err(PutError::not_sent)? {
-            self.current = node;
-            if !self.is_there().map_err(PutError::not_sent)? {
-                self.turn_away();
-                continue;
-            }
-            let (context, value) = (context.clone(), value.clone());
-            self.session.refresh();
-            let request = self.request(key, Operation::Put { context, value });
-            let doubt = match self.ask(request) {
-                Ok(Some(Answer::Stored { replicas })) => return Ok(replicas),
-                // These refusals mean "not applied", and another node may accept the put.
-                Ok(Some(Answer::Refused(
-                    refusal @ (Refusal::Busy | Refusal::DiskFull | Refusal::NotAMember),
-                ))) => {
-                    self.turn_away();
-                    last = PutError::Refused(refusal);
-                    continue;
-                }
-                Ok(Some(Answer::Refused(refusal))) => return Err(PutError::Refused(refusal)),
-                Ok(Some(Answer::QuorumUnavailable { got, need })) => {
-                    Doubt::QuorumUnavailable { got, need }
-                }
-                Ok(Some(Answer::OtherSession { after })) => {
-                    self.session.renew_after(after);
-                    Doubt::OtherSession
-                }
-                Ok(Some(_)) => Doubt::TimedOut,
-                Ok(None) => Doubt::NoAnswer,
-                Err(error) => Doubt::Io(error),
-            };
-            // The next put uses a new session and another node.
-            self.session.renew();
-            match &mut self.routing {
-                Some(routing) => routing.silent(self.current, Instant::now()),
-                None => self.next_node(),
-            }
-            return Err(PutError::MaybeApplied(doubt));
-        }
-        Err(last)
-    }
-
-    fn request(&mut self, key: &Key, operation: Operation) -> Request {
-        self.last = self.session.next_id();
-        Request { id: self.last, key: key.clone(), operation, quorum: self.quorum }
-    }
-
-    /// The current node's answer; `None` if there is none in time.
-    fn ask(&mut self, request: Request) -> std::io::Result<Option<Answer>> {
-        let node = self.node();
-        let open = self.recorder.as_ref().map(|recorder| recorder.call(&request)).transpose()?;
-        let answered = self.caller.ask(node, request, self.timeout)?;
-        if let (Some(recorder), Some(open)) = (&self.recorder, &open) {
-            recorder.end(open, answered.as_ref().map(|(answer, _)| answer))?;
-        }
-        self.prove(answered.is_some());
-        let Some((answer, view)) = answered else { return Ok(None) };
-        if let Some(routing) = &mut self.routing {
-            routing.compare(node, view, Instant::now());
-        }
-        Ok(Some(answer))
+    /// Corrects the sessions by a node's clock. A put that is under way keeps its id.
+    fn compare_clocks(&mut self, clock_ms: u64) {
+        self.knows_clock = true;
+        self.sessions.iter_mut().for_each(|session| session.compare_clocks(clock_ms));
     }
 
     /// Makes the ids of further requests higher than `id`, so that readers can tell which of two siblings came later. Does
     /// nothing if `id` lies further in the future than nodes allow.
     pub fn continue_after(&mut self, id: RequestId) {
-        self.session.pass(id.client);
+        self.sessions[0].pass(id.client);
     }
 
     /// The id of the latest request. Reads name a version by the id of its put.

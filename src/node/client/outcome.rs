@@ -103,15 +103,6 @@ pub enum Doubt {
     Io(std::io::Error),
 }
 
-impl PutError {
-    pub(super) fn not_sent(error: ClientError) -> PutError {
-        match error {
-            ClientError::Io(error) => PutError::NotSent(error),
-            _ => PutError::NobodyThere,
-        }
-    }
-}
-
 /// Turns the answer to a get into its result.
 pub(super) fn read(answer: Answer) -> Result<Read, ClientError> {
     Ok(match answer {

@@ -54,6 +54,7 @@ struct Version {
 }
 
 /// A request without an answer.
+#[derive(Debug)]
 pub(super) struct Open {
     key: String,
     f: &'static str,

@@ -12,6 +12,8 @@ use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_shell::wire::{
     MAX_SESSION_LEAD_MS, SESSION_RANDOM_BITS as RANDOM_BITS, session_started_ms,
 };
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// When a node tells many clients to use later sessions, each picks a start within this many milliseconds.
 /// Otherwise two of them could pick the same id.
@@ -38,6 +40,11 @@ impl Session {
     pub(super) fn new() -> Session {
         let id = RequestId { client: beginning_at(now_ms()), sequence: 0 };
         Session { id, correction_ms: 0 }
+    }
+
+    /// A further session by the same clock.
+    pub(super) fn fork(&self) -> Session {
+        Session { id: RequestId { client: beginning_at(self.now_ms()), sequence: 0 }, ..*self }
     }
 
     pub(super) fn next_id(&mut self) -> RequestId {
@@ -104,9 +111,12 @@ impl Session {
     }
 }
 
-/// A new session id for this time, in milliseconds since 1970.
+/// A new session id for this time, in milliseconds since 1970. A process can begin hundreds of sessions in one
+/// millisecond, and random bits would collide. So they are a counter with a random start and a random odd step.
 fn beginning_at(ms: u64) -> ClientId {
-    let random = rand::random::<u64>() >> (u64::BITS - RANDOM_BITS);
+    static COUNTER: LazyLock<(AtomicU64, u64)> =
+        LazyLock::new(|| (AtomicU64::new(rand::random()), rand::random::<u64>() | 1));
+    let random = COUNTER.0.fetch_add(COUNTER.1, Relaxed) % (1 << RANDOM_BITS);
     ClientId(ms << RANDOM_BITS | random)
 }
 
@@ -168,6 +178,12 @@ mod tests {
         old.refresh();
         assert_eq!(young.id, before[0]);
         assert!(old.id.client > before[1].client && old.id.sequence == 0);
+    }
+
+    #[test]
+    fn sessions_of_one_millisecond_differ() {
+        let all = std::collections::BTreeSet::from_iter((0..20_000).map(|_| beginning_at(1)));
+        assert_eq!(all.len(), 20_000);
     }
 
     #[test]

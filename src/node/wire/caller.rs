@@ -1,4 +1,4 @@
-//! The socket of a client: sends one request at a time to a node, and waits for the answer.
+//! The sockets of a client: sends requests to nodes, and waits for the answers.
 
 use super::codec::{Frame, Refused};
 use super::seal::{Seal, Secrets};
@@ -20,8 +20,12 @@ pub const PING_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub struct Caller {
     endpoint: Endpoint,
-    socket: Socket,
+    /// The sockets with their local addresses; never empty.
+    sockets: Vec<(IpAddr, Socket)>,
+    /// Whether to open a further socket for a node that the others cannot reach.
+    can_open: bool,
     poll: Poll,
+    events: Events,
     started: Instant,
     /// Frames that came together with the last one.
     frames: VecDeque<(SocketAddr, Frame)>,
@@ -29,23 +33,43 @@ pub struct Caller {
 
 impl Caller {
     /// Opens a socket that can reach `node`. If `node` is on loopback, the socket is too, so that other
-    /// machines cannot send to it.
+    /// machines cannot send to it. Nodes of another kind, such as IPv6 after IPv4, get a socket when they are first asked.
     pub fn towards(node: SocketAddr) -> Result<Caller> {
-        let ip: IpAddr = match node {
-            SocketAddr::V4(v4) if v4.ip().is_loopback() => Ipv4Addr::LOCALHOST.into(),
-            SocketAddr::V6(v6) if v6.ip().is_loopback() => Ipv6Addr::LOCALHOST.into(),
-            SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-            SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-        };
-        Caller::bind((ip, 0).into())
+        Ok(Caller { can_open: true, ..Caller::bind((local_for(node), 0).into())? })
     }
 
     /// Opens a socket with this address; port 0 stands for any free one.
     pub fn bind(address: SocketAddr) -> Result<Caller> {
-        let (mut socket, poll) = (Socket::bind(address)?, Poll::new()?);
-        poll.registry().register(&mut socket.udp, Token(0), Interest::READABLE)?;
-        let (endpoint, frames) = (Endpoint::new(rand::random(), QUEUE_BYTES), VecDeque::new());
-        Ok(Caller { endpoint, socket, poll, started: Instant::now(), frames })
+        let mut caller = Caller {
+            endpoint: Endpoint::new(rand::random(), QUEUE_BYTES),
+            sockets: Vec::new(),
+            can_open: false,
+            poll: Poll::new()?,
+            events: Events::with_capacity(4),
+            started: Instant::now(),
+            frames: VecDeque::new(),
+        };
+        caller.open(address)?;
+        Ok(caller)
+    }
+
+    /// Opens a further socket, and returns its place.
+    fn open(&mut self, address: SocketAddr) -> Result<usize> {
+        let mut socket = Socket::bind(address)?;
+        self.poll.registry().register(&mut socket.udp, Token(0), Interest::READABLE)?;
+        self.sockets.push((address.ip(), socket));
+        Ok(self.sockets.len() - 1)
+    }
+
+    /// The place of the socket that sends to `node`. It stays the same, because a node knows a client by its address.
+    fn socket_for(&mut self, node: SocketAddr) -> Result<usize> {
+        let local = local_for(node);
+        let reaches =
+            |ip: IpAddr| ip == local || (ip.is_unspecified() && ip.is_ipv4() == local.is_ipv4());
+        match self.sockets.iter().position(|(ip, _)| !self.can_open || reaches(*ip)) {
+            Some(place) => Ok(place),
+            None => self.open((local, 0).into()),
+        }
     }
 
     /// Seals all datagrams with these secrets, if there are any.
@@ -57,7 +81,7 @@ impl Caller {
     }
 
     pub fn address(&self) -> Result<SocketAddr> {
-        self.socket.udp.local_addr()
+        self.sockets[0].1.udp.local_addr()
     }
 
     /// Sends a request. Returns the answer and the node's view, or `None` if none arrives in time.
@@ -168,15 +192,15 @@ impl Caller {
     /// Returns the next frame with its sender, or `None` if none arrives before `deadline`. Ignores everything
     /// that is not a valid frame.
     pub fn receive(&mut self, deadline: Instant) -> Result<Option<(SocketAddr, Frame)>> {
-        let mut events = Events::with_capacity(1);
         loop {
             if let Some(found) = self.frames.pop_front() {
                 return Ok(Some(found));
             }
-            let received = self.socket.receive(&mut self.endpoint.counters)?;
+            let (place, received) = self.read()?;
             let now = self.started.elapsed();
             if let Received::From(from, length) = received {
-                let frames = self.endpoint.receive(from, &self.socket.buffer[..length], now);
+                let datagram = &self.sockets[place].1.buffer[..length];
+                let frames = self.endpoint.receive(from, datagram, now);
                 self.frames.extend(frames.into_iter().map(|frame| (from, frame)));
                 // The caller may end once it has what it wants, and the sender would wait in vain.
                 if !self.frames.is_empty() && self.endpoint.owes_acknowledgements() {
@@ -194,7 +218,7 @@ impl Caller {
             if matches!(received, Received::Drained) {
                 let next = self.endpoint.next_deadline().map(|next| next.saturating_sub(now));
                 let wait = next.map_or(left, |next| next.min(left));
-                match self.poll.poll(&mut events, Some(wait)) {
+                match self.poll.poll(&mut self.events, Some(wait)) {
                     Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
                     _ => {}
                 }
@@ -202,13 +226,39 @@ impl Caller {
         }
     }
 
+    /// Reads from the first socket that has a datagram, and returns that socket's place.
+    fn read(&mut self) -> Result<(usize, Received)> {
+        for (place, (_, socket)) in self.sockets.iter_mut().enumerate() {
+            match socket.receive(&mut self.endpoint.counters)? {
+                Received::Drained => {}
+                received => return Ok((place, received)),
+            }
+        }
+        Ok((0, Received::Drained))
+    }
+
     /// Sends what waits. A datagram that the kernel does not take is lost, as any may be: the client turns to another node.
     fn flush(&mut self) {
         let now = self.started.elapsed();
         self.endpoint.release(now);
         while let Some(datagram) = self.endpoint.next(now) {
-            self.socket.send(datagram, false, &mut self.endpoint.counters);
+            match self.socket_for(datagram.to) {
+                Ok(place) => {
+                    self.sockets[place].1.send(datagram, false, &mut self.endpoint.counters)
+                }
+                Err(_) => self.endpoint.counters.count("send-failed"),
+            }
         }
+    }
+}
+
+/// The local address of a socket that reaches `node`.
+fn local_for(node: SocketAddr) -> IpAddr {
+    match node {
+        SocketAddr::V4(v4) if v4.ip().is_loopback() => Ipv4Addr::LOCALHOST.into(),
+        SocketAddr::V6(v6) if v6.ip().is_loopback() => Ipv6Addr::LOCALHOST.into(),
+        SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
     }
 }
 

@@ -1,0 +1,134 @@
+//! Gets. A get changes nothing, so the client asks a further node without giving up on the first.
+
+use super::watch::{Event, Watch};
+use super::{Client, ClientError, Key, Read, outcome};
+use crate::wire::codec::Frame;
+use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::message::{Answer, Operation, Request};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+
+/// A node that answers pings has this part of the timeout for itself. Then its answer may be lost, or it reaches no peer.
+const ALONE_FOR_ONE_IN: u32 = 4;
+
+/// Gets that are under way together.
+struct Gets<'a> {
+    keys: &'a [Key],
+    /// The best answer so far for each key.
+    answers: Vec<Option<Answer>>,
+    /// The node and the key's place of each request that is still needed.
+    open: BTreeMap<RequestId, (SocketAddr, usize)>,
+    /// Keys without a result.
+    missing: usize,
+}
+
+fn is_result(answer: &Option<Answer>) -> bool {
+    matches!(answer, Some(Answer::Found { .. } | Answer::NotFound { .. }))
+}
+
+impl Gets<'_> {
+    fn waits_for(&self, node: SocketAddr) -> bool {
+        self.open.values().any(|(asked, place)| *asked == node && !is_result(&self.answers[*place]))
+    }
+}
+
+impl Client {
+    /// Reads a key (paper §4.1). Asks one node after the other until one returns a result. A dead node delays the get
+    /// by about 30 ms.
+    ///
+    /// # Errors
+    /// `Refused` if no node serves the request; `Io` if the socket fails.
+    pub fn get(&mut self, key: &Key) -> Result<Read, ClientError> {
+        let mut reads = self.get_all(std::slice::from_ref(key)).map_err(ClientError::Io)?;
+        reads.pop().unwrap_or(Ok(Read::TimedOut))
+    }
+
+    /// Reads several keys at the same time, through one node. Returns what [`Client::get`] would for each.
+    ///
+    /// # Errors
+    /// The socket fails.
+    pub fn get_all(&mut self, keys: &[Key]) -> io::Result<Vec<Result<Read, ClientError>>> {
+        let answers = match self.recorder.clone() {
+            None => self.answers(keys)?,
+            // In a history, a client has one request at a time.
+            Some(recorder) => {
+                let mut answers = Vec::new();
+                for key in keys {
+                    let open = recorder.call(&self.get_request(key))?;
+                    let answer = self.answers(std::slice::from_ref(key))?.pop().flatten();
+                    recorder.end(&open, answer.as_ref())?;
+                    answers.push(answer);
+                }
+                answers
+            }
+        };
+        Ok(answers.into_iter().map(|it| it.map_or(Ok(Read::TimedOut), outcome::read)).collect())
+    }
+
+    fn answers(&mut self, keys: &[Key]) -> io::Result<Vec<Option<Answer>>> {
+        let Some(first) = keys.first() else { return Ok(Vec::new()) };
+        let mut nodes = self.candidates(first, false)?.into_iter().peekable();
+        let (answers, missing) = (vec![None; keys.len()], keys.len());
+        let mut gets = Gets { keys, answers, open: BTreeMap::new(), missing };
+        let (mut watches, mut is_late) = (Vec::<Watch>::new(), false);
+        while gets.missing > 0 {
+            let is_stuck = |watch: &Watch| watch.is_suspected || !gets.waits_for(watch.node);
+            if (is_late || watches.last().is_none_or(is_stuck))
+                && let Some(node) = nodes.next()
+            {
+                watches.push(self.ask(node, &mut gets)?);
+            }
+            let awaited = watches.iter().filter(|watch| gets.waits_for(watch.node));
+            let Some(end) = awaited.map(|watch| self.deadline(watch)).max() else { break };
+            let alone = watches.last().filter(|_| nodes.peek().is_some());
+            let until = alone.map_or(end, |it| it.began + self.timeout / ALONE_FOR_ONE_IN);
+            let is_open = |from, id| gets.open.get(&id).is_some_and(|(node, _)| *node == from);
+            let event = self.listen(&mut watches, until, is_open)?;
+            is_late = matches!(event, Event::Deadline);
+            match event {
+                Event::Reply(id, answer) => self.take(&mut gets, id, answer),
+                Event::Deadline if nodes.peek().is_none() => {
+                    let silent = watches.iter().filter(|watch| gets.waits_for(watch.node));
+                    silent.for_each(|watch| self.lost(watch.node));
+                    self.sessions[0].renew();
+                    break;
+                }
+                Event::Deadline => self.turn_away(),
+                Event::Other => {}
+            }
+        }
+        Ok(gets.answers)
+    }
+
+    /// Asks `node` for the keys that have no result yet.
+    fn ask(&mut self, node: SocketAddr, gets: &mut Gets<'_>) -> io::Result<Watch> {
+        self.current = node;
+        for (place, key) in gets.keys.iter().enumerate() {
+            if !is_result(&gets.answers[place]) {
+                let request = self.get_request(key);
+                gets.open.insert(request.id, (node, place));
+                self.caller.queue(node, &Frame::Request(request))?;
+            }
+        }
+        Ok(self.watch(node))
+    }
+
+    fn take(&mut self, gets: &mut Gets<'_>, id: RequestId, answer: Answer) {
+        let Some((node, place)) = gets.open.remove(&id) else { return };
+        if is_result(&gets.answers[place]) {
+            return;
+        }
+        (gets.answers[place], self.current) = (Some(answer), node);
+        match is_result(&gets.answers[place]) {
+            true => gets.missing -= 1,
+            false => self.turn_away(),
+        }
+    }
+
+    /// Nodes keep no record of gets, so one session can have many under way.
+    fn get_request(&mut self, key: &Key) -> Request {
+        self.last = self.sessions[0].next_id();
+        Request { id: self.last, key: key.clone(), operation: Operation::Get, quorum: self.quorum }
+    }
+}

@@ -1,0 +1,201 @@
+//! Puts. A put goes to a second node only after the first has refused it, so it has at most one coordinator.
+//!
+//! Each put that is under way has a session of its own. A node ignores a put that a later put of the same session has
+//! overtaken.
+
+use super::watch::Event;
+use super::{Client, Context, Doubt, Key, PutError, Value};
+use crate::wire::codec::Frame;
+use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
+use std::collections::BTreeMap;
+use std::io;
+use std::net::SocketAddr;
+
+/// A put or a delete, for [`Client::put_all`].
+#[derive(Clone, Debug)]
+pub struct Put {
+    /// The key to write.
+    pub key: Key,
+    /// `None` deletes the key.
+    pub value: Option<Value>,
+    /// The put replaces the versions that this context covers.
+    pub context: Option<Context>,
+    /// The put gets a higher id than these, as after [`Client::continue_after`].
+    pub after: Vec<RequestId>,
+}
+
+/// The id and the result of a put.
+type Outcome = (RequestId, Result<Replicas, PutError>);
+
+/// Whether the put was not applied, and another node may accept it.
+fn can_move(outcome: &Outcome) -> bool {
+    use Refusal::{Busy, DiskFull, NotAMember};
+    matches!(
+        outcome.1,
+        Err(PutError::NobodyThere | PutError::Refused(Busy | DiskFull | NotAMember))
+    )
+}
+
+fn copy(error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), error.to_string())
+}
+
+impl Client {
+    /// Writes a key (paper §4.1), and returns the replicas that hold it. With a context the put replaces the
+    /// versions that the context's get returned. Without one it replaces nothing, and becomes a sibling of
+    /// what is there.
+    ///
+    /// # Errors
+    /// [`PutError`] says whether the put was certainly not applied.
+    pub fn put(
+        &mut self,
+        key: &Key,
+        value: Value,
+        context: Option<Context>,
+    ) -> Result<Replicas, PutError> {
+        self.put_one(Put { key: key.clone(), value: Some(value), context, after: Vec::new() })
+    }
+
+    /// Deletes a key: a put of a tombstone.
+    ///
+    /// # Errors
+    /// As [`Client::put`].
+    pub fn delete(&mut self, key: &Key, context: Option<Context>) -> Result<Replicas, PutError> {
+        self.put_one(Put { key: key.clone(), value: None, context, after: Vec::new() })
+    }
+
+    fn put_one(&mut self, put: Put) -> Result<Replicas, PutError> {
+        self.put_all(&[&put]).pop().map_or(Err(PutError::NobodyThere), |(_, result)| result)
+    }
+
+    /// Writes several keys at the same time, through one node, in any order. Returns the id of each put, and what
+    /// [`Client::put`] would. A busy node refuses more than 32 puts of one client.
+    pub fn put_all(&mut self, puts: &[&Put]) -> Vec<(RequestId, Result<Replicas, PutError>)> {
+        // In a history, a client has one request at a time.
+        if self.recorder.is_some() && puts.len() > 1 {
+            return puts.iter().flat_map(|put| self.put_all(&[put])).collect();
+        }
+        let mut outcomes =
+            Vec::from_iter(puts.iter().map(|_| (self.last, Err(PutError::NobodyThere))));
+        if let Err(error) = self.offer(puts, &mut outcomes) {
+            for outcome in outcomes.iter_mut().filter(|outcome| can_move(outcome)) {
+                outcome.1 = Err(PutError::NotSent(copy(&error)));
+            }
+        }
+        outcomes
+    }
+
+    /// Offers the puts to one live node after the other, until none is refused.
+    fn offer(&mut self, puts: &[&Put], outcomes: &mut [Outcome]) -> io::Result<()> {
+        let Some(first) = puts.first() else { return Ok(()) };
+        let mut nodes = self.candidates(&first.key, true)?;
+        let has_choice = nodes.len() > 1;
+        while outcomes.iter().any(can_move)
+            && let Some(node) = self.choose(&mut nodes)?
+        {
+            self.current = node;
+            let mut open = BTreeMap::new();
+            let sent = self.send_puts(node, puts, outcomes, &mut open);
+            let failure =
+                sent.and_then(|()| self.await_puts(has_choice, outcomes, &mut open)).err();
+            if !open.is_empty() {
+                self.lost(node);
+            }
+            for (id, place) in open {
+                let doubt = failure.as_ref().map_or(Doubt::NoAnswer, |it| Doubt::Io(copy(it)));
+                outcomes[place] = (id, Err(self.doubt(place, doubt)));
+            }
+            failure.map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
+    /// Sends the puts that no node has taken yet, and notes their places in `open`.
+    fn send_puts(
+        &mut self,
+        node: SocketAddr,
+        puts: &[&Put],
+        outcomes: &[Outcome],
+        open: &mut BTreeMap<RequestId, usize>,
+    ) -> io::Result<()> {
+        while self.sessions.len() < puts.len() {
+            self.sessions.push(self.sessions[0].fork());
+        }
+        for (place, put) in puts.iter().enumerate().filter(|(place, _)| can_move(&outcomes[*place]))
+        {
+            let session = &mut self.sessions[place];
+            session.refresh();
+            put.after.iter().for_each(|id| session.pass(id.client));
+            self.last = session.next_id();
+            let operation =
+                Operation::Put { context: put.context.clone(), value: put.value.clone() };
+            let request =
+                Request { id: self.last, key: put.key.clone(), operation, quorum: self.quorum };
+            self.recorded = self.recorder.as_ref().map(|it| it.call(&request)).transpose()?;
+            open.insert(self.last, place);
+            self.caller.queue(node, &Frame::Request(request))?;
+        }
+        Ok(())
+    }
+
+    /// Waits for the answers of the current node. A client that `has_choice` of another node waits only half of its
+    /// timeout for a node that answers no ping.
+    fn await_puts(
+        &mut self,
+        has_choice: bool,
+        outcomes: &mut [Outcome],
+        open: &mut BTreeMap<RequestId, usize>,
+    ) -> io::Result<()> {
+        let mut watch = [self.watch(self.current)];
+        while !open.is_empty() {
+            let end = watch[0].began + self.timeout;
+            let silent_since = watch[0].silent_since.filter(|_| has_choice);
+            let until = silent_since.map_or(end, |since| end.min(since + self.timeout / 2));
+            match self.listen(&mut watch, until, |_, id| open.contains_key(&id))? {
+                Event::Reply(id, answer) => {
+                    self.record(Some(&answer))?;
+                    let Some(place) = open.remove(&id) else { continue };
+                    outcomes[place] = (id, self.result(place, answer));
+                    if can_move(&outcomes[place]) {
+                        self.turn_away();
+                    }
+                }
+                Event::Deadline => return self.record(None),
+                Event::Other => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, answer: Option<&Answer>) -> io::Result<()> {
+        match (&self.recorder, self.recorded.take()) {
+            (Some(recorder), Some(open)) => recorder.end(&open, answer),
+            _ => Ok(()),
+        }
+    }
+
+    fn result(&mut self, session: usize, answer: Answer) -> Result<Replicas, PutError> {
+        let doubt = match answer {
+            Answer::Stored { replicas } => return Ok(replicas),
+            Answer::Refused(refusal) => return Err(PutError::Refused(refusal)),
+            Answer::QuorumUnavailable { got, need } => Doubt::QuorumUnavailable { got, need },
+            Answer::OtherSession { after } => {
+                self.sessions[session].renew_after(after);
+                Doubt::OtherSession
+            }
+            Answer::TimedOut | Answer::Found { .. } | Answer::NotFound { .. } => Doubt::TimedOut,
+        };
+        Err(self.doubt(session, doubt))
+    }
+
+    /// After a put in doubt, the next put uses a new session and another node.
+    fn doubt(&mut self, session: usize, doubt: Doubt) -> PutError {
+        self.sessions[session].renew();
+        match &mut self.routing {
+            Some(routing) => routing.silent(self.current, std::time::Instant::now()),
+            None => self.turn_away(),
+        }
+        PutError::MaybeApplied(doubt)
+    }
+}

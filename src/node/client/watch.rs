@@ -1,0 +1,190 @@
+//! The client's failure detector: tells a dead node from a slow request.
+//!
+//! While a client waits for a node, it pings the node. A node that leaves a ping unanswered for tens of milliseconds
+//! becomes a suspect. A node that answers pings is alive, and its request may only be large.
+
+use super::Client;
+use super::suspects::suspects;
+use crate::wire::caller::PING_TIMEOUT;
+use crate::wire::codec::Frame;
+use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::message::Answer;
+use std::io::Result;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+/// A node is pinged when a request has waited this long, plus twice the usual latency. Without that margin, pings and
+/// repeated gets would add to the load of a busy cluster. The intervals between further pings double.
+const PING_AFTER: Duration = Duration::from_millis(10);
+
+/// The longest interval between pings to a node that a request waits for.
+const MAX_PING_INTERVAL: Duration = Duration::from_millis(160);
+
+/// A slower request counts as this slow, so that one stall hardly delays the next suspicion.
+const MAX_USUAL: Duration = Duration::from_millis(100);
+
+/// A node becomes a suspect if a ping stays unanswered for this long, plus twice the latency of pings or requests.
+const SUSPECT_AFTER: Duration = Duration::from_millis(20);
+
+/// A put goes only to a node that has answered this recently. A put to a dead node would stay in doubt for ever.
+const FRESH_FOR: Duration = Duration::from_millis(50);
+
+/// A node that the client waits for.
+pub(super) struct Watch {
+    pub(super) node: SocketAddr,
+    pub(super) began: Instant,
+    /// Tells this watch's pongs from old ones that waited in the socket.
+    nonce: u64,
+    next_ping: Instant,
+    interval: Duration,
+    /// When the first ping was sent that the node has not answered.
+    pub(super) silent_since: Option<Instant>,
+    pub(super) is_suspected: bool,
+    has_answered: bool,
+}
+
+impl Watch {
+    fn new(node: SocketAddr, first_ping: Duration) -> Watch {
+        let began = Instant::now();
+        Watch {
+            node,
+            began,
+            nonce: rand::random(),
+            next_ping: began + first_ping,
+            interval: PING_AFTER,
+            silent_since: None,
+            is_suspected: false,
+            has_answered: false,
+        }
+    }
+}
+
+impl Client {
+    /// Watches a node that has just been sent requests.
+    pub(super) fn watch(&self, node: SocketAddr) -> Watch {
+        Watch::new(node, PING_AFTER + 2 * self.usual)
+    }
+
+    /// Pings and suspects the watched nodes, and waits for one event, at most until `until`. Drops replies that are
+    /// not `awaited`.
+    pub(super) fn listen(
+        &mut self,
+        watches: &mut [Watch],
+        until: Instant,
+        awaited: impl Fn(SocketAddr, RequestId) -> bool,
+    ) -> Result<Event> {
+        let patience = SUSPECT_AFTER + 2 * self.round_trip.max(self.usual);
+        let suspicion = |watch: &Watch| {
+            watch.silent_since.filter(|_| !watch.is_suspected).map(|since| since + patience)
+        };
+        let timers = watches.iter().flat_map(|watch| [Some(watch.next_ping), suspicion(watch)]);
+        let wake = timers.flatten().fold(until, Instant::min);
+        // Timers count only when the socket is empty: this process may have been the slow one.
+        let Some((from, frame)) = self.caller.receive(wake)? else {
+            let now = Instant::now();
+            for watch in watches {
+                if suspicion(watch).is_some_and(|at| at <= wake) {
+                    watch.is_suspected = true;
+                    suspects().add(watch.node, now);
+                }
+                if watch.next_ping <= wake {
+                    self.caller.send(watch.node, &Frame::Ping { nonce: watch.nonce })?;
+                    watch.silent_since.get_or_insert(now);
+                    watch.interval = MAX_PING_INTERVAL.min(2 * watch.interval);
+                    watch.next_ping = now + watch.interval;
+                }
+            }
+            return Ok(if wake == until { Event::Deadline } else { Event::Other });
+        };
+        suspects().remove(from);
+        let Some(watch) = watches.iter_mut().find(|watch| watch.node == from) else {
+            return Ok(Event::Other);
+        };
+        let now = Instant::now();
+        let event = match frame {
+            Frame::Pong { nonce, clock_ms, .. } if nonce == watch.nonce => {
+                if let Some(since) = watch.silent_since {
+                    // Some pings may have been lost, or the node has paused.
+                    self.round_trip = (now - since).min(2 * self.round_trip + PING_AFTER);
+                }
+                // A pong that has waited shows an old time.
+                if !self.knows_clock || now < watch.began + PING_TIMEOUT {
+                    self.compare_clocks(clock_ms);
+                }
+                Event::Other
+            }
+            Frame::Reply { id, view, answer } if awaited(from, id) => {
+                self.routing.iter_mut().for_each(|routing| routing.compare(from, view, now));
+                self.usual = (7 * self.usual + MAX_USUAL.min(now - watch.began)) / 8;
+                Event::Reply(id, answer)
+            }
+            _ => return Ok(Event::Other),
+        };
+        (watch.silent_since, watch.is_suspected, watch.has_answered) = (None, false, true);
+        self.heard(from, now);
+        Ok(event)
+    }
+
+    /// When to stop waiting for a node. A node that has never answered gets only the time for a ping.
+    pub(super) fn deadline(&self, watch: &Watch) -> Instant {
+        let round_trips = if self.is_sealed { 2 } else { 1 };
+        match self.heard.contains_key(&watch.node) {
+            true => watch.began + self.timeout,
+            false => watch.began + PING_TIMEOUT * round_trips,
+        }
+    }
+
+    /// Finds a node that is alive, and removes it from `nodes`. Pings the first one, and a further one whenever the
+    /// latest becomes a suspect. If no node answers, `nodes` ends up empty.
+    pub(super) fn choose(&mut self, nodes: &mut Vec<SocketAddr>) -> Result<Option<SocketAddr>> {
+        let mut watches: Vec<Watch> = Vec::new();
+        loop {
+            if let Some(place) = watches.iter().position(|watch| watch.has_answered) {
+                return Ok(Some(nodes.remove(place)));
+            }
+            if watches.last().is_none_or(|watch| watch.is_suspected)
+                && let Some(&node) = nodes.get(watches.len())
+            {
+                if self.is_fresh(node) {
+                    return Ok(Some(nodes.remove(watches.len())));
+                }
+                watches.push(Watch::new(node, Duration::ZERO));
+            }
+            let Some(until) = watches.iter().map(|watch| self.deadline(watch)).max() else {
+                return Ok(None);
+            };
+            if let Event::Deadline = self.listen(&mut watches, until, |_, _| false)? {
+                nodes.drain(..watches.len()).for_each(|node| self.lost(node));
+                watches.clear();
+            }
+        }
+    }
+
+    fn is_fresh(&self, node: SocketAddr) -> bool {
+        // Before its first put, a client needs the clock in a pong.
+        self.knows_clock
+            && self.heard.get(&node).is_some_and(|at| at.elapsed() < FRESH_FOR)
+            && !suspects().contains(node)
+    }
+
+    pub(super) fn heard(&mut self, node: SocketAddr, now: Instant) {
+        self.heard.insert(node, now);
+        self.routing.iter_mut().for_each(|routing| routing.heard(node));
+    }
+
+    /// The node has not answered in time.
+    pub(super) fn lost(&mut self, node: SocketAddr) {
+        tracing::debug!("{node} does not answer");
+        self.heard.remove(&node);
+        self.routing.iter_mut().for_each(|routing| routing.silent(node, Instant::now()));
+    }
+}
+
+/// What [`Client::listen`] has waited for.
+pub(super) enum Event {
+    Reply(RequestId, Answer),
+    /// The caller's time is over, and no frame waits.
+    Deadline,
+    /// A watch may have changed.
+    Other,
+}

@@ -1,0 +1,137 @@
+//! Clients and the gateway in front of nodes that are silent or slow. The test plays the nodes, so it decides each order.
+
+use crate::support::{PATIENCE, wait_until};
+use dynamo_node::client::{Client, Key, PutError, Read, Value};
+use dynamo_node::wire::caller::Caller;
+use dynamo_node::wire::codec::Frame;
+use dynamo_node::wire::now_ms;
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_protocol::versions::{Versioning, Written};
+use std::net::SocketAddr;
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// Longer than a client trusts an answer, and than a write counts as fast.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// A node that answers only while the test lets it.
+struct Mock(Caller);
+
+type Asked = (SocketAddr, Request);
+
+impl Mock {
+    fn new() -> Mock {
+        Mock(Caller::bind("127.0.0.1:0".parse().unwrap()).unwrap())
+    }
+
+    fn address(&self) -> SocketAddr {
+        self.0.address().unwrap()
+    }
+
+    /// Answers pings until a request comes, for at most `time`.
+    fn request_within(&mut self, time: Duration) -> Option<Asked> {
+        let deadline = Instant::now() + time;
+        loop {
+            match self.0.receive(deadline).unwrap()? {
+                (from, Frame::Ping { nonce }) => {
+                    let pong = Frame::Pong { nonce, node: NodeId(0), clock_ms: now_ms() };
+                    self.0.send(from, &pong).unwrap();
+                }
+                (from, Frame::Request(request)) => return Some((from, request)),
+                other => panic!("{other:?}"),
+            }
+        }
+    }
+
+    fn request(&mut self) -> Asked {
+        self.request_within(PATIENCE).expect("a request")
+    }
+
+    /// Stores a put, and finds the value "v" for a get.
+    fn answer(&mut self, (from, request): &Asked) {
+        let (context, replicas) = (Versioning::Dotted.empty_context(), Default::default());
+        let by = RequestId { client: ClientId(1), sequence: 1 };
+        let siblings = vec![Written { by, value: Some("v".into()) }];
+        let answer = match request.operation {
+            Operation::Get => Answer::Found { siblings, context, replicas },
+            Operation::Put { .. } => Answer::Stored { replicas },
+        };
+        let reply = Frame::Reply { id: request.id, view: Default::default(), answer };
+        self.0.send(*from, &reply).unwrap();
+    }
+
+    /// Answers everything while `work` runs.
+    fn serves<T: Send>(&mut self, work: impl FnOnce() -> T + Send) -> T {
+        thread::scope(|scope| {
+            let work = scope.spawn(work);
+            while !work.is_finished() {
+                self.request_within(PAUSE / 20).inspect(|asked| self.answer(asked));
+            }
+            work.join().unwrap()
+        })
+    }
+
+    /// The requests that have come while this node was silent.
+    fn missed(&mut self) -> Vec<Asked> {
+        std::iter::from_fn(|| self.request_within(PAUSE)).collect()
+    }
+}
+
+/// A client that has heard from the first node, and would wait for an answer longer than any test.
+fn client_of(first: &mut Mock, second: &Mock) -> Client {
+    let nodes = [first.address(), second.address()];
+    let mut client = Client::connect(&nodes).unwrap().with_timeout(100 * PATIENCE);
+    first.serves(|| wait_until("a pong", || client.ping().unwrap().is_some()));
+    client
+}
+
+#[test]
+fn an_idle_client_sends_no_put_to_a_dead_node() {
+    let (mut dead, mut live) = (Mock::new(), Mock::new());
+    let mut client = client_of(&mut dead, &live).with_timeout(PATIENCE);
+    thread::sleep(PAUSE);
+    live.serves(|| client.put(&Key::from("k"), Value::from("v"), None)).unwrap();
+    assert_eq!(dead.missed(), []);
+}
+
+#[test]
+fn a_get_leaves_a_dead_node_before_the_timeout_and_other_clients_avoid_it() {
+    let (mut dead, mut live) = (Mock::new(), Mock::new());
+    let [mut first, mut second] = [(); 2].map(|()| client_of(&mut dead, &live));
+    let get = thread::spawn(move || first.get(&Key::from("first")));
+    let asked = live.request();
+    live.answer(&asked);
+    assert!(matches!(get.join().unwrap(), Ok(Read::Found { .. })));
+    let get = thread::spawn(move || (second.get(&Key::from("second")), second));
+    let asked = live.request();
+    live.answer(&asked);
+    let (read, mut second) = get.join().unwrap();
+    assert!(matches!(read, Ok(Read::Found { .. })));
+    let ids = Vec::from_iter(dead.missed().into_iter().map(|(_, request)| request.id));
+    // The second client has not asked the dead node first.
+    assert!(ids.iter().all(|id| id.client != asked.1.id.client || *id > asked.1.id), "{ids:?}");
+    dead.serves(|| second.get(&Key::from("back"))).unwrap();
+}
+
+#[test]
+fn a_put_without_an_answer_goes_to_no_second_node() {
+    let (mut dying, mut live) = (Mock::new(), Mock::new());
+    let mut client = client_of(&mut dying, &live).with_timeout(Duration::from_secs(4));
+    let put = thread::spawn(move || client.put(&Key::from("k"), Value::from("v"), None));
+    dying.request();
+    assert!(matches!(live.serves(|| put.join().unwrap()), Err(PutError::MaybeApplied(_))));
+}
+
+#[test]
+fn a_client_fails_over_between_ipv4_and_ipv6() {
+    let Ok(six) = Caller::bind("[::1]:0".parse().unwrap()) else { return };
+    let mut nodes = [Mock::new(), Mock(six)];
+    for _ in 0..2 {
+        let client = Client::connect(&[nodes[0].address(), nodes[1].address()]);
+        let mut client = client.unwrap().with_timeout(PATIENCE);
+        let mut put = || client.put(&Key::from("k"), Value::from("v"), None).is_ok();
+        nodes[1].serves(|| wait_until("a put", &mut put));
+        nodes.reverse();
+    }
+}
