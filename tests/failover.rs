@@ -1,6 +1,7 @@
 //! Clients and the gateway in front of nodes that are silent or slow. The test plays the nodes, so it decides each order.
 
-use crate::support::{PATIENCE, wait_until};
+use crate::resp::{Line, gateway};
+use crate::support::{Cluster, PATIENCE, Running, wait_until};
 use dynamo_node::client::{Client, Key, PutError, Read, Value};
 use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::codec::Frame;
@@ -8,7 +9,9 @@ use dynamo_node::wire::now_ms;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::versions::{Versioning, Written};
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
+use std::io::Write as _;
+use std::net::{Shutdown, SocketAddr};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -76,6 +79,19 @@ impl Mock {
     fn missed(&mut self) -> Vec<Asked> {
         std::iter::from_fn(|| self.request_within(PAUSE)).collect()
     }
+
+    /// A connection that has heard from this node, so the gateway waits its whole timeout for it.
+    fn line(&mut self, gateway: SocketAddr) -> Line {
+        let mut line = Line::to(gateway);
+        self.serves(|| wait_until("a value", || line.ask("GET other") == "v"));
+        self.missed();
+        line
+    }
+
+    fn gateway(&self) -> (Running, SocketAddr) {
+        let flags = format!("--timeout-ms 600000 --node {}", self.address());
+        gateway(&Cluster::start(1, 1, 1, 1), &flags)
+    }
 }
 
 /// A client that has heard from the first node, and would wait for an answer longer than any test.
@@ -134,4 +150,56 @@ fn a_client_fails_over_between_ipv4_and_ipv6() {
         nodes[1].serves(|| wait_until("a put", &mut put));
         nodes.reverse();
     }
+}
+
+#[test]
+fn a_set_replaces_nothing_after_its_client_has_closed_the_connection() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    let mut line = node.line(address);
+    line.0.write_all(b"SET k old\r\n").unwrap();
+    let read = node.request();
+    // The end of the connection is behind a further command.
+    line.0.write_all(b"DEL k\r\n").unwrap();
+    line.0.shutdown(Shutdown::Write).unwrap();
+    assert_eq!(node.request_within(PAUSE), None);
+    node.answer(&read);
+    let replies = node.serves(|| line.rest());
+    assert_eq!(replies.matches("-ERR not applied: the client has closed").count(), 2, "{replies}");
+}
+
+#[test]
+fn a_set_waits_for_a_slow_set_of_its_key_on_another_connection() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    let [mut old, mut new] = [(); 2].map(|()| node.line(address));
+    old.0.write_all(b"SET k old\r\n").unwrap();
+    let mut asked = node.request();
+    assert_eq!(node.request_within(PAUSE), None);
+    new.0.write_all(b"SET k new\r\n").unwrap();
+    assert_eq!(node.request_within(PAUSE), None, "the second SET has begun");
+    for value in [Some("old"), None, Some("new")] {
+        node.answer(&asked);
+        asked = node.request();
+        let put = match &asked.1.operation {
+            Operation::Put { value, .. } => value.clone(),
+            Operation::Get => None,
+        };
+        assert_eq!(put, value.map(Value::from));
+    }
+}
+
+#[test]
+fn a_pipeline_overlaps_different_keys_each_put_in_a_session_of_its_own() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    let mut line = node.line(address);
+    line.0.write_all(b"SET a 1\r\nSET b 2\r\nGET a\r\nSET c 3\r\nQUIT\r\n").unwrap();
+    for (keys, sessions) in [("abc", 1), ("abc", 3), ("a", 1)] {
+        let asked = Vec::from_iter(keys.chars().map(|_| node.request()));
+        assert_eq!(String::from_iter(asked.iter().map(|(_, it)| it.key.to_string())), keys);
+        assert_eq!(BTreeSet::from_iter(asked.iter().map(|(_, it)| it.id.client)).len(), sessions);
+        asked.iter().rev().for_each(|asked| node.answer(asked));
+    }
+    assert_eq!(line.rest(), "+OK\r\n+OK\r\n$1\r\nv\r\n+OK\r\n+OK\r\n");
 }

@@ -19,17 +19,17 @@ pub(crate) fn gateway(cluster: &Cluster, flags: &str) -> (Running, SocketAddr) {
     (running, said.split_whitespace().last().unwrap().parse().expect(&said))
 }
 
-struct Line(TcpStream);
+pub(crate) struct Line(pub(crate) TcpStream);
 
 impl Line {
-    fn to(address: SocketAddr) -> Line {
+    pub(crate) fn to(address: SocketAddr) -> Line {
         let socket = TcpStream::connect(address).unwrap();
         socket.set_read_timeout(Some(PATIENCE)).unwrap();
         Line(socket)
     }
 
     /// The strings of the reply, with spaces between them.
-    fn ask(&mut self, command: &str) -> String {
+    pub(crate) fn ask(&mut self, command: &str) -> String {
         fn flat(frame: &OwnedFrame) -> String {
             match frame {
                 OwnedFrame::Array(all) => Vec::from_iter(all.iter().map(flat)).join(" "),
@@ -48,7 +48,7 @@ impl Line {
     }
 
     /// All that comes until the gateway closes the connection.
-    fn rest(mut self) -> String {
+    pub(crate) fn rest(mut self) -> String {
         let mut text = String::new();
         self.0.read_to_string(&mut text).unwrap();
         text
@@ -70,9 +70,15 @@ fn commands_answer_as_those_of_redis_or_say_that_they_do_not() {
         ("set a 2", "OK"),
         ("SET b 3", "OK"),
         ("SET a 4 NX", "ERR this store has only SET key value"),
-        ("MULTI", "ERR …"),
-        ("SET a 5", "ERR …"),
-        ("EXEC", "ERR …"),
+        ("MULTI", "OK"),
+        ("SET a 5", "QUEUED"),
+        ("EXEC", "EXECABORT …"),
+        ("EXEC", "ERR EXEC without MULTI"),
+        ("MULTI", "OK"),
+        ("DEL a", "QUEUED"),
+        ("DISCARD", "OK"),
+        ("SET c 6", "OK"),
+        ("UNLINK c d", "1"),
         ("MGET a c b", "2 nil 3"),
         ("EXISTS a b c", "2"),
         ("SCAN 0 MATCH [b-z]", "0 b"),
@@ -156,6 +162,27 @@ fn a_client_may_send_a_long_pipeline_before_it_reads() {
     let commands = format!("*2\r\n$4\r\nECHO\r\n{text}").repeat(50) + "QUIT\r\n";
     line.0.write_all(commands.as_bytes()).unwrap();
     assert!(line.rest() == text.repeat(50) + "+OK\r\n");
+}
+
+#[test]
+fn a_pipeline_answers_as_if_its_commands_ran_one_after_the_other() {
+    let cluster = Cluster::start_plan(&patient(4));
+    let (_gateway, address) = gateway(&cluster, "--timeout-ms 60000");
+    let (mut commands, mut replies, mut values) = (String::new(), String::new(), [None; 101]);
+    for step in 1000..2500 {
+        let key = step * step / 7 % values.len();
+        let (command, reply) = match (step % 5, values[key]) {
+            (0 | 1, _) => (format!("SET {key} {step}"), "+OK".into()),
+            (2, value) => (format!("DEL {key}"), format!(":{}", u8::from(value.is_some()))),
+            (_, Some(value)) => (format!("GET {key}"), format!("$4\r\n{value}")),
+            (_, None) => (format!("GET {key}"), "$-1".into()),
+        };
+        values[key] = [Some(step), Some(step), None].get(step % 5).copied().unwrap_or(values[key]);
+        (commands, replies) = (commands + &command + "\r\n", replies + &reply + "\r\n");
+    }
+    let mut line = Line::to(address);
+    line.0.write_all((commands + "QUIT\r\n").as_bytes()).unwrap();
+    assert_eq!(line.rest(), replies + "+OK\r\n");
 }
 
 #[test]

@@ -1,9 +1,11 @@
 //! The commands, and the state of a connection. An error is its text, which begins with its code.
 
 use crate::Gateway;
+use crate::line::Line;
+use crate::pipeline::Width;
 use crate::scan::{self, Scanner};
-use crate::store::Store;
-use crate::wire::Reply;
+use crate::store::{Access, Action, Store};
+use crate::wire::{Command, Reply};
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(crate) type Outcome<T = Reply> = Result<T, String>;
@@ -14,12 +16,13 @@ const AS_REDIS: &str = "7.0.0";
 const MAX_NAME_BYTES: usize = 256;
 
 /// Name, arguments and summary.
-const COMMANDS: [(&str, &str, &str); 19] = [
+const COMMANDS: [(&str, &str, &str); 20] = [
     ("get", "key", "The value of a key; of siblings, the latest."),
-    ("mget", "key [key ...]", "The values of keys, read one after the other."),
+    ("mget", "key [key ...]", "The values of keys. They are not read at one instant."),
     ("exists", "key [key ...]", "How many of the keys have a value."),
     ("set", "key value", "Replace what this connection has read, or else what is there."),
     ("del", "key [key ...]", "Delete keys."),
+    ("unlink", "key [key ...]", "The same as DEL."),
     ("scan", "cursor [MATCH pattern] [COUNT count]", "List keys in their order."),
     ("dynamo.get", "key", "The context of a key, then all siblings."),
     ("dynamo.set", "key context value", "Replace the siblings that the context covers."),
@@ -45,12 +48,13 @@ pub(crate) struct Connection<'a> {
     pub(crate) has_quit: bool,
     /// Whether the client believes that it is in a transaction. Its commands must not be applied one by one.
     is_after_multi: bool,
-    store: Option<Store>,
+    line: Line,
+    store: Option<Store<'a>>,
     scanner: Scanner,
 }
 
-impl Connection<'_> {
-    pub(crate) fn new(gateway: &Gateway) -> Connection<'_> {
+impl<'a> Connection<'a> {
+    pub(crate) fn new(gateway: &'a Gateway, line: Line) -> Connection<'a> {
         Connection {
             gateway,
             id: gateway.counts.accepted.fetch_add(1, Relaxed) + 1,
@@ -59,6 +63,7 @@ impl Connection<'_> {
             is_logged_in: gateway.settings.password.is_none(),
             has_quit: false,
             is_after_multi: false,
+            line,
             store: None,
             scanner: Scanner::default(),
         }
@@ -69,8 +74,28 @@ impl Connection<'_> {
         let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
         let name =
             words[0][..words[0].len().min(32)].to_ascii_lowercase().escape_ascii().to_string();
-        let outcome = self.command(&name, &words[1..]);
-        outcome.unwrap_or_else(|why| Reply::Error(why.replace(['\r', '\n'], " ")))
+        reply(self.command(&name, &words[1..]))
+    }
+
+    /// Whether the command is for [`Connection::obey_together`].
+    pub(crate) fn can_overlap(&self, words: &[Vec<u8>]) -> bool {
+        self.is_logged_in && !self.is_after_multi && action(words).is_some()
+    }
+
+    /// How many commands may overlap now.
+    pub(crate) fn width(&self) -> usize {
+        self.store.as_ref().map_or(Width::default().0, |store| store.width.0)
+    }
+
+    /// Runs commands on one key each.
+    pub(crate) fn obey_together(&mut self, commands: &[Command]) -> Vec<Reply> {
+        self.gateway.counts.commands.fetch_add(commands.len(), Relaxed);
+        let access = |words| action(words).map(|action| Access::new(&words[1], action));
+        let accesses = Vec::from_iter(commands.iter().map(Vec::as_slice).filter_map(access));
+        match self.store() {
+            Ok(store) => store.run(&accesses).into_iter().map(reply).collect(),
+            Err(why) => commands.iter().map(|_| reply(Err(why.clone()))).collect(),
+        }
     }
 
     fn command(&mut self, name: &str, arguments: &[&[u8]]) -> Outcome {
@@ -83,16 +108,15 @@ impl Connection<'_> {
             ("auth", [user, password]) => self.log_in(user, password),
             ("hello", _) => self.hello(arguments),
             _ if !self.is_logged_in => Err(NO_AUTH.into()),
-            _ if name == "multi" || self.is_after_multi => {
-                self.is_after_multi = !matches!(name, "exec" | "discard");
-                Err("ERR there are no transactions: nothing between MULTI and EXEC is applied"
-                    .into())
+            _ if self.is_after_multi => self.after_multi(name),
+            ("multi", []) => {
+                self.is_after_multi = true;
+                Ok(Reply::OK)
             }
-            ("get", [key]) => self.store()?.get(key),
-            ("mget", [_, ..]) => self.store()?.get_all(arguments),
-            ("exists", [_, ..]) => count(arguments, |key| self.store()?.exists(key)),
-            ("set", [key, value]) => self.store()?.set(key, Some(value)).map(|_| Reply::OK),
-            ("del", [_, ..]) => count(arguments, |key| self.store()?.set(key, None)),
+            ("exec" | "discard", _) => Err(format!("ERR {} without MULTI", name.to_uppercase())),
+            ("mget", [_, ..]) => self.store()?.each(arguments, Action::Get).map(Reply::List),
+            ("exists", [_, ..]) => self.store()?.count(arguments, Action::Exists),
+            ("del" | "unlink", [_, ..]) => self.store()?.count(arguments, Action::Delete),
             ("scan", [cursor, options @ ..]) => self.scanner.scan(self.gateway, cursor, options),
             ("dynamo.get", [key]) => self.store()?.siblings(key),
             ("dynamo.set", [key, context, value]) => self.store()?.put(key, context, Some(value)),
@@ -116,11 +140,23 @@ impl Connection<'_> {
         }
     }
 
+    /// Drops the commands of a transaction, and refuses it at `EXEC`. After an earlier error, many clients would never send
+    /// `EXEC`, and the connection would stay in the transaction.
+    fn after_multi(&mut self, name: &str) -> Outcome {
+        self.is_after_multi = !matches!(name, "exec" | "discard");
+        match name {
+            "exec" => Err("EXECABORT Transaction discarded: this store has no transactions, and nothing is applied".into()),
+            "discard" => Ok(Reply::OK),
+            "multi" => Err("ERR MULTI calls can not be nested".into()),
+            _ => Ok(Reply::Status("QUEUED")),
+        }
+    }
+
     /// Made at the first use, so that a stranger's connection costs no further socket.
-    fn store(&mut self) -> Outcome<&mut Store> {
+    fn store(&mut self) -> Outcome<&mut Store<'a>> {
         match &mut self.store {
             Some(store) => Ok(store),
-            none => Ok(none.insert(Store::new(self.gateway, self.id)?)),
+            none => Ok(none.insert(Store::new(self.gateway, self.id, self.line.clone())?)),
         }
     }
 
@@ -210,8 +246,19 @@ pub(crate) fn usage(name: &str) -> String {
     }
 }
 
-fn count(keys: &[&[u8]], mut counts: impl FnMut(&[u8]) -> Outcome<bool>) -> Outcome {
-    keys.iter().map(|key| counts(key).map(usize::from)).sum::<Outcome<usize>>().map(Reply::Number)
+/// What a command on exactly one key does with that key.
+fn action(words: &[Vec<u8>]) -> Option<Action<'_>> {
+    match words {
+        [name, _, value] if is(name, "set") => Some(Action::Set(value)),
+        [name, _] if is(name, "get") => Some(Action::Get),
+        [name, _] if is(name, "exists") => Some(Action::Exists),
+        [name, _] if is(name, "del") || is(name, "unlink") => Some(Action::Delete),
+        _ => None,
+    }
+}
+
+fn reply(outcome: Outcome) -> Reply {
+    outcome.unwrap_or_else(|why| Reply::Error(why.replace(['\r', '\n'], " ")))
 }
 
 fn documents(names: &[&[u8]]) -> Reply {

@@ -1,36 +1,42 @@
 //! A gateway that speaks RESP 2 and 3, the protocol of Redis, and is an ordinary client of a cluster (`docs/redis.md`).
 //!
 //! It is a process of its own, so its connections outlive any node and cannot use up a node's files or memory. Each connection
-//! has a thread and one request under way.
+//! has a thread and one batch of commands under way.
 //!
 //! | module | purpose |
 //! |---|---|
 //! | `line`, `tls` | a connection's bytes, and its deadlines |
 //! | `wire` | reads commands, writes replies |
 //! | `commands` | which commands exist; those about the connection |
+//! | `pipeline` | which commands overlap |
 //! | `store` | gets and puts, contexts and siblings |
+//! | `writes` | orders slow writes of one key across connections |
 //! | `scan` | cursors and patterns |
 
 mod commands;
 mod line;
+mod pipeline;
 mod scan;
 mod store;
 #[cfg(feature = "tls")]
 mod tls;
 mod wire;
+mod writes;
 
 use anyhow::Result;
 use commands::Connection;
 use dynamo_node::client::Secrets;
-use line::{Line, Stream, Terms};
+use line::{Line, Stream};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
-use wire::Reply;
+use wire::{Command, Reply};
+
+/// Bytes that are read from a connection at once. Only commands that have arrived whole can overlap.
+const BUFFER_BYTES: usize = 32 << 10;
 
 pub struct Settings {
     pub nodes: Vec<SocketAddr>,
@@ -50,7 +56,7 @@ pub struct Gateway {
     #[cfg(feature = "tls")]
     tls: Option<tls::Tls>,
     cursors: Mutex<scan::Cursors>,
-    doubted: store::Doubted,
+    writes: writes::Writes,
     counts: Counts,
 }
 
@@ -84,7 +90,7 @@ impl Gateway {
             tls: settings.tls.as_ref().map(tls::Tls::read).transpose()?,
             settings,
             cursors: Mutex::default(),
-            doubted: store::Doubted::default(),
+            writes: writes::Writes::default(),
             counts: Counts::default(),
         })
     }
@@ -113,34 +119,36 @@ impl Gateway {
 
     fn converse(&self, socket: TcpStream) -> io::Result<()> {
         let soon = || Some(Instant::now() + self.settings.patience);
-        // A client that is not logged in has this one deadline for everything.
-        let terms = Rc::new(Terms { deadline: soon().into(), ..Terms::default() });
-        let mut stream = BufReader::new(self.stream(Line::new(socket, terms.clone())?)?);
-        let mut connection = Connection::new(self);
+        let line = Line::new(socket, soon())?;
+        let mut stream = BufReader::with_capacity(BUFFER_BYTES, self.stream(line.clone())?);
+        let mut connection = Connection::new(self, line.clone());
         while !connection.has_quit {
-            let (is_known, deadline) = (connection.is_logged_in, &terms.deadline);
-            terms.is_logged_in.set(is_known);
-            let allow = |until| deadline.set(if is_known { until } else { deadline.get() });
-            allow(None);
+            let is_known = connection.is_logged_in;
+            line.set_logged_in(is_known);
+            line.allow(None);
             match stream.fill_buf() {
-                Ok([_, ..]) => allow(soon()),
+                Ok([_, ..]) => line.allow(soon()),
                 Err(error) if !is_known => return Err(error),
                 _ => break,
             }
             let most = if is_known { wire::MAX_BYTES } else { wire::MAX_BYTES_OF_STRANGER };
-            let words = wire::read(&mut stream, most);
-            let reply = match &words {
+            let (replies, ending) = match wire::read(&mut stream, most) {
                 Ok(words) if words.is_empty() => continue,
-                Ok(words) => connection.obey(words),
-                Err(error) if error.kind() == ErrorKind::InvalidData => {
-                    Reply::Error(format!("ERR Protocol error: {error}"))
+                Ok(words) if connection.can_overlap(&words) => {
+                    let commands = following(words, &mut stream, &connection);
+                    (connection.obey_together(&commands), Ok(()))
                 }
-                Err(_) => return words.map(drop),
+                Ok(words) => (vec![connection.obey(&words)], Ok(())),
+                Err(error) if error.kind() == ErrorKind::InvalidData => {
+                    (vec![Reply::Error(format!("ERR Protocol error: {error}"))], Err(error))
+                }
+                Err(error) => return Err(error),
             };
-            allow(soon());
-            stream.get_mut().write_all(&reply.encode(connection.version)?)?;
+            line.allow(soon());
+            let encoded = replies.into_iter().map(|reply| reply.encode(connection.version));
+            stream.get_mut().write_all(&encoded.collect::<io::Result<Vec<_>>>()?.concat())?;
             stream.get_mut().flush()?;
-            words?;
+            ending?;
         }
         Ok(())
     }
@@ -152,4 +160,22 @@ impl Gateway {
         }
         Ok(Box::new(line))
     }
+}
+
+/// `first`, and the commands after it that can overlap with it. It never waits for the client.
+fn following(
+    first: Command,
+    stream: &mut BufReader<Box<dyn Stream>>,
+    connection: &Connection<'_>,
+) -> Vec<Command> {
+    let mut commands = vec![first];
+    while commands.len() < connection.width() && !stream.buffer().is_empty() {
+        let mut rest = stream.buffer();
+        match wire::read(&mut rest, wire::MAX_BYTES) {
+            Ok(words) if connection.can_overlap(&words) => commands.push(words),
+            _ => break,
+        }
+        stream.consume(stream.buffer().len() - rest.len());
+    }
+    commands
 }

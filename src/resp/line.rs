@@ -1,7 +1,7 @@
 //! A connection with a deadline. A timeout for each read would let a client that sends a byte now and then stay for ever.
 
 use socket2::{SockRef, TcpKeepalive};
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read, Result, Write};
 use std::net::TcpStream;
@@ -18,33 +18,77 @@ impl<T: Read + Write> Stream for T {}
 /// How long a reply may block before the client's further commands are taken.
 const BLOCKED: Duration = Duration::from_millis(5);
 
-/// Bytes of commands that are taken while a reply waits. Many clients send a whole pipeline before they read, and both
+/// Bytes of commands that are taken ahead, mostly while a reply waits. Many clients send a whole pipeline before they read, and both
 /// ends would wait for each other.
 const MAX_BACKLOG: usize = 64 << 20;
 
-/// Shared, because TLS hides the line from the code that knows them.
-#[derive(Default)]
-pub(crate) struct Terms {
-    pub(crate) deadline: Cell<Option<Instant>>,
-    pub(crate) is_logged_in: Cell<bool>,
-}
+/// Clones are the same connection: TLS hides one of them from the code that sets deadlines.
+#[derive(Clone)]
+pub(crate) struct Line(Rc<Shared>);
 
-pub(crate) struct Line {
+struct Shared {
     socket: TcpStream,
-    terms: Rc<Terms>,
-    backlog: VecDeque<u8>,
+    deadline: Cell<Option<Instant>>,
+    is_logged_in: Cell<bool>,
+    is_closed: Cell<bool>,
+    backlog: RefCell<VecDeque<u8>>,
 }
 
 impl Line {
-    pub(crate) fn new(socket: TcpStream, terms: Rc<Terms>) -> Result<Line> {
+    /// A client that is not logged in has this one `deadline` for everything.
+    pub(crate) fn new(socket: TcpStream, deadline: Option<Instant>) -> Result<Line> {
         socket.set_nodelay(true)?;
         socket.set_write_timeout(Some(BLOCKED))?;
         SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
-        Ok(Line { socket, terms, backlog: VecDeque::new() })
+        let (is_logged_in, is_closed, backlog) = Default::default();
+        Ok(Line(Rc::new(Shared {
+            socket,
+            deadline: deadline.into(),
+            is_logged_in,
+            is_closed,
+            backlog,
+        })))
+    }
+
+    pub(crate) fn set_logged_in(&self, is_logged_in: bool) {
+        self.0.is_logged_in.set(is_logged_in);
+    }
+
+    /// Sets the deadline of a client that is logged in.
+    pub(crate) fn allow(&self, deadline: Option<Instant>) {
+        if self.0.is_logged_in.get() {
+            self.0.deadline.set(deadline);
+        }
+    }
+
+    /// Whether the client has closed the connection, or its sending half. TCP does not tell the two apart.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.read_ahead().is_err() || self.0.is_closed.get()
+    }
+
+    /// Takes what has arrived into the backlog. The end of the connection shows only behind all commands.
+    fn read_ahead(&self) -> Result<()> {
+        let Shared { socket, backlog, is_closed, .. } = &*self.0;
+        let (mut backlog, mut buffer) = (backlog.borrow_mut(), [0; 8192]);
+        socket.set_nonblocking(true)?;
+        while !is_closed.get() && backlog.len() + buffer.len() <= MAX_BACKLOG {
+            match (&*socket).read(&mut buffer) {
+                Ok(length @ 1..) => backlog.extend(&buffer[..length]),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Ok(0) | Err(_) => is_closed.set(true),
+            }
+        }
+        socket.set_nonblocking(false)?;
+        // A reset shows even if the backlog is full.
+        if socket.take_error()?.is_some() {
+            is_closed.set(true);
+        }
+        Ok(())
     }
 
     fn left(&self) -> Result<Option<Duration>> {
-        match self.terms.deadline.get().map(|it| it.saturating_duration_since(Instant::now())) {
+        match self.0.deadline.get().map(|it| it.saturating_duration_since(Instant::now())) {
             Some(Duration::ZERO) => Err(ErrorKind::TimedOut.into()),
             left => Ok(left),
         }
@@ -53,12 +97,13 @@ impl Line {
 
 impl Read for Line {
     fn read(&mut self, into: &mut [u8]) -> Result<usize> {
-        if !self.backlog.is_empty() {
-            return self.backlog.read(into);
+        let mut backlog = self.0.backlog.borrow_mut();
+        if !backlog.is_empty() {
+            return backlog.read(into);
         }
-        self.backlog.shrink_to_fit();
-        self.socket.set_read_timeout(self.left()?)?;
-        self.socket.read(into)
+        backlog.shrink_to_fit();
+        self.0.socket.set_read_timeout(self.left()?)?;
+        (&self.0.socket).read(into)
     }
 }
 
@@ -66,16 +111,12 @@ impl Write for Line {
     fn write(&mut self, bytes: &[u8]) -> Result<usize> {
         loop {
             self.left()?;
-            match self.socket.write(bytes) {
+            match (&self.0.socket).write(bytes) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 written => return written,
             }
-            if self.terms.is_logged_in.get() {
-                let room = (MAX_BACKLOG - self.backlog.len()) as u64;
-                self.socket.set_nonblocking(true)?;
-                // It ends with `WouldBlock`. The next write meets any other error again.
-                let _ = std::io::copy(&mut (&self.socket).take(room), &mut self.backlog);
-                self.socket.set_nonblocking(false)?;
+            if self.0.is_logged_in.get() {
+                self.read_ahead()?;
             }
         }
     }

@@ -4,41 +4,77 @@
 //! one, `SET` replaces what is there. Of siblings, `GET` shows the one with the highest request id. `SET` reads first, and
 //! takes an id above those that it finds: so a `GET` after a `SET` shows its value, whichever connection of a pool has sent it.
 //! It also takes an id above that of each put in doubt, which may yet turn up as a sibling.
+//!
+//! A slow `SET` can read a write that its client has made after giving up. So the gateway looks at the connection between
+//! the read and the put. If the connection is still open, the client had not given up during the read.
 
 use crate::Gateway;
 use crate::commands::Outcome;
+use crate::line::Line;
+use crate::pipeline::Width;
 use crate::wire::Reply;
+use crate::writes::Writes;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use dynamo_node::client::{Client, ClientError, Context, Key, PutError, Read, Value};
-use dynamo_protocol::ids::RequestId;
+use dynamo_node::client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A connection remembers the contexts of at least so many keys, and at most twice as many.
 const REMEMBERED: usize = 512;
 
-/// The most bytes of values in the reply to `MGET`.
-const MAX_REPLY_BYTES: usize = 16 << 20;
-
 /// The time before a request is tried again. It doubles.
 const BACK_OFF: Duration = Duration::from_millis(2);
 
-/// The highest id of a put that may be applied, among all connections of a gateway.
-#[derive(Clone, Default)]
-pub(crate) struct Doubted(Arc<Mutex<Option<RequestId>>>);
+const CLOSED: &str =
+    "ERR not applied: the client has closed the connection; keep it open until the reply";
 
-impl Doubted {
-    fn lock(&self) -> MutexGuard<'_, Option<RequestId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+const BLOCKED: &str = "ERR not applied: an earlier write of the key has not ended; try again";
+
+/// A command on one key.
+pub(crate) struct Access<'a> {
+    pub(crate) key: Key,
+    action: Action<'a>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Action<'a> {
+    Get,
+    Exists,
+    Set(&'a [u8]),
+    Delete,
+}
+
+impl<'a> Access<'a> {
+    pub(crate) fn new(key: &[u8], action: Action<'a>) -> Access<'a> {
+        Access { key: Key(key.into()), action }
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self.action, Action::Set(_) | Action::Delete)
     }
 }
 
-pub(crate) struct Store {
+/// The siblings of a key, tombstones included, and their context.
+type Versions = (Vec<Written>, Context);
+
+/// A `SET` or `DEL` that has read its key.
+struct Write {
+    /// The place of its command in the batch.
+    place: usize,
+    put: Put,
+    /// Whether the key had no version, so that the put replaces nothing.
+    is_first: bool,
+    /// The error of an attempt that may be applied.
+    doubt: Option<String>,
+}
+
+pub(crate) struct Store<'a> {
     client: Client,
-    doubted: Doubted,
+    line: Line,
+    writes: &'a Writes,
+    pub(crate) width: Width,
     /// How long to try a request again.
     persistence: Duration,
     contexts: BTreeMap<Key, Context>,
@@ -50,8 +86,8 @@ pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Opti
     siblings.into_iter().max_by_key(|written| written.by)?.value.as_ref()
 }
 
-impl Store {
-    pub(crate) fn new(gateway: &Gateway, connection: usize) -> Outcome<Store> {
+impl Store<'_> {
+    pub(crate) fn new(gateway: &Gateway, connection: usize, line: Line) -> Outcome<Store<'_>> {
         let settings = &gateway.settings;
         // Connections begin at different nodes.
         let mut nodes = settings.nodes.clone();
@@ -63,76 +99,119 @@ impl Store {
         let (client, persistence) = (client.with_timeout(settings.timeout), 2 * settings.timeout);
         Ok(Store {
             client,
-            doubted: gateway.doubted.clone(),
+            line,
+            writes: &gateway.writes,
+            width: Width::default(),
             persistence,
             contexts: BTreeMap::new(),
             older_contexts: BTreeMap::new(),
         })
     }
 
-    pub(crate) fn get(&mut self, key: &[u8]) -> Outcome {
-        let key = Key(key.into());
-        let (siblings, context) = self.read(&key)?;
-        if self.contexts.len() == REMEMBERED {
-            self.older_contexts = std::mem::take(&mut self.contexts);
-        }
-        self.contexts.insert(key, context);
-        Ok(reply(shown(&siblings)))
-    }
-
-    pub(crate) fn get_all(&mut self, keys: &[&[u8]]) -> Outcome {
-        let (mut all, mut bytes) = (Vec::new(), 0);
-        for key in keys {
-            all.push(self.get(key)?);
-            if let Some(Reply::Bytes(value)) = all.last() {
-                bytes += value.len();
-            }
-            if bytes > MAX_REPLY_BYTES {
-                return Err(format!(
-                    "ERR the values have more than {MAX_REPLY_BYTES} bytes; ask for fewer"
-                ));
-            }
-        }
-        Ok(Reply::List(all))
-    }
-
-    pub(crate) fn exists(&mut self, key: &[u8]) -> Outcome<bool> {
-        Ok(shown(&self.read(&Key(key.into()))?.0).is_some())
-    }
-
-    /// Writes or deletes a key, and returns whether it had a value. A put that may be applied is repeated with the same
-    /// context: at worst its value is there twice.
-    pub(crate) fn set(&mut self, key: &[u8], value: Option<&[u8]>) -> Outcome<bool> {
-        let key = Key(key.into());
-        let (siblings, present) = self.read(&key)?;
-        if value.is_none() && siblings.iter().all(|written| written.value.is_none()) {
-            return Ok(false);
-        }
-        let remembered = self.contexts.get(&key).or(self.older_contexts.get(&key));
-        let mut context = remembered.unwrap_or(&present).clone();
-        if !context.descends(&present) {
-            siblings.iter().for_each(|written| self.client.continue_after(written.by));
-        }
-        let (mut again, mut doubt) = (self.attempts(), None);
-        while let Err(error) = self.write(&key, Some(context.clone()), value) {
-            let can_succeed = match &error {
-                // The clients of this key never merge siblings, so they mean to overwrite.
-                PutError::Refused(Refusal::TooManySiblings | Refusal::ObjectTooLarge) => {
-                    self.read(&key).map(|(_, present)| context = present).is_ok()
+    /// Runs commands on distinct keys: all reads together, then all puts.
+    pub(crate) fn run_batch(&mut self, batch: &[&Access<'_>]) -> Vec<Outcome> {
+        let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
+        let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
+        let may_write =
+            writing.as_ref().is_none_or(|it| it.wait(Instant::now() + self.persistence));
+        let reads = self.read_all(&Vec::from_iter(batch.iter().map(|it| it.key.clone())));
+        let (mut outcomes, mut writes) = (Vec::with_capacity(batch.len()), Vec::new());
+        for (place, (access, read)) in batch.iter().zip(reads).enumerate() {
+            outcomes.push(match read {
+                Ok(_) if access.is_write() && !may_write => Err(BLOCKED.into()),
+                Ok(versions) => {
+                    let (reply, write) = self.prepare(place, access, versions);
+                    writes.extend(write);
+                    Ok(reply)
                 }
-                PutError::MaybeApplied(_) => {
-                    doubt = Some(failure(&error));
-                    true
+                Err(why) => Err(why),
+            });
+        }
+        self.write_all(writes, &mut outcomes);
+        outcomes
+    }
+
+    /// The reply to a command, and the write that must succeed first.
+    fn prepare(
+        &mut self,
+        place: usize,
+        access: &Access<'_>,
+        versions: Versions,
+    ) -> (Reply, Option<Write>) {
+        let ((siblings, present), key) = (versions, &access.key);
+        let existed = Reply::Number(shown(&siblings).is_some().into());
+        let (reply, value) = match access.action {
+            Action::Get => {
+                if self.contexts.len() == REMEMBERED {
+                    self.older_contexts = std::mem::take(&mut self.contexts);
                 }
-                other => matches!(other, PutError::Refused(Refusal::Busy)),
-            };
-            if !(can_succeed && again()) {
-                return Err(doubt.unwrap_or_else(|| failure(&error)));
+                self.contexts.insert(key.clone(), present);
+                return (reply(shown(&siblings)), None);
+            }
+            Action::Set(value) => (Reply::OK, Some(Value(value.into()))),
+            Action::Delete if siblings.iter().any(|it| it.value.is_some()) => (existed, None),
+            Action::Delete | Action::Exists => return (existed, None),
+        };
+        let (context, after) = match self.contexts.get(key).or(self.older_contexts.get(key)) {
+            Some(remembered) if !remembered.descends(&present) => {
+                (remembered.clone(), siblings.iter().map(|written| written.by).collect())
+            }
+            Some(remembered) => (remembered.clone(), Vec::new()),
+            None => (present, Vec::new()),
+        };
+        let put = Put { key: key.clone(), value, context: Some(context), after };
+        (reply, Some(Write { place, put, is_first: siblings.is_empty(), doubt: None }))
+    }
+
+    /// Sends the puts, and turns the outcome of each that fails into an error. A put that may be applied is repeated with
+    /// the same context: at worst its value is there twice.
+    fn write_all(&mut self, mut writes: Vec<Write>, outcomes: &mut [Outcome]) {
+        let mut again = self.attempts();
+        let mut fail =
+            |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
+        while !writes.is_empty() {
+            if writes.iter().any(|write| !write.is_first) && self.line.is_closed() {
+                writes.extract_if(.., |it| !it.is_first).for_each(|it| fail(&it, CLOSED.into()));
+            }
+            let doubted = self.writes.doubted();
+            writes.iter_mut().for_each(|write| write.put.after.extend(doubted));
+            let results = self.put_all(&Vec::from_iter(writes.iter().map(|write| &write.put)));
+            let mut failed = Vec::new();
+            for (mut write, result) in writes.drain(..).zip(results) {
+                match result {
+                    Ok(()) => {
+                        self.contexts.remove(&write.put.key);
+                        self.older_contexts.remove(&write.put.key);
+                    }
+                    Err(error) if self.can_repeat(&mut write, &error) => {
+                        failed.push((write, error))
+                    }
+                    Err(error) => fail(&write, failure(&error)),
+                }
+            }
+            match !failed.is_empty() && again() {
+                true => writes.extend(failed.into_iter().map(|(write, _)| write)),
+                false => failed.iter().for_each(|(write, error)| fail(write, failure(error))),
             }
         }
-        self.contexts.remove(&key);
-        self.older_contexts.remove(&key);
-        Ok(shown(&siblings).is_some())
+    }
+
+    /// Prepares a further attempt, if one can succeed.
+    fn can_repeat(&mut self, write: &mut Write, error: &PutError) -> bool {
+        // A repetition takes a new id, which would hide a write that has come meanwhile.
+        write.is_first = false;
+        match error {
+            // The clients of this key never merge siblings, so they mean to overwrite.
+            PutError::Refused(Refusal::TooManySiblings | Refusal::ObjectTooLarge) => self
+                .read(&write.put.key)
+                .map(|(_, present)| write.put.context = Some(present))
+                .is_ok(),
+            PutError::MaybeApplied(_) => {
+                write.doubt = Some(failure(error));
+                true
+            }
+            other => matches!(other, PutError::Refused(Refusal::Busy)),
+        }
     }
 
     /// The context, then each sibling, the one that `GET` shows first.
@@ -153,41 +232,52 @@ impl Store {
         if decoded.is_none() && !context.is_empty() {
             return Err("ERR this is no context of DYNAMO.GET".into());
         }
-        self.write(&Key(key.into()), decoded, value).map(|()| Reply::OK).map_err(|it| failure(&it))
+        let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
+        let writing = self.writes.begin(vec![&key], Instant::now());
+        if !writing.wait(Instant::now() + self.persistence) {
+            return Err(BLOCKED.into());
+        }
+        let after = Vec::from_iter(self.writes.doubted());
+        let put = Put { key: key.clone(), value, context: decoded, after };
+        self.put_all(&[&put]).remove(0).map(|()| Reply::OK).map_err(|error| failure(&error))
     }
 
-    fn read(&mut self, key: &Key) -> Outcome<(Vec<Written>, Context)> {
+    fn read(&mut self, key: &Key) -> Outcome<Versions> {
+        self.read_all(std::slice::from_ref(key)).remove(0)
+    }
+
+    /// Reads the keys together, and again those that busy nodes refuse.
+    fn read_all(&mut self, keys: &[Key]) -> Vec<Outcome<Versions>> {
+        let is_busy = |read: &_| matches!(read, Err(ClientError::Refused(Refusal::Busy)));
         let mut again = self.attempts();
-        loop {
-            return match self.client.get(key) {
-                Ok(Read::Found { siblings, context, .. }) => Ok((siblings, context)),
-                Ok(Read::NotFound { deletes, context, .. }) => Ok((
-                    deletes.into_iter().map(|by| Written { by, value: None }).collect(),
-                    context,
-                )),
-                Ok(_) => Err("CLUSTERDOWN too few nodes answer".into()),
-                Err(ClientError::Refused(Refusal::Busy)) if again() => continue,
-                Err(error) => Err(format!("ERR {error}")),
-            };
+        let mut get_all = |keys: &[Key]| {
+            self.client.get_all(keys).unwrap_or_else(|error| {
+                keys.iter().map(|_| Err(ClientError::Io(error.kind().into()))).collect()
+            })
+        };
+        let mut reads = get_all(keys);
+        while reads.iter().any(is_busy) && again() {
+            let refused = keys.iter().zip(&mut reads).filter(|(_, read)| is_busy(read));
+            let (keys, places): (Vec<Key>, Vec<_>) =
+                refused.map(|(key, it)| (key.clone(), it)).unzip();
+            places.into_iter().zip(get_all(&keys)).for_each(|(place, read)| *place = read);
         }
+        let all = Vec::from_iter(reads.into_iter().map(versions));
+        let bytes = |(siblings, _): &Versions| {
+            siblings.iter().filter_map(|it| it.value.as_ref()).map(|it| it.0.len()).sum()
+        };
+        self.width.adjust(all.iter().flatten().map(bytes).max().unwrap_or(0));
+        all
     }
 
-    fn write(
-        &mut self,
-        key: &Key,
-        context: Option<Context>,
-        value: Option<&[u8]>,
-    ) -> Result<(), PutError> {
-        self.doubted.lock().iter().for_each(|id| self.client.continue_after(*id));
-        let result = match value {
-            Some(value) => self.client.put(key, Value(value.into()), context),
-            None => self.client.delete(key, context),
+    fn put_all(&mut self, puts: &[&Put]) -> Vec<Result<(), PutError>> {
+        let note = |(id, result): (_, Result<_, _>)| {
+            if let Err(PutError::MaybeApplied(_)) = result {
+                self.writes.doubt(id);
+            }
+            result.map(drop)
         };
-        if let Err(PutError::MaybeApplied(_)) = result {
-            let mut highest = self.doubted.lock();
-            *highest = highest.max(Some(self.client.last_request()));
-        }
-        result.map(drop)
+        self.client.put_all(puts).into_iter().map(note).collect()
     }
 
     /// Each call waits for the next attempt, or returns false.
@@ -201,6 +291,17 @@ impl Store {
             }
             has_time
         }
+    }
+}
+
+fn versions(read: Result<Read, ClientError>) -> Outcome<Versions> {
+    match read {
+        Ok(Read::Found { siblings, context, .. }) => Ok((siblings, context)),
+        Ok(Read::NotFound { deletes, context, .. }) => {
+            Ok((deletes.into_iter().map(|by| Written { by, value: None }).collect(), context))
+        }
+        Ok(_) => Err("CLUSTERDOWN too few nodes answer".into()),
+        Err(error) => Err(format!("ERR {error}")),
     }
 }
 

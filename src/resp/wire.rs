@@ -12,10 +12,11 @@ pub(crate) const MAX_BYTES: u64 = 2 << 20;
 /// The longest command before the password.
 pub(crate) const MAX_BYTES_OF_STRANGER: u64 = 4096;
 
-const MAX_WORDS: u64 = 16 * 1024;
+/// The name of a command, and its arguments.
+pub(crate) type Command = Vec<Vec<u8>>;
 
 /// The words of the next command: an array of strings, or a line as one types it.
-pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Vec<Vec<u8>>> {
+pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Command> {
     let from = &mut from.take(most);
     let first = line(from)?;
     if !first.starts_with(b"*") {
@@ -23,7 +24,6 @@ pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Vec<Vec<u8>>> {
         // Any web page can make a browser post commands to this port.
         demand(!first.ends_with(b" HTTP/1.1"), "this is no web server")?;
         let words = first.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
-        demand(words.clone().count() as u64 <= MAX_WORDS, TOO_LONG)?;
         return Ok(words.map(Vec::from).collect());
     }
     let word = |_| {
@@ -31,7 +31,7 @@ pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Vec<Vec<u8>>> {
         from.take(length).read_to_end(&mut word)?;
         demand(line(from)?.is_empty(), "a string is longer than it says").map(|()| word)
     };
-    (0..length(&first, "*", MAX_WORDS)?).map(word).collect()
+    (0..length(&first, "*", most)?).map(word).collect()
 }
 
 const TOO_LONG: &str = "the command is too long";
@@ -135,8 +135,8 @@ mod tests {
         assert!(read(&mut &good[..], good.len() as u64 - 1).is_err());
         assert!((0..good.len()).all(|length| read(&mut &good[..length], 99).is_err()));
         let words = |count| format!("*{count}\r\n{}", "$0\r\n\r\n".repeat(count as usize));
-        assert!(read(&mut words(MAX_WORDS).as_bytes(), MAX_BYTES).is_ok());
-        let (many, nested) = (words(MAX_WORDS + 1), "*1\r\n".repeat(100_000));
+        assert!(read(&mut words(MAX_BYTES / 6 - 2).as_bytes(), MAX_BYTES).is_ok());
+        let (many, nested) = (words(MAX_BYTES / 6), "*1\r\n".repeat(100_000));
         for bad in [
             &many,
             &nested,

@@ -1,0 +1,111 @@
+//! What the connections of a gateway know of each other's writes.
+//!
+//! A client can give up on a slow write without closing its connection, and write the key again on another connection.
+//! So a write waits until earlier slow writes of its key have ended. Each of those is then stored, and the later write
+//! reads and replaces it; or it is in doubt, and the later write takes a higher id.
+
+use dynamo_node::client::Key;
+use dynamo_protocol::ids::RequestId;
+use std::collections::HashMap;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// A write is slow from this age on. If writes also waited for younger ones, a hot key would take one at a time.
+const SLOW: Duration = Duration::from_millis(100);
+
+#[derive(Default)]
+pub(crate) struct Writes {
+    /// The batches under way that write each key.
+    open: Mutex<HashMap<Key, Vec<Arc<Batch>>>>,
+    /// The highest id of a put that may be applied.
+    doubted: Mutex<Option<RequestId>>,
+}
+
+struct Batch {
+    began: Instant,
+    has_ended: Mutex<bool>,
+    ends: Condvar,
+}
+
+/// Marks keys as being written, until it is dropped.
+pub(crate) struct Writing<'a> {
+    writes: &'a Writes,
+    keys: Vec<&'a Key>,
+    batch: Arc<Batch>,
+    /// Batches that were slow when this one began. They are all older, so no two batches wait for each other.
+    earlier: Vec<Arc<Batch>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Writes {
+    /// Begins writes of distinct keys.
+    pub(crate) fn begin<'a>(&'a self, keys: Vec<&'a Key>, began: Instant) -> Writing<'a> {
+        let batch = Arc::new(Batch { began, has_ended: Mutex::new(false), ends: Condvar::new() });
+        let (mut open, mut earlier) = (lock(&self.open), Vec::new());
+        for &key in &keys {
+            let others = open.entry(key.clone()).or_default();
+            earlier.extend(others.iter().filter(|other| other.began + SLOW <= began).cloned());
+            others.push(batch.clone());
+        }
+        Writing { writes: self, keys, batch, earlier }
+    }
+
+    pub(crate) fn doubt(&self, id: RequestId) {
+        let mut highest = lock(&self.doubted);
+        *highest = highest.max(Some(id));
+    }
+
+    pub(crate) fn doubted(&self) -> Option<RequestId> {
+        *lock(&self.doubted)
+    }
+}
+
+impl Writing<'_> {
+    /// Waits for earlier slow writes of these keys. Returns whether they have ended by `deadline`.
+    pub(crate) fn wait(&self, deadline: Instant) -> bool {
+        // The latest batch usually ends last, so this thread wakes once.
+        self.earlier.iter().rev().all(|batch| {
+            let left = deadline.saturating_duration_since(Instant::now());
+            let waited = batch.ends.wait_timeout_while(lock(&batch.has_ended), left, |it| !*it);
+            *waited.unwrap_or_else(PoisonError::into_inner).0
+        })
+    }
+}
+
+impl Drop for Writing<'_> {
+    fn drop(&mut self) {
+        let mut open = lock(&self.writes.open);
+        for key in &self.keys {
+            let Some((key, mut others)) = open.remove_entry(*key) else { continue };
+            others.retain(|other| !Arc::ptr_eq(other, &self.batch));
+            if !others.is_empty() {
+                open.insert(key, others);
+            }
+        }
+        drop(open);
+        *lock(&self.batch.has_ended) = true;
+        self.batch.ends.notify_all();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_waits_only_for_slow_writes_of_its_key() {
+        let (writes, now, [a, b]) = (Writes::default(), Instant::now(), ["a", "b"].map(Key::from));
+        let first = writes.begin(vec![&a], now);
+        assert!(writes.begin(vec![&a], now + SLOW / 2).wait(now));
+        assert!(writes.begin(vec![&b], now + SLOW).wait(now));
+        let later = writes.begin(vec![&b, &a], now + SLOW);
+        assert!(!later.wait(now));
+        drop(first);
+        assert!(later.wait(now));
+        drop(later);
+        assert!(lock(&writes.open).is_empty());
+    }
+}
