@@ -56,6 +56,8 @@ struct Tape {
     inputs: u64,
     /// The number of inputs at which the memory is hashed again.
     next_hash: u64,
+    /// The last commit that the journal names.
+    commit: u64,
 }
 
 impl<S> Recorder<S> {
@@ -81,6 +83,7 @@ pub fn open<S: Store>(node: &mut Node<Recorder<S>>, files: Files, commit: u64) -
         is_urgent: false,
         inputs: 0,
         next_hash: HASH_EVERY,
+        commit,
     };
     tape.files.begin(&checkpoint(node, commit), 0)?;
     node.store_mut().tape = Some(RefCell::new(tape));
@@ -109,7 +112,9 @@ pub fn end_turn<S: Store>(
 ) -> io::Result<()> {
     let Some(tape) = node.store_mut().tape.take() else { return Ok(()) };
     let mut tape = tape.into_inner();
-    if tape.turn.len() > FRAME_BYTES + TURN_BYTES {
+    // A compaction commits without an input.
+    let has_committed = std::mem::replace(&mut tape.commit, commit) != commit;
+    if has_committed || tape.turn.len() > FRAME_BYTES + TURN_BYTES {
         let hash = if tape.inputs >= tape.next_hash {
             tape.next_hash = tape.inputs + HASH_EVERY;
             xxh3_64(&node.memory())

@@ -7,13 +7,14 @@
 //! commit that the node answered for (`promise.rs`); `founding.toml` the founding settings (`founding.rs`);
 //! `format` the number of the records' format (`format.rs`); `suspect` present after a failure.
 
+mod repair;
 #[cfg(feature = "museum")]
 mod sabotage;
 
 #[cfg(feature = "museum")]
 pub use sabotage::Sabotage;
 
-use super::files::{LogFiles, sync_folder};
+use super::files::{LogFiles, create_private, sync_folder};
 use super::format;
 use super::lock::Lock;
 use super::migrate::migrate;
@@ -28,6 +29,7 @@ use std::cell::RefCell;
 use std::fs;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 const LOCK: &str = "lock";
 
@@ -75,6 +77,11 @@ pub enum DiskError {
          readable records and fetches the others from the other nodes"
     )]
     Damaged { folder: PathBuf, record: String },
+    #[error(
+        "the store in {0} is damaged, and its disk has no room to repair it; free {1} MiB, or move the folder `store` in \
+         it to another disk, so that the node fetches its data from the other nodes"
+    )]
+    NoRoomToRepair(PathBuf, u64),
 }
 
 impl DiskError {
@@ -107,6 +114,8 @@ pub struct Disk {
     pub(super) is_older: bool,
     promise: Promise,
     room: Room,
+    /// Whether the last call of [`Disk::compact`] has found work.
+    is_compacting: bool,
     #[cfg(feature = "museum")]
     saboteur: sabotage::Saboteur,
     /// Holds the lock while the disk is open.
@@ -116,8 +125,13 @@ pub struct Disk {
 impl Disk {
     /// Opens the data folder, or creates it. Keeps all that can be read of a damaged store.
     pub fn open(folder: &Path) -> Result<Disk, DiskError> {
+        Disk::open_with_reserve(folder, 0)
+    }
+
+    /// The same, and [`Disk::reserve`]. A repair does not use the reserve for a copy of the store.
+    pub(super) fn open_with_reserve(folder: &Path, reserve_mib: u64) -> Result<Disk, DiskError> {
         let io = |error| DiskError::io(folder, error);
-        fs::create_dir_all(folder).map_err(io)?;
+        create_private(folder).map_err(io)?;
         let lock = Lock::take(&folder.join(LOCK)).map_err(io)?;
         let lock = lock.ok_or_else(|| DiskError::InUse(folder.into()))?;
         let store = folder.join(STORE);
@@ -140,17 +154,18 @@ impl Disk {
         let is_older = has_gap || promised.exceeds(last);
         let mut promise = Promise::open(folder).map_err(io)?;
         if is_older {
-            let answered = promised.answered().unwrap_or_default().0;
+            let (answered, number) = promised.answered().unwrap_or_default();
             let life = log.last().life.after(answered);
             if has_gap {
-                log = copy_readable(folder, life, &log).map_err(|error| failed(folder, error))?;
+                let next = (life, number.max(log.last().durable));
+                log = repair::repair(folder, log, next, &mut promise, reserve_mib)?;
             }
             log.begin_life(life);
         } else if last.is_none() {
             log.begin_life(Life::of_new_store(rand::random()));
             promise.keep(log.last().life, 0).and_then(|()| sync_folder(folder)).map_err(io)?;
         }
-        Ok(Disk {
+        let mut disk = Disk {
             folder: folder.into(),
             log,
             written: 0,
@@ -160,10 +175,13 @@ impl Disk {
             is_older,
             promise,
             room: Room::default(),
+            is_compacting: false,
             #[cfg(feature = "museum")]
             saboteur: Default::default(),
             _lock: lock,
-        })
+        };
+        disk.reserve(reserve_mib);
+        Ok(disk)
     }
 
     /// Takes the folder for a copy from a backup: the node's next start begins a new life on it.
@@ -175,6 +193,22 @@ impl Disk {
     pub fn reserve(&mut self, mib: u64) {
         self.room.reserve(mib);
         self.room.look(&self.folder);
+    }
+
+    /// Does one step of compaction if the disk is full. Commits compact the log too, but a full node has none.
+    ///
+    /// # Errors
+    /// As [`Disk::commit`].
+    pub(super) fn compact(&mut self) -> Result<(), DiskError> {
+        let free_mib = self.room.is_full.then(|| room::free_mib(&self.folder)).flatten();
+        let compacted = free_mib.map_or(Ok(false), |free_mib| self.log.compact(free_mib << 20));
+        self.is_compacting = compacted.map_err(|error| self.failed(error))?;
+        if self.is_compacting { self.promise() } else { Ok(()) }
+    }
+
+    /// When a full disk needs the next commit and [`Disk::compact`], although nothing is written.
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        self.is_compacting.then(Instant::now).or(self.room.next_look())
     }
 
     pub fn exists(folder: &Path) -> bool {
@@ -309,17 +343,6 @@ impl Disk {
             None
         })
     }
-}
-
-/// Replaces a damaged store by a log of what can be read.
-fn copy_readable(folder: &Path, life: Life, log: &Log<LogFiles>) -> Result<Log<LogFiles>, Error> {
-    replace::build(folder, life, log.last().number, log.readable().map(Ok::<_, Error>))?;
-    replace::finish(folder)?;
-    tracing::warn!(
-        "the store in {} was damaged: the node goes on with what can be read, and keeps the old one beside it",
-        folder.display()
-    );
-    Ok(Log::open(LogFiles::open(&folder.join(STORE))?, None)?.log)
 }
 
 /// Records that the store has failed, so that the next start writes anew what may not be on the disk.
@@ -537,6 +560,46 @@ mod tests {
         assert_eq!(disk.get(&object("b")), Some(Record::Session(78)));
         let kept = folder.path().join("store.damaged-1").join(path.file_name().unwrap());
         assert_eq!(fs::read(kept).unwrap(), bytes);
+    }
+
+    #[test]
+    fn a_damaged_store_without_room_for_a_copy_is_repaired_in_place() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Disk::open_with_reserve(folder.path(), u64::MAX).unwrap();
+        let mut disk = open();
+        for key in ["a", "damaged", "c"] {
+            disk.put(object(key), Record::Session(1), Durability::Durable);
+            disk.commit().unwrap();
+        }
+        drop(disk);
+        let path = last_log(folder.path());
+        let mut bytes = fs::read(&path).unwrap();
+        let at = bytes.windows(7).position(|part| part == b"damaged").unwrap();
+        bytes[at] ^= 1;
+        fs::write(&path, &bytes).unwrap();
+        for _crash_before_the_first_commit in 0..3 {
+            let disk = open();
+            assert!(disk.is_older, "the node has not dealt with it yet");
+            assert_eq!(names(&disk), [object("a"), object("c")]);
+        }
+        let mut disk = open();
+        disk.put(object("b"), Record::Session(1), Durability::Durable);
+        disk.commit().unwrap();
+        drop(disk);
+        assert!(!open().is_older && !folder.path().join("store.damaged-1").exists());
+    }
+
+    #[test]
+    fn other_users_cannot_enter_a_new_data_folder_or_an_old_store() {
+        use std::os::unix::fs::PermissionsExt as _;
+        let folder = tempfile::tempdir().unwrap();
+        let (data, store) = (folder.path().join("a/data"), folder.path().join("a/data/store"));
+        let mode = |path| fs::metadata(path).unwrap().mode() & 0o777;
+        drop(Disk::open(&data).unwrap());
+        assert_eq!([mode(&data), mode(&store)], [0o700; 2]);
+        fs::set_permissions(&store, fs::Permissions::from_mode(0o755)).unwrap();
+        drop(Disk::open(&data).unwrap());
+        assert_eq!(mode(&store), 0o750);
     }
 
     /// Linux reports a failure of `fsync` once. Then it shows the lost pages as if they were on the disk.

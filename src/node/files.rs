@@ -4,13 +4,16 @@ use dynamo_shell::log::files::Files;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Error, Result};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 /// Zeros that are written at once at the end of a file. A commit that writes over them changes no metadata, so its sync
 /// takes a third of the time. `fallocate` is not enough: the file system journals the first write to each of its blocks.
 const STEP_BYTES: u64 = 256 << 10;
 static ZEROS: [u8; STEP_BYTES as usize] = [0; _];
+
+/// The mode of a new folder with values: only the node's user can enter it.
+const PRIVATE: u32 = 0o700;
 
 #[derive(Debug)]
 pub(super) struct LogFiles {
@@ -32,9 +35,10 @@ impl LogFiles {
     /// Opens all files in `folder`, or creates it.
     pub(super) fn open(folder: &Path) -> Result<LogFiles> {
         if !folder.exists() {
-            fs::create_dir(folder)?;
+            fs::DirBuilder::new().mode(PRIVATE).create(folder)?;
             folder.parent().map_or(Ok(()), sync_folder)?;
         }
+        close_to_others(folder);
         let mut open = BTreeMap::new();
         for entry in fs::read_dir(folder)? {
             let path = entry?.path();
@@ -51,7 +55,11 @@ impl LogFiles {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(()) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
         let (bytes, _) = self.read_what_is_readable(last, file.metadata()?.len() as usize);
-        fs::write(&new, bytes)?;
+        if fs::write(&new, &bytes).is_err() {
+            // Without room for a second file, write the same bytes over the first one.
+            let _ = fs::remove_file(new);
+            return file.write_all_at(&bytes, 0).and_then(|()| file.sync_all());
+        }
         let file = File::options().read(true).write(true).open(&new)?;
         file.sync_all()?;
         fs::rename(new, old)?;
@@ -61,6 +69,21 @@ impl LogFiles {
 
     fn file(&self, number: u64) -> Result<&File> {
         self.open.get(&number).ok_or_else(|| Error::other(format!("log file {number} is missing")))
+    }
+}
+
+/// Creates a folder that only this user can enter. Its parents get the usual mode, and an existing folder keeps its own.
+pub(super) fn create_private(folder: &Path) -> Result<()> {
+    folder.parent().map_or(Ok(()), fs::create_dir_all)?;
+    fs::DirBuilder::new().recursive(true).mode(PRIVATE).create(folder)
+}
+
+/// Takes all rights from other users, which earlier versions gave them. The group keeps its rights: backups may need them.
+fn close_to_others(folder: &Path) {
+    let mode = fs::metadata(folder).map_or(0, |found| found.permissions().mode());
+    if mode & 0o007 != 0 {
+        // A file system without modes refuses this, and so does the folder of another user.
+        let _ = fs::set_permissions(folder, fs::Permissions::from_mode(mode & !0o007));
     }
 }
 

@@ -3,6 +3,7 @@
 
 use super::config::NodeConfig;
 use super::disk::Disk;
+use super::files::create_private;
 use crate::wire::now_us;
 use dynamo_journal::files::Files;
 use dynamo_journal::format::Header;
@@ -23,7 +24,7 @@ pub(super) fn open(config: &NodeConfig, protocol: &Config, node: &mut Node<Recor
     let header = Header { cluster: config.cluster.name.clone(), ..header };
     let files = Files::new(folder, header, config.journal_mib << 20);
     let commit = node.store().last_commit();
-    if let Err(error) = recorder::open(node, files, commit) {
+    if let Err(error) = create_private(folder).and_then(|()| recorder::open(node, files, commit)) {
         warn(&error);
     }
 }

@@ -49,6 +49,8 @@ pub(super) fn finish(folder: &Path) -> io::Result<()> {
         fs::rename(whole, store)?;
         sync_folder(folder)?;
     }
+    // An unfinished copy takes the room that the next attempt needs.
+    remove(&folder.join(PART))?;
     remove(&folder.join(OLD))
 }
 

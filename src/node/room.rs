@@ -1,6 +1,6 @@
 //! Watches the free space of a node's disk. A failed write ends the node. So
 //! below `reserve-mib` (1024 by default) the node refuses puts, ignores objects that other nodes want it to
-//! store, and continues to answer gets.
+//! store, and continues to answer gets. Meanwhile it compacts its log, which may give it room again.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -21,6 +21,11 @@ impl Room {
     /// Sets the reserve. The next check is due at once.
     pub(super) fn reserve(&mut self, mib: u64) {
         (self.reserved_mib, self.looked) = (mib, None);
+    }
+
+    /// When the next check of a full disk is due.
+    pub(super) fn next_look(&self) -> Option<Instant> {
+        self.looked.filter(|_| self.is_full).map(|looked| looked + LOOK_EVERY)
     }
 
     /// Checks the free space, if the last check is old enough.

@@ -158,6 +158,7 @@ impl Server {
             self.shell.tick(!self.readable);
             self.end_turn()?;
             self.flush_when_due()?;
+            self.compact()?;
             self.probe.answer(&self.shell);
         }
         self.shell.node_mut().store_mut().flush()?;
@@ -170,12 +171,10 @@ impl Server {
         let timeout = if self.readable {
             Some(Duration::ZERO)
         } else {
-            let held = self
-                .socket
-                .next_held()
-                .map(|due| due.saturating_duration_since(self.clock.started));
-            let next =
-                [self.shell.next_deadline(), self.next_flush, held].into_iter().flatten().min();
+            let [held, disk] = [self.socket.next_held(), self.shell.node().store().next_deadline()]
+                .map(|due| due.map(|due| due.saturating_duration_since(self.clock.started)));
+            let all = [self.shell.next_deadline(), self.next_flush, held, disk];
+            let next = all.into_iter().flatten().min();
             next.map(|deadline| deadline.saturating_sub(now))
         };
         match self.poll.poll(events, timeout) {
@@ -259,6 +258,14 @@ impl Server {
             let is_to_member = self.shell.trusts(datagram.to);
             self.socket.send(datagram, is_to_member, self.shell.counters_mut());
         }
+    }
+
+    /// Compacts the log of a full disk by one step.
+    fn compact(&mut self) -> Result<(), NodeError> {
+        let before = self.shell.node().store().last_commit();
+        self.shell.node_mut().store_mut().compact()?;
+        // The journal has to name the commit.
+        if self.shell.node().store().last_commit() == before { Ok(()) } else { self.end_turn() }
     }
 
     fn flush_when_due(&mut self) -> Result<(), NodeError> {

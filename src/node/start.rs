@@ -66,8 +66,8 @@ fn attempt(
     latest: ClientId,
 ) -> Result<(Node<RecordedDisk>, Effects)> {
     let (named, folder) = (config.me()?.id.map(NodeId), config.data.display());
-    let mut disk = Disk::open(&config.data)?;
-    disk.reserve(config.reserve_mib);
+    #[cfg_attr(not(feature = "museum"), expect(unused_mut))]
+    let mut disk = Disk::open_with_reserve(&config.data, config.reserve_mib)?;
     #[cfg(feature = "museum")]
     disk.sabotage(config.faults.as_ref().and_then(|faults| faults.sabotage));
     let is_empty = disk.next(None).is_none();

@@ -7,7 +7,7 @@
 //!
 //! Numbers are little-endian. `length` is that of the entries; the checksum is the CRC-32 of all that follows it. An entry is
 //! the length of its name (2 bytes), that of its content (4 bytes; all ones removes the record), name and content
-//! (`records.rs`). Zeros may follow the last batch of a file.
+//! (`records.rs`). Zeros may follow the last batch of a file. An entry that is longer than its batch is padding.
 
 pub(super) const HEAD_BYTES: usize = 44;
 const MAGIC: [u8; 4] = *b"dlog";
@@ -110,6 +110,16 @@ pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     batch[12..HEAD_BYTES].copy_from_slice(numbers.as_flattened());
     let checksum = crc32fast::hash(&batch[12..]);
     batch[8..12].copy_from_slice(&checksum.to_le_bytes());
+}
+
+/// A batch without records that has `length` bytes, at least [`HEAD_BYTES`]. Its padding looks like an entry that is longer than
+/// any batch, at which [`entries`] stops.
+pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
+    let mut batch = vec![0; length];
+    let endless = [0, 0, 0, 0, 0, 0xff];
+    batch[HEAD_BYTES..].iter_mut().zip(endless).for_each(|(byte, padding)| *byte = padding);
+    seal(&mut batch, commit, oldest);
+    batch
 }
 
 /// An entry: where it begins among the entries, its name, and its content unless it removes the record.

@@ -15,6 +15,12 @@ const SLACK_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 /// The least that a commit looks through, in bytes.
 const LEAST_STEP: usize = if cfg!(test) { 1 << 10 } else { 64 << 10 };
 
+/// The bytes that one step of [`Log::compact`] looks through. It leaves this many free, and ignores fewer outdated ones.
+const STEP_BYTES: u64 = if cfg!(test) { 1 << 12 } else { 1 << 20 };
+
+/// [`Log::compact`] copies at most this many live bytes to free one.
+const WORTHWHILE: u64 = 32;
+
 #[derive(Debug, Default)]
 pub(super) struct Cleaner {
     /// Where the next batch of the oldest file begins.
@@ -29,35 +35,67 @@ impl<F: Files> Log<F> {
         self.sealed.first_key_value().map_or(self.current, |(number, _)| *number)
     }
 
+    fn outdated_bytes(&self) -> u64 {
+        (self.sealed.values().sum::<u64>() + self.end).saturating_sub(self.index.live)
+    }
+
     /// Copies records of the oldest file into the batch that is about to be written.
     pub(super) fn clean(&mut self) -> io::Result<()> {
-        let all = self.sealed.values().sum::<u64>() + self.end;
-        if all < 2 * self.index.live + SLACK_BYTES {
+        if self.outdated_bytes() < self.index.live + SLACK_BYTES {
             return Ok(());
         }
         let mut left = LEAST_STEP.max(2 * self.batch.len());
-        while let Some((&file, &length_of_file)) = self.sealed.first_key_value() {
-            let rest = length_of_file - self.cleaner.at;
-            let head = (HEAD_BYTES as u64).min(rest) as usize;
-            let head = self.files.read(file, self.cleaner.at, head)?;
-            let length = batch::length_of(&head).filter(|length| *length as u64 <= rest);
-            let bytes = self.files.read(file, self.cleaner.at, length.unwrap_or(0))?;
+        while left > 0 && !self.sealed.is_empty() {
+            left = left.saturating_sub(self.clean_batch()?);
+        }
+        Ok(())
+    }
+
+    /// Does one step of compaction as a durable commit of its own, for a node that takes no writes because its disk is full.
+    /// Returns false, and writes nothing, if too little is outdated or the live records of the oldest file do not fit into
+    /// `free_bytes`.
+    ///
+    /// # Errors
+    /// As [`Log::commit`].
+    pub fn compact(&mut self, free_bytes: u64) -> io::Result<bool> {
+        let (oldest, worthwhile) = (self.oldest(), STEP_BYTES.max(self.index.live / WORTHWHILE));
+        let fits = self.index.live_in(oldest) + STEP_BYTES <= free_bytes;
+        if self.waiting_bytes() > 0 || self.outdated_bytes() < worthwhile || !fits {
+            return Ok(false);
+        }
+        if self.sealed.is_empty() {
+            self.end_file()?;
+        }
+        // Stop at the end of the file: the records of the next one may fit only after this one is removed.
+        let mut left = STEP_BYTES as usize;
+        while left > 0 && self.oldest() == oldest {
+            left = left.saturating_sub(self.clean_batch()?);
+        }
+        // An empty batch counts too: it says which files are needed.
+        self.append(true).map(|()| true)
+    }
+
+    /// Copies the live records of the oldest file's next batch. Returns the length of that batch.
+    fn clean_batch(&mut self) -> io::Result<usize> {
+        let Some((&file, &length_of_file)) = self.sealed.first_key_value() else { return Ok(0) };
+        let (at, rest) = (self.cleaner.at, length_of_file - self.cleaner.at);
+        let head = self.files.read(file, at, (HEAD_BYTES as u64).min(rest) as usize)?;
+        let length = batch::length_of(&head).filter(|length| *length as u64 <= rest);
+        let bytes = self.files.read(file, at, length.unwrap_or(0))?;
+        // Nothing is left of a file in which the start has found no intact batch.
+        if rest > 0 {
             // The next start keeps what can be read.
             let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the log is damaged");
             let batch = Batch::parse(&bytes).ok_or_else(damaged)?;
-            self.copy(file, self.cleaner.at + HEAD_BYTES as u64, batch.entries);
+            self.copy(file, at + HEAD_BYTES as u64, batch.entries);
             self.cleaner.at += bytes.len() as u64;
-            if self.cleaner.at == length_of_file {
-                self.sealed.remove(&file);
-                self.cleaner.done.push(file);
-                self.cleaner.at = 0;
-            }
-            left = left.saturating_sub(bytes.len());
-            if left == 0 {
-                break;
-            }
         }
-        Ok(())
+        if self.cleaner.at == length_of_file {
+            self.sealed.remove(&file);
+            self.cleaner.done.push(file);
+            self.cleaner.at = 0;
+        }
+        Ok(bytes.len())
     }
 
     /// Copies the entries that still count. They begin at `begins` in `file`.

@@ -14,6 +14,8 @@ pub(super) struct Index {
     pub(super) live: u64,
     /// How many of the records are objects.
     pub(super) objects: u64,
+    /// The same for each file that has records.
+    live_by_file: BTreeMap<u32, u64>,
 }
 
 const HEAD_BYTES: usize = 24;
@@ -62,17 +64,31 @@ impl Index {
 
     pub(super) fn insert(&mut self, name: Name, place: Place) {
         self.live += place.bytes();
+        *self.live_by_file.entry(place.file).or_default() += place.bytes();
         let is_object = name.is_object();
         match self.places.insert(name, place) {
-            Some(old) => self.live -= old.bytes(),
+            Some(old) => self.release(old),
             None => self.objects += u64::from(is_object),
         }
+    }
+
+    fn release(&mut self, old: Place) {
+        self.live -= old.bytes();
+        let left = self.live_by_file.entry(old.file).or_default();
+        *left -= old.bytes();
+        if *left == 0 {
+            self.live_by_file.remove(&old.file);
+        }
+    }
+
+    pub(super) fn live_in(&self, file: u64) -> u64 {
+        self.live_by_file.get(&(file as u32)).copied().unwrap_or(0)
     }
 
     /// Returns whether there was such a record.
     pub(super) fn remove(&mut self, name: &Name) -> bool {
         let Some(old) = self.places.remove(name) else { return false };
-        self.live -= old.bytes();
+        self.release(old);
         self.objects -= u64::from(name.is_object());
         true
     }

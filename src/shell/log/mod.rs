@@ -5,13 +5,14 @@
 //! since the last sync.
 //!
 //! When more than half of the log is outdated, each commit also copies some records of the oldest file, until that can go
-//! (`clean.rs`). So there is no thread, and no commit waits long.
+//! (`clean.rs`). So there is no thread, and no commit waits long. A node without room calls [`Log::compact`] for the same work.
 //!
 //! | module | purpose |
 //! |---|---|
 //! | `batch`, [`records`] | the format |
 //! | `index` | where each record lies |
 //! | `recover` | reads a log after a start, and tells a torn end from damage |
+//! | `patch` | closes the gaps of a damaged log in place |
 //! | `clean` | gives back the room of outdated records |
 //! | [`files`] | what a log needs of a disk, so that a simulated one can tear pages |
 
@@ -19,6 +20,7 @@ mod batch;
 mod clean;
 pub mod files;
 mod index;
+mod patch;
 pub mod records;
 mod recover;
 #[cfg(test)]
@@ -100,6 +102,8 @@ pub struct Log<F> {
     /// Whether a crash of the machine could still undo a commit.
     is_buffered: bool,
     cleaner: Cleaner,
+    /// The damage that the start has found.
+    gaps: patch::Gaps,
 }
 
 impl<F: Files> Log<F> {
@@ -139,6 +143,11 @@ impl<F: Files> Log<F> {
     /// All records that can be read.
     pub fn readable(&self) -> impl Iterator<Item = (RecordKey, Record)> {
         self.index.after(None).filter_map(|(name, place)| Some((name, self.read(place).ok()?)))
+    }
+
+    /// The bytes that a copy of all records needs.
+    pub fn live_bytes(&self) -> u64 {
+        self.index.live
     }
 
     /// The bytes of the next commit.
@@ -209,6 +218,11 @@ impl<F: Files> Log<F> {
             return if is_durable { self.flush() } else { Ok(()) };
         }
         self.clean()?;
+        self.append(is_durable)
+    }
+
+    /// Writes the next batch, even if it is empty.
+    fn append(&mut self, is_durable: bool) -> io::Result<()> {
         self.last.number += 1;
         let oldest = self.oldest();
         batch::seal(&mut self.batch, self.last, oldest);
@@ -221,14 +235,18 @@ impl<F: Files> Log<F> {
         self.batch.truncate(HEAD_BYTES);
         self.batch.shrink_to(RECENT_BYTES);
         self.is_buffered = true;
-        if is_durable || self.end >= FILE_BYTES {
-            self.flush()?;
+        match self.end >= FILE_BYTES {
+            true => self.end_file(),
+            false if is_durable => self.flush(),
+            false => Ok(()),
         }
-        if self.end >= FILE_BYTES {
-            self.sealed.insert(self.current, self.end);
-            self.begin_file(self.current + 1)?;
-        }
-        Ok(())
+    }
+
+    /// Syncs the last file, and begins the next one.
+    fn end_file(&mut self) -> io::Result<()> {
+        self.flush()?;
+        self.sealed.insert(self.current, self.end);
+        self.begin_file(self.current + 1)
     }
 
     /// Waits until all commits are on disk.

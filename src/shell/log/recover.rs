@@ -2,13 +2,14 @@
 //!
 //! Whatever a crash tears was not synced, and so is at the end of the last file: it is cut off, and no answer depended on
 //! it. Everything else that is missing was on disk once. Then the store is *older* than what the node has answered for, and
-//! the node has to deal with that; the intact batches after the damage still count. A log with a gap is never continued but
-//! copied ([`Log::take_over`]), or the next gap could hide behind it.
+//! the node has to deal with that; the intact batches after the damage still count. A log with a gap is never continued as it is,
+//! or the next gap could hide behind it: it is copied ([`Log::take_over`]) or patched ([`Log::patch`]).
 
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, HEAD_BYTES, Life};
 use super::clean::Cleaner;
 use super::files::Files;
 use super::index::{Index, Name};
+use super::patch::{Gap, Gaps};
 use super::records::decode_key;
 use super::{Failure, Log, Place, SINGLES};
 use std::collections::BTreeMap;
@@ -42,6 +43,7 @@ impl<F: Files> Log<F> {
             last: Commit::default(),
             is_buffered: true,
             cleaner: Cleaner::default(),
+            gaps: Gaps::default(),
         };
         let life = answered.map_or(Life::default(), |(life, _)| life);
         let mut survey = Survey { life, ..Survey::default() };
@@ -49,6 +51,7 @@ impl<F: Files> Log<F> {
         for (number, length) in found.iter().map(|(number, length)| (*number, *length)) {
             let (bytes, is_whole) = log.files.read_what_is_readable(number, length as usize);
             survey.has_gap |= !is_whole;
+            log.gaps.has_unreadable_page |= !is_whole;
             let durable = match Some(number) == last_file {
                 true => durable_in(&bytes, answered),
                 // A file is synced before the next one begins.
@@ -88,8 +91,13 @@ impl<F: Files> Log<F> {
     fn load(&mut self, bytes: &[u8], durable: u64, survey: &mut Survey) -> u64 {
         let (mut at, mut end) = (0, 0);
         while let Some((skipped, batch)) = Batch::next(&bytes[at..], survey.life) {
+            let before = survey.last.map(|last| last.number);
             if !survey.takes(&batch, skipped > 0, durable) {
                 break;
+            }
+            if skipped > 0 || before.is_some_and(|before| before + 1 != batch.commit.number) {
+                let (file, next, oldest) = (self.current, batch.commit, batch.oldest);
+                self.gaps.all.push(Gap { file, bytes: at..at + skipped, before, next, oldest });
             }
             at += skipped;
             survey.is_foreign |= !self.apply(at + HEAD_BYTES, batch.entries);

@@ -314,3 +314,74 @@ fn outdated_records_give_their_room_back() {
         assert!(opened.has_gap || is_older || is_whole, "{seed}");
     }
 }
+
+fn bytes_on(disk: &Disk) -> u64 {
+    disk.list().unwrap().values().sum()
+}
+
+#[test]
+fn a_log_without_writes_is_compacted_within_its_free_space_and_through_power_cuts() {
+    for seed in 0..60 {
+        let random = &mut stream(seed, 5);
+        let mut history = History::new(random, 20 + 2 * seed);
+        history.log.flush().unwrap();
+        let (records, before) = (all(&history.log).unwrap(), bytes_on(&history.disk));
+        assert!(!history.log.compact(0).unwrap() && bytes_on(&history.disk) == before);
+        let size = before + history.log.live_bytes() + (1 << 13);
+        for step in 0.. {
+            assert!(step < 1000, "{seed}: the compaction does not end");
+            let files = history.disk.0.borrow().clone();
+            if !history.log.compact(size - bytes_on(&history.disk)).unwrap() {
+                break;
+            }
+            if random.next_u64().is_multiple_of(8) {
+                // The power fails before an outdated file is removed.
+                for (number, file) in files {
+                    history.disk.0.borrow_mut().entry(number).or_insert(file);
+                }
+                history.disk.cut_power(random);
+                let opened = history.open();
+                assert!(!opened.has_gap && opened.last.is_some(), "{seed}");
+                history.log = opened.log;
+            }
+            assert_eq!(all(&history.log).unwrap(), records, "{seed}");
+        }
+        assert!(bytes_on(&history.disk) < history.log.live_bytes() + (1 << 13), "{seed}");
+        assert_eq!(all(&history.open().log).unwrap(), records, "{seed}");
+    }
+}
+
+#[test]
+fn a_patched_log_has_what_a_copy_would_have_and_shows_the_next_damage() {
+    let mut patched = 0;
+    for seed in 0..150 {
+        let random = &mut stream(seed, 6);
+        let mut history = History::new(random, 5 + seed % 70);
+        for _ in 0..2 {
+            history.log.flush().unwrap();
+            let files = Vec::from_iter(history.disk.list().unwrap().into_keys());
+            match seed % 5 {
+                0 if files.len() > 2 => history.disk.remove(files[seed as usize % 2]).unwrap(),
+                _ => damage(&history.disk, random),
+            }
+            let (opened, before) = (history.open(), bytes_on(&history.disk));
+            let (left, is_readable) = (opened.log.readable().collect(), all(&opened.log).is_ok());
+            let is_readable = is_readable && !opened.log.gaps.has_unreadable_page;
+            if !opened.has_gap || !opened.log.patch().unwrap() {
+                assert!(!opened.has_gap || !is_readable, "{seed}");
+                break;
+            }
+            patched += 1;
+            assert!(bytes_on(&history.disk) < before + PAGE_BYTES as u64, "{seed}");
+            history.disk.cut_power(random);
+            let again = history.open();
+            assert!(!again.has_gap && !again.is_foreign, "{seed}");
+            assert_eq!(all(&again.log).unwrap(), left, "{seed}");
+            history.log = again.log;
+            history.states.push(left);
+            // The cleaner reads the patches.
+            (0..seed % 3 * 30).for_each(|_| history.commit(random));
+        }
+    }
+    assert!(patched > 60, "only {patched}");
+}

@@ -1,0 +1,70 @@
+//! Repairs a store whose log has a gap. With enough room the readable records are copied, and the damaged store is kept for
+//! the operator. Otherwise the log is patched in place, which needs no room.
+
+use super::{DiskError, STORE, failed};
+use crate::files::{LogFiles, sync_folder};
+use crate::promise::Promise;
+use crate::{replace, room};
+use dynamo_shell::log::{Life, Log, Opened};
+use std::io::Result;
+use std::path::Path;
+
+/// The room that a copy needs beyond its records.
+const SPARE_MIB: u64 = 2;
+
+/// Returns a log without a gap. `next` is the life that the store begins, and a commit that was on disk.
+pub(super) fn repair(
+    folder: &Path,
+    log: Log<LogFiles>,
+    next: (Life, u64),
+    promise: &mut Promise,
+    reserve_mib: u64,
+) -> std::result::Result<Log<LogFiles>, DiskError> {
+    let needed_mib = (log.live_bytes() >> 20) + SPARE_MIB;
+    // A node below its reserve could not fetch what it has lost.
+    let has_room =
+        room::free_mib(folder).is_none_or(|free| free >= needed_mib.saturating_add(reserve_mib));
+    let repaired = match has_room {
+        true => copy(folder, next.0, &log),
+        false => patch(folder, log, next, promise),
+    };
+    repaired.map_err(|error| match failed(folder, error) {
+        DiskError::Full(folder, _) => DiskError::NoRoomToRepair(folder, needed_mib),
+        other => other,
+    })
+}
+
+fn copy(folder: &Path, life: Life, log: &Log<LogFiles>) -> Result<Log<LogFiles>> {
+    replace::build::<std::io::Error>(folder, life, log.last().number, log.readable().map(Ok))?;
+    replace::finish(folder)?;
+    tracing::warn!(
+        "the store in {} was damaged: the node goes on with what can be read, and keeps the old one beside it",
+        folder.display()
+    );
+    Ok(open(folder, None)?.log)
+}
+
+fn patch(
+    folder: &Path,
+    log: Log<LogFiles>,
+    (life, number): (Life, u64),
+    promise: &mut Promise,
+) -> Result<Log<LogFiles>> {
+    // No batch has this life yet. So until the node's first commit, each start takes the store for an older one.
+    promise.keep(life, number).and_then(|()| sync_folder(folder))?;
+    log.patch()?;
+    let opened = open(folder, Some((life, number)))?;
+    if opened.has_gap {
+        // The copy must have another life than `promised`, for the same reason.
+        return copy(folder, opened.log.last().life, &opened.log);
+    }
+    tracing::warn!(
+        "the store in {} was damaged: the node goes on with what can be read, and has no room to keep the old one",
+        folder.display()
+    );
+    Ok(opened.log)
+}
+
+fn open(folder: &Path, answered: Option<(Life, u64)>) -> Result<Opened<LogFiles>> {
+    Log::open(LogFiles::open(&folder.join(STORE))?, answered)
+}
