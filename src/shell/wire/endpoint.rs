@@ -145,9 +145,9 @@ impl Endpoint {
         datagram: &[u8],
         now: Duration,
     ) -> Result<Vec<Frame>, Refused> {
-        let Some(seal) = &mut self.seal else { return self.open(from, datagram, now) };
+        let Some(seal) = &mut self.seal else { return self.open(from, datagram, None, now) };
         let Some((content, role)) = seal.open(from, datagram, now)? else { return Ok(Vec::new()) };
-        let frames = self.open(from, &content, now)?;
+        let frames = self.open(from, &content, Some(role), now)?;
         for frame in frames.iter().filter(|_| role == Role::Client) {
             match *frame {
                 Frame::Peer { .. } => {}
@@ -174,6 +174,7 @@ impl Endpoint {
         &mut self,
         from: SocketAddr,
         datagram: &[u8],
+        role: Option<Role>,
         now: Duration,
     ) -> Result<Vec<Frame>, Refused> {
         let (header, piece) = Header::parse(datagram)?;
@@ -190,6 +191,8 @@ impl Endpoint {
             return codec::decode_all(piece);
         }
         let is_peer = self.trusts(from) || self.importers.contains(&from);
+        // A node keeps the pieces of the two roles apart, or a client could write a part of a member's frame.
+        let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
         whole.map_or(Ok(Vec::new()), |bytes| Ok(vec![codec::decode(&bytes)?]))

@@ -7,6 +7,9 @@
 //! - A recorded datagram is refused: by its number within its channel, by its ticket from another address or after a restart.
 //! - An address that has not used a ticket gets no answer larger than its question.
 //! - A member's address counts only with a member's secret, and not with the id of another member.
+//! - After [`REKEY_AFTER`] datagrams in one direction, a new channel with new keys replaces the old one. No datagram waits for it.
+//!
+//! A process that is resumed twice from one snapshot of its memory repeats keys and nonces. Nothing here can notice that.
 //!
 //! A datagram that waits in vain for its channel is lost, as any may be. There is no forward secrecy: a secret opens all
 //! that was ever sealed with it.
@@ -46,6 +49,9 @@ const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 const HELLO_EVERY: Duration = Duration::from_millis(100);
 
+/// Datagrams under one key until an end says hello again: 10 GB, well within the limit of AES-GCM (RFC 8446, 5.5).
+const REKEY_AFTER: u64 = if cfg!(test) { 1 << 11 } else { 1 << 23 };
+
 pub struct Seal {
     secrets: Secrets,
     me: u64,
@@ -76,11 +82,20 @@ struct Channel {
     last: Option<(Duration, Datagram)>,
 }
 
+impl Channel {
+    /// Whether the keys are due to be replaced. Both directions count, because a node cannot say hello to a client.
+    fn is_worn(&self) -> bool {
+        self.sent.max(self.seen.highest) >= REKEY_AFTER
+    }
+}
+
 /// A hello without a welcome.
 struct Greeting {
     hello: Token,
     /// When to say it next.
     due: Duration,
+    /// When a datagram last asked for the channel.
+    wanted: Duration,
     waiting: VecDeque<(Duration, Datagram)>,
 }
 
@@ -105,15 +120,26 @@ impl Seal {
         {
             let bytes = channel.outward.seal(channel.sent, &datagram.bytes);
             (channel.sent, channel.last) = (channel.sent + 1, Some((at, datagram)));
+            if channel.is_worn() && !is_kept {
+                self.greeting(to, at);
+            }
             return self.ready.push_back(Datagram { to, leg, bytes });
         }
         self.current.remove(&to);
-        let new = || Greeting { hello: draw(&mut self.random), due: at, waiting: VecDeque::new() };
-        let waiting = &mut self.greetings.entry(to).or_insert_with(new).waiting;
+        let waiting = &mut self.greeting(to, at).waiting;
         if waiting.len() == MAX_WAITING {
             waiting.pop_front();
         }
         waiting.push_back((at, datagram));
+    }
+
+    /// Asks for a new channel to `to`, for a datagram that was made at `at`.
+    fn greeting(&mut self, to: SocketAddr, at: Duration) -> &mut Greeting {
+        let waiting = VecDeque::new();
+        let new = || Greeting { hello: draw(&mut self.random), due: at, wanted: at, waiting };
+        let greeting = self.greetings.entry(to).or_insert_with(new);
+        greeting.wanted = greeting.wanted.max(at);
+        greeting
     }
 
     /// The next datagram that may leave.
@@ -134,8 +160,7 @@ impl Seal {
 
     /// Says hello under each live secret, the newest first: during a rotation the other end may know only one.
     fn greet(&mut self, now: Duration) {
-        let is_young = |(at, _): &(Duration, Datagram)| now < *at + MAX_WAIT;
-        self.greetings.retain(|_, greeting| greeting.waiting.back().is_some_and(is_young));
+        self.greetings.retain(|_, greeting| now < greeting.wanted + MAX_WAIT);
         for (&to, greeting) in self.greetings.iter_mut().filter(|(_, it)| it.due <= now) {
             greeting.due = now + HELLO_EVERY;
             for secret in self.secrets.of(self.secrets.role()).rev() {
@@ -201,8 +226,11 @@ impl Seal {
                 };
                 channel.seen.add(number);
                 (channel.heard, channel.unanswered) = (now, None);
-                // A node cannot say hello to a client, so it answers where it was asked.
-                self.current.insert(from, name);
+                // A node cannot say hello to a client, so it answers where it was asked. But a late datagram must not bring
+                // worn keys back.
+                if !channel.is_worn() || !self.current.contains_key(&from) {
+                    self.current.insert(from, name);
+                }
                 return Ok(Some((content, secret.role)));
             }
         }

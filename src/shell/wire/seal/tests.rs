@@ -150,6 +150,57 @@ fn a_node_answers_a_client_that_has_long_been_silent() {
 }
 
 #[test]
+fn keys_are_replaced_without_losing_a_datagram() {
+    for (me, numbers) in [(0, &[1, 11][..]), (7, &[11])] {
+        let mut ends = [end(me, 0, numbers), end(1, 0, &[1, 11])];
+        let (mut arrived, mut network) = (0, VecDeque::new());
+        let [asker, node] = &mut ends;
+        tell(asker, node);
+        // The node sends four times as many, and some datagrams are always under way.
+        for step in 0..5 * REKEY_AFTER + 100 {
+            let one = usize::from(step % 5 != 0);
+            if step < 5 * REKEY_AFTER {
+                send(&mut ends[one], [1, me][one], b"plums", NOW);
+            }
+            for (from, end) in ends.iter_mut().enumerate() {
+                network.extend(std::iter::from_fn(|| end.next(NOW)).map(|it| (step, from, it)));
+            }
+            while network.front().is_some_and(|(sent, ..)| sent + 10 < step) {
+                let (_, from, datagram) = network.pop_front().unwrap();
+                assert!(Envelope::parse(&datagram.bytes).unwrap().number < REKEY_AFTER + 100);
+                let opened = ends[1 - from].open(at([me, 1][from]), &datagram.bytes, NOW);
+                arrived += u64::from(opened.unwrap().is_some());
+            }
+        }
+        assert_eq!(arrived, 5 * REKEY_AFTER);
+        assert!(ends.iter().all(|end| end.channels.len() < 10));
+    }
+}
+
+#[test]
+fn a_client_adds_no_piece_to_the_frame_of_a_member() {
+    use crate::wire::codec::{self, Frame};
+    use crate::wire::endpoint::{Endpoint, QUEUE_BYTES};
+    use dynamo_protocol::membership::{Command, Step};
+    let step = Step::Address { node: NodeId(0), address: "x".repeat(1500) };
+    let frame = Frame::Command { nonce: 1, command: Box::new(Command::Stage(step)) };
+    let pieces = codec::encode(&frame, 1).unwrap();
+    for (first_secret, frames) in [(1, 1), (11, 0)] {
+        let mut node = Endpoint::new(0, QUEUE_BYTES);
+        (node.trusted, node.seal) = (Some(BTreeSet::new()), Some(Box::new(end(1, 0, &[1, 11]))));
+        let mut whole = Vec::new();
+        // Two processes use one address, one after the other.
+        for (life, (piece, secret)) in (0..).zip(pieces.iter().zip([first_secret, 1])) {
+            let mut sender = end(7, life, &[secret]);
+            tell(&mut sender, node.seal.as_mut().unwrap());
+            send(&mut sender, 1, piece, NOW);
+            whole.extend(node.receive(at(7), &sender.next(NOW).unwrap().bytes, NOW));
+        }
+        assert_eq!(whole.len(), frames);
+    }
+}
+
+#[test]
 fn a_forgotten_channel_never_opens_again() {
     let (mut a, mut b) = pair();
     let data = sealed(&mut a, 1);
