@@ -3,6 +3,7 @@
 //! Each `step` does one page, so that the caller can show progress and stop.
 
 mod line;
+mod reader;
 
 pub use line::Bytes;
 
@@ -11,18 +12,8 @@ use dynamo_node::client::{Bulk, Key, Span};
 use dynamo_node::wire::scan::{MAX_BYTES, MAX_OBJECTS};
 use dynamo_protocol::versions::{Object, Versioning};
 use line::{Entry, Head, Line};
-use std::io::{BufRead, Read as _};
-
-/// The longest line: the largest object that nodes can send, with room for escapes.
-const MAX_LINE_BYTES: u64 = 256 << 20;
-
-/// The next line with its line feed, if it has one; empty at the end.
-fn next_line(from: &mut dyn BufRead) -> Result<Vec<u8>> {
-    let mut line = Vec::new();
-    let length = from.take(MAX_LINE_BYTES + 1).read_until(b'\n', &mut line)?;
-    ensure!(length as u64 <= MAX_LINE_BYTES, "it is longer than {} MiB", MAX_LINE_BYTES >> 20);
-    Ok(line)
-}
+use reader::Text;
+use std::io::BufRead;
 
 pub struct Export {
     /// `None` when it is written.
@@ -42,9 +33,9 @@ impl Export {
     pub fn resume(&mut self, file: &mut dyn BufRead, cluster: &mut Bulk) -> Result<u64> {
         let (mut length, mut last) = (0, None);
         while let Some(span) = &mut self.span {
-            let text = next_line(file)?;
-            match (Line::parse(&text).ok().filter(|_| text.ends_with(b"\n")), &self.head) {
-                _ if text.is_empty() => break,
+            let text = Text::read(file)?;
+            match (text.parse().ok().filter(|_| text.has_line_feed), &self.head) {
+                _ if text.length == 0 => break,
                 (Some(Line::Head(Head { cluster, prefix })), Some(asked)) => {
                     ensure!(
                         cluster == asked.cluster,
@@ -64,10 +55,10 @@ impl Export {
                 (Some(Line::End { keys }), None) if keys == self.keys => {
                     bail!("it is whole already; name a new file")
                 }
-                (None, None) if !text.ends_with(b"\n") => break,
+                (None, None) if !text.has_line_feed => break,
                 _ => bail!("line {} is damaged, or lines were changed", self.keys + 2),
             }
-            length += text.len() as u64;
+            length += text.length as u64;
         }
         // A cluster that was founded anew from the same files has the same name.
         if let Some((key, object)) = last {
@@ -134,13 +125,13 @@ impl Import {
 
     /// Reads a line, and returns its length.
     fn read(&mut self, objects: &mut Vec<(Key, Object)>) -> Result<usize> {
-        let (text, is_open) = (next_line(&mut self.file)?, self.is_open);
+        let (text, is_open) = (Text::read(&mut self.file)?, self.is_open);
         let incomplete = "the export ends early, and keys are missing";
-        ensure!(!(text.is_empty() && is_open), incomplete);
-        if text.trim_ascii().is_empty() {
-            return Ok(text.len());
+        ensure!(!(text.length == 0 && is_open), incomplete);
+        if text.is_blank() {
+            return Ok(text.length);
         }
-        match Line::parse(&text) {
+        match text.parse() {
             Ok(Line::Head(_)) if is_open => bail!(incomplete),
             Ok(Line::Head(_)) => (self.keys, self.is_open) = (0, true),
             Ok(Line::End { keys }) => {
@@ -157,6 +148,6 @@ impl Import {
                 }
             }
         }
-        Ok(text.len())
+        Ok(text.length)
     }
 }
