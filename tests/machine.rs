@@ -1,15 +1,22 @@
 //! Nodes and the machine around them: its disk, signals, file modes, addresses and host names.
 
-use crate::support::{Cluster, PATIENCE, patient, wait_until};
-use dynamo_node::client::{Read, Value};
+use crate::support::{Cluster, DYNAMO, PATIENCE, Running, patient, wait_until};
+use dynamo_node::client::{Client, Read, Value};
 use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;
 use std::fs;
+use std::net::{SocketAddr, UdpSocket};
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::{Command, Stdio};
+
+fn single() -> Plan {
+    Plan { cluster: Settings::new(1, 1, 1), ..patient(1) }
+}
 
 #[test]
 fn a_full_node_compacts_its_log_without_writes() {
-    let plan = Plan { cluster: Settings::new(1, 1, 1), ..patient(1) };
-    let mut cluster = Cluster::start_changed(&plan, &|it| it.configs[0].journal = Some("j".into()));
+    let mut cluster =
+        Cluster::start_changed(&single(), &|it| it.configs[0].journal = Some("j".into()));
     let (mut client, key) = (cluster.client(0).with_timeout(PATIENCE), "k".into());
     for value in (0..6).map(|_| Value(vec![7; 1 << 20])).chain(["last".into()]) {
         let (Read::Found { context, .. } | Read::NotFound { context, .. }) =
@@ -34,4 +41,70 @@ fn a_full_node_compacts_its_log_without_writes() {
     cluster.restart(0);
     assert_eq!(cluster.values(0, "k"), ["last"]);
     assert!(!cluster.log(0).contains("lacks something"));
+}
+
+#[test]
+fn a_hangup_stops_a_node_unless_it_runs_under_nohup() {
+    let mut cluster = Cluster::start(1, 1, 1, 1);
+    cluster.stop(0);
+    let config = cluster.write_config(&cluster.configs[0]);
+    for (wrapper, is_ignored) in [(&["nohup"][..], true), (&["env", "--default-signal=HUP"], false)]
+    {
+        let mut command = Command::new(wrapper[0]);
+        command.args(&wrapper[1..]).args([DYNAMO, "node", "--config"]).arg(&config);
+        let mut node =
+            Running(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+        cluster.status(0);
+        let id = node.0.id().to_string();
+        assert!(Command::new("kill").args(["-HUP", &id]).status().unwrap().success());
+        if is_ignored {
+            let status = fs::read_to_string(format!("/proc/{id}/status")).unwrap();
+            let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
+            assert_eq!(u64::from_str_radix(mask.trim(), 16).unwrap() & 1, 1);
+            cluster.status(0);
+        } else {
+            wait_until("the node stops", || node.0.try_wait().unwrap().is_some());
+            assert!(node.0.wait().unwrap().success());
+        }
+    }
+}
+
+#[test]
+fn node_and_client_warn_of_secrets_that_all_users_can_read() {
+    let mut cluster = Cluster::start_changed(&single(), &Cluster::seal);
+    for (mode, warns) in [(0o640, false), (0o644, true)] {
+        let file = cluster.folder().join("member.secrets");
+        fs::set_permissions(file, fs::Permissions::from_mode(mode)).unwrap();
+        cluster.stop(0);
+        cluster.restart(0);
+        for said in [cluster.log(0), cluster.succeeds("keys --secrets member.secrets")] {
+            assert_eq!(said.contains("are open to all users"), warns, "{said}");
+        }
+    }
+}
+
+/// The kernel would send all these datagrams from 127.0.0.1.
+#[test]
+fn nodes_that_listen_on_all_addresses_send_from_the_right_one() {
+    let plan = Plan { cluster: Settings::new(2, 2, 2), ..patient(2) };
+    let mut cluster = Cluster::start_changed(&plan, &Cluster::seal);
+    let has_v6 = UdpSocket::bind("[::1]:0").is_ok();
+    let ports = [0, 1].map(|node| cluster.address(node).port());
+    let at = |last: u8, node: usize| SocketAddr::from(([127, 0, 0, last], ports[node]));
+    for node in 0..2 {
+        cluster.stop(node);
+        let mut config = cluster.configs[node].clone();
+        (config.nodes[0].address, config.nodes[1].address) = (at(2, 0), at(3, 1));
+        let all = if node == 1 && has_v6 { "[::]" } else { "0.0.0.0" };
+        config.listen = Some(format!("{all}:{}", ports[node]).parse().unwrap());
+        cluster.write_config(&config);
+    }
+    (0..2).for_each(|node| cluster.restart(node));
+    for node in 0..2 {
+        let client = Client::connect(&[at(9, node)]).unwrap();
+        let mut client = client.with_secrets(&cluster.secrets().unwrap());
+        wait_until("a get from both nodes", || {
+            matches!(client.get(&"k".into()), Ok(Read::NotFound { .. }))
+        });
+    }
 }

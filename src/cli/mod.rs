@@ -5,6 +5,7 @@ mod completions;
 #[cfg(feature = "lab")]
 mod lab;
 mod settings;
+mod signals;
 mod store;
 
 use anyhow::Context as _;
@@ -162,7 +163,7 @@ static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// Catches Ctrl-C from now on. Long work must call [`is_interrupted`] regularly and stop.
 fn heed_interruptions() -> anyhow::Result<()> {
-    Ok(ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed))?)
+    signals::on_stop(|| INTERRUPTED.store(true, Ordering::Relaxed))
 }
 
 fn is_interrupted() -> bool {

@@ -11,7 +11,7 @@
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
 //! | [`promise`] | notices a store that is older than what the node has answered for |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
-//! | `socket`, [`wire`] | sockets of nodes and clients |
+//! | `socket`, `sources`, [`wire`] | sockets of nodes and clients |
 //! | `recording` | the journal of the node's inputs, for `dynamo audit` |
 //! | [`client`] | the client library |
 //! | [`config`], [`local`] | the configuration file; a cluster of child processes on one machine |
@@ -36,6 +36,7 @@ mod replace;
 mod room;
 mod server;
 mod socket;
+mod sources;
 pub mod start;
 pub mod stepped;
 mod stop;

@@ -6,6 +6,7 @@ use super::NodeError;
 use super::carrier::Carrier;
 use super::config::NodeConfig;
 use super::faults::{FaultConfig, Faults};
+use super::sources::Sources;
 use dynamo_protocol::ids::NodeId;
 use dynamo_shell::counters::Counters;
 use dynamo_shell::wire::codec::Datagram;
@@ -28,6 +29,8 @@ pub(super) struct Socket {
     pub(super) buffer: [u8; MAX_SEALED_BYTES + 1],
     faults: Option<Faults>,
     carrier: Option<Carrier>,
+    /// Only for a node that listens on all addresses.
+    sources: Option<Sources>,
 }
 
 pub(super) enum Received {
@@ -51,13 +54,24 @@ impl Socket {
             tracing::debug!("the socket buffers keep their default size: {error}");
         }
         let buffer = [0; MAX_SEALED_BYTES + 1];
-        Ok(Socket { udp: UdpSocket::from_std(udp), is_v6, buffer, faults: None, carrier: None })
+        Ok(Socket {
+            udp: UdpSocket::from_std(udp),
+            is_v6,
+            buffer,
+            faults: None,
+            carrier: None,
+            sources: None,
+        })
     }
 
     /// The socket of a node.
     pub(super) fn listen(config: &NodeConfig) -> std::result::Result<Socket, NodeError> {
         let listen = config.listen()?;
-        Socket::bind(listen).map_err(|error| NodeError::Listen(listen, error))
+        let mut socket = Socket::bind(listen).map_err(|error| NodeError::Listen(listen, error))?;
+        if listen.ip().is_unspecified() {
+            socket.sources = Some(Sources::new(&socket.udp, config.me()?.address.ip())?);
+        }
+        Ok(socket)
     }
 
     /// Makes faults from now on.
@@ -96,7 +110,11 @@ impl Socket {
             self.buffer[..datagram.len()].copy_from_slice(&datagram);
             return Ok(Received::From(from, datagram.len()));
         }
-        let (length, from) = match self.udp.recv_from(&mut self.buffer) {
+        let received = match &mut self.sources {
+            Some(sources) => sources.receive(&self.udp, &mut self.buffer),
+            None => self.udp.recv_from(&mut self.buffer),
+        };
+        let (length, from) = match received {
             Ok((length, from)) => (length, SocketAddr::new(from.ip().to_canonical(), from.port())),
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(Received::Drained),
             // An earlier datagram of ours was rejected (ICMP), or a signal arrived. The socket still works.
@@ -126,7 +144,11 @@ impl Socket {
             counters.count("faults-delayed");
             return carrier.take(now + latency, to, bytes);
         }
-        if let Err(error) = self.udp.send_to(&bytes, to) {
+        let sent = match &self.sources {
+            Some(sources) => sources.send(&self.udp, &bytes, to),
+            None => self.udp.send_to(&bytes, to),
+        };
+        if let Err(error) = sent {
             counters.count("send-failed");
             tracing::debug!(%to, "a datagram is lost: {error}");
         }

@@ -60,7 +60,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
         anyhow!("cannot listen on {address}: {error}; choose another one: --port 0")
     })?;
     let address = listener.local_addr()?;
-    ctrlc::set_handler(move || {
+    crate::cli::signals::on_stop(move || {
         INTERRUPTED.store(true, Ordering::Relaxed);
         // The server looks at the next connection.
         drop(TcpStream::connect(address));

@@ -56,7 +56,7 @@ pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
     let (events, inbox) = mpsc::channel();
     let stop = events.clone();
     let on_stop = move || drop(stop.send(Event::Stop));
-    ctrlc::set_handler(on_stop).context("cannot listen for Ctrl-C")?;
+    crate::cli::signals::on_stop(on_stop)?;
     let binary = std::env::current_exe().context("cannot find my own binary")?;
     let mut cluster = LocalCluster::start(&binary, &plan, folder, &events)?;
     if let Some(ended) = await_start(&mut cluster, &inbox)? {

@@ -88,6 +88,9 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
 }
 
 fn secrets(file: &str) -> Result<Secrets, String> {
+    if let Some(warning) = super::secrets::exposure(file.as_ref()) {
+        super::tell(format_args!("warning: {warning}"));
+    }
     Secrets::read(file.as_ref()).map_err(|error| format!("{error:#}"))
 }
 

@@ -3,7 +3,7 @@
 mod monitor;
 
 use super::{allow_many_files, tell};
-use anyhow::{Context, Result};
+use anyhow::Result;
 use dynamo_node::config::NodeConfig;
 use dynamo_node::disk::Disk;
 use dynamo_node::{NodeError, Server};
@@ -88,6 +88,9 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     let mut config = NodeConfig::read_allowing(&args.config, args.insecure)?;
     // A wrong file is bad input, and no reason to start the node again.
     config.read_secrets()?;
+    if let Some(warning) = config.secrets.as_deref().and_then(super::secrets::exposure) {
+        tracing::warn!("{warning}");
+    }
     config.journal = args.journal.or(config.journal);
     // `dynamo cluster` prints this once for all of its nodes.
     if !args.until_stdin_ends && !args.json {
@@ -118,7 +121,7 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     };
     probe.get_or_init(|| server.probe());
     let stopper = server.stopper();
-    ctrlc::set_handler(move || stopper.stop()).context("cannot listen for Ctrl-C")?;
+    crate::cli::signals::on_stop(move || stopper.stop())?;
     if args.until_stdin_ends {
         let stopper = server.stopper();
         std::thread::spawn(move || {

@@ -4,6 +4,7 @@ use super::say;
 use anyhow::{Context as _, Result, ensure};
 use dynamo_node::wire::seal::{MAX_LIVE, Role, Secret, Secrets};
 use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -63,6 +64,14 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
         say(format_args!("Give the files out, and restart each node and client{then}.\n"))?;
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// A warning if every user of this machine may read or change a file of secrets. Its group may: containers get secrets that way.
+pub(super) fn exposure(file: &Path) -> Option<String> {
+    let (found, name) = (std::fs::metadata(file).ok()?, file.display());
+    let is_exposed = found.is_file() && found.permissions().mode() & 0o006 != 0;
+    is_exposed
+        .then(|| format!("the secrets in {name} are open to all users; use `chmod o-rw {name}`"))
 }
 
 /// Writes a file in one step. Only its owner can read it.

@@ -1,0 +1,22 @@
+//! The signals that stop a verb cleanly: Ctrl-C, SIGTERM, and SIGHUP unless `nohup` has turned it off.
+
+use anyhow::{Context as _, Result};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
+
+/// Calls `stop` on another thread for each of these signals.
+pub(super) fn on_stop(mut stop: impl FnMut() + Send + 'static) -> Result<()> {
+    // A handler would undo `nohup`, for child processes too.
+    let hangup = (is_ignored(SIGHUP) == Some(false)).then_some(SIGHUP);
+    let signals = Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup));
+    let mut signals = signals.context("cannot listen for Ctrl-C")?;
+    std::thread::Builder::new().spawn(move || signals.forever().for_each(|_| stop()))?;
+    Ok(())
+}
+
+/// Whether this process ignores `signal`; `None` on a system without Linux's `/proc`.
+fn is_ignored(signal: i32) -> Option<bool> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
+    Some(u128::from_str_radix(mask.trim(), 16).ok()? >> (signal - 1) & 1 == 1)
+}

@@ -1,0 +1,89 @@
+//! The source address of each datagram from a socket that listens on all addresses of its machine.
+//!
+//! The kernel would choose it by the route. But a client takes an answer only from the address that it has asked, and a member
+//! is believed only at its own address. So the socket notes where each sender has reached it, and answers from there.
+
+use mio::net::UdpSocket;
+use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
+use nix::sys::socket::{
+    ControlMessage, ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, sendmsg, setsockopt,
+    sockopt,
+};
+use std::collections::HashMap;
+use std::io::{ErrorKind, IoSlice, IoSliceMut, Result};
+use std::net::{IpAddr, SocketAddr};
+use std::os::fd::AsRawFd as _;
+
+/// Senders in one generation. A sender is forgotten when two generations have passed without a datagram from it.
+const MAX_SENDERS: usize = 1 << 15;
+
+/// All addresses have the form of the socket: an IPv6 socket shows IPv4 addresses as mapped ones.
+#[derive(Debug)]
+pub(super) struct Sources {
+    /// The address at which the members know this node.
+    own: IpAddr,
+    /// The local address that each sender has used last: the present generation, then the one before.
+    reached: [HashMap<SocketAddr, IpAddr>; 2],
+    control: Vec<u8>,
+}
+
+impl Sources {
+    pub(super) fn new(udp: &UdpSocket, own: IpAddr) -> Result<Sources> {
+        let is_v6 = udp.local_addr()?.is_ipv6();
+        match is_v6 {
+            true => setsockopt(udp, sockopt::Ipv6RecvPacketInfo, &true)?,
+            false => setsockopt(udp, sockopt::Ipv4PacketInfo, &true)?,
+        }
+        let own = match own {
+            IpAddr::V4(own) if is_v6 => own.to_ipv6_mapped().into(),
+            own => own,
+        };
+        Ok(Sources { own, reached: Default::default(), control: nix::cmsg_space!(in6_pktinfo) })
+    }
+
+    pub(super) fn receive(
+        &mut self,
+        udp: &UdpSocket,
+        buffer: &mut [u8],
+    ) -> Result<(usize, SocketAddr)> {
+        let (mut parts, control) = ([IoSliceMut::new(buffer)], Some(&mut self.control[..]));
+        let got =
+            recvmsg::<SockaddrStorage>(udp.as_raw_fd(), &mut parts, control, MsgFlags::empty())?;
+        let v4 = got.address.and_then(|from| Some(SocketAddr::from(*from.as_sockaddr_in()?)));
+        let v6 = || got.address.and_then(|from| Some(SocketAddr::from(*from.as_sockaddr_in6()?)));
+        let (length, from) = (got.bytes, v4.or_else(v6).ok_or(ErrorKind::Interrupted)?);
+        let local = got.cmsgs().into_iter().flatten().find_map(|message| match message {
+            ControlMessageOwned::Ipv4PacketInfo(it) => {
+                Some(it.ipi_spec_dst.s_addr.to_ne_bytes().into())
+            }
+            ControlMessageOwned::Ipv6PacketInfo(it) => Some(it.ipi6_addr.s6_addr.into()),
+            _ => None,
+        });
+        if self.reached[0].len() >= MAX_SENDERS {
+            self.reached[1] = std::mem::take(&mut self.reached[0]);
+        }
+        self.reached[0].extend(local.map(|local| (SocketAddr::new(from.ip(), from.port()), local)));
+        Ok((length, from))
+    }
+
+    pub(super) fn send(&self, udp: &UdpSocket, bytes: &[u8], to: SocketAddr) -> Result<usize> {
+        let reached = self.reached.iter().find_map(|generation| generation.get(&to));
+        let (parts, address) = ([IoSlice::new(bytes)], SockaddrStorage::from(to));
+        let send = |source: ControlMessage<'_>| {
+            sendmsg(udp.as_raw_fd(), &parts, &[source], MsgFlags::empty(), Some(&address))
+        };
+        let sent = match *reached.unwrap_or(&self.own) {
+            IpAddr::V4(ip) => send(ControlMessage::Ipv4PacketInfo(&in_pktinfo {
+                ipi_ifindex: 0,
+                ipi_spec_dst: in_addr { s_addr: u32::from_ne_bytes(ip.octets()) },
+                ipi_addr: in_addr { s_addr: 0 },
+            })),
+            IpAddr::V6(ip) => send(ControlMessage::Ipv6PacketInfo(&in6_pktinfo {
+                ipi6_ifindex: 0,
+                ipi6_addr: in6_addr { s6_addr: ip.octets() },
+            })),
+        };
+        // Behind a NAT the node's own address is not one of this machine. Then the kernel chooses.
+        sent.or_else(|_| udp.send_to(bytes, to))
+    }
+}
