@@ -1,6 +1,6 @@
 //! Nodes and the machine around them: its disk, signals, file modes, addresses and host names.
 
-use crate::support::{Cluster, DYNAMO, PATIENCE, Running, patient, wait_until};
+use crate::support::{Cluster, DYNAMO, PATIENCE, Running, free_address, patient, wait_until};
 use dynamo_node::client::{Client, Read, Value};
 use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;
@@ -91,12 +91,12 @@ fn nodes_that_listen_on_all_addresses_send_from_the_right_one() {
     let has_v6 = UdpSocket::bind("[::1]:0").is_ok();
     let ports = [0, 1].map(|node| cluster.address(node).port());
     let at = |last: u8, node: usize| SocketAddr::from(([127, 0, 0, last], ports[node]));
-    for node in 0..2 {
+    for (node, port) in ports.into_iter().enumerate() {
         cluster.stop(node);
         let mut config = cluster.configs[node].clone();
         (config.nodes[0].address, config.nodes[1].address) = (at(2, 0), at(3, 1));
         let all = if node == 1 && has_v6 { "[::]" } else { "0.0.0.0" };
-        config.listen = Some(format!("{all}:{}", ports[node]).parse().unwrap());
+        config.listen = Some(format!("{all}:{port}").parse().unwrap());
         cluster.write_config(&config);
     }
     (0..2).for_each(|node| cluster.restart(node));
@@ -107,4 +107,60 @@ fn nodes_that_listen_on_all_addresses_send_from_the_right_one() {
             matches!(client.get(&"k".into()), Ok(Read::NotFound { .. }))
         });
     }
+}
+
+/// Gives each founder this text as its address in the file of `node`.
+fn write_addresses(cluster: &Cluster, node: usize, addresses: [&str; 3]) {
+    let file = cluster.write_config(&cluster.configs[node]);
+    let mut text = fs::read_to_string(&file).unwrap();
+    for (founder, address) in cluster.configs[node].nodes.iter().zip(addresses) {
+        text = text.replace(
+            &format!("address = \"{}\"", founder.address),
+            &format!("address = \"{address}\""),
+        );
+    }
+    fs::write(file, text).unwrap();
+}
+
+/// A name with an empty label fails without a question to any name server.
+const NO_HOST: &str = "not..there:7400";
+
+#[test]
+fn founders_agree_on_their_layout_although_their_names_resolve_differently() {
+    let mut cluster = Cluster::start_changed(&patient(3), &Cluster::seal);
+    let [a, b, c] = [0, 1, 2].map(|node| format!("localhost:{}", cluster.address(node).port()));
+    (0..3).for_each(|node| _ = cluster.stop(node));
+    write_addresses(&cluster, 0, [&a, &b, NO_HOST]);
+    write_addresses(&cluster, 1, [&a, &b, &c]);
+    write_addresses(&cluster, 2, [&a, &b, NO_HOST]);
+    cluster.spawn(2, &[]);
+    assert_eq!(cluster.ended(2), Some(1), "without its own address, but worth another start");
+    // Neither node can ask the other before its start.
+    cluster.restart(0);
+    cluster.signal(0, "-STOP");
+    cluster.restart(1);
+    cluster.signal(0, "-CONT");
+    assert!(cluster.values(0, "k").is_empty() && cluster.values(1, "k").is_empty());
+    let log = cluster.log(0);
+    assert!(log.contains("of n2 does not resolve") && log.contains("starts again"), "{log}");
+}
+
+#[test]
+fn a_member_is_found_where_its_host_name_leads() {
+    let plan = Plan { cluster: Settings::new(3, 3, 3), ..patient(3) };
+    let mut cluster = Cluster::start_changed(&plan, &Cluster::seal);
+    cluster.client(0).put(&"k".into(), "v".into(), None).unwrap();
+    (0..3).for_each(|node| _ = cluster.stop(node));
+    let moved = free_address();
+    cluster.configs[2].nodes[2].address = moved;
+    for node in 0..3 {
+        cluster.configs[node].hosts.insert("n2".into(), format!("localhost:{}", moved.port()));
+        cluster.write_config(&cluster.configs[node]);
+        cluster.restart(node);
+    }
+    (0..3).for_each(|node| assert_eq!(cluster.values(node, "k"), ["v"]));
+    cluster.succeeds(&format!("admin address n2 {moved} --secrets member.secrets"));
+    cluster.succeeds("admin commit --secrets member.secrets");
+    wait_until("the change", || cluster.are_in_layout(&[0, 1, 2], 1));
+    assert_eq!(cluster.succeeds("keys --secrets member.secrets"), "k\n");
 }

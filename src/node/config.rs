@@ -4,6 +4,7 @@
 //! nodes, for good. They do not follow later changes of the membership, which the nodes keep on their disks.
 
 use super::faults::FaultConfig;
+use super::hosts::{self, UNRESOLVED};
 use crate::wire::resolve;
 use crate::wire::seal::{Role, Secrets};
 use anyhow::{Result, anyhow, bail, ensure};
@@ -19,7 +20,7 @@ use dynamo_shell::text;
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -82,6 +83,10 @@ pub struct NodeConfig {
     #[serde(default = "is::<{ Lengths::DEFAULT.settle_ms }>")]
     pub settle_ms: u64,
     pub faults: Option<FaultConfig>,
+    /// Host name and port of members, by their names. The node resolves them again while it runs. [`NodeConfig::read`] adds
+    /// those of `[[nodes]]` and `[joiner]`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub hosts: BTreeMap<String, String>,
     pub cluster: ClusterTable,
     /// This node, if it is not one of the `[[nodes]]`: a node that joins the cluster later.
     pub joiner: Option<JoinerConfig>,
@@ -96,7 +101,7 @@ pub struct MemberConfig<Id = u64> {
     pub name: String,
     /// It stays the same when the address changes. Never give it to another node.
     pub id: Id,
-    /// The address at which other nodes reach it, and from which it sends.
+    /// The address at which other nodes reach it, and from which it sends. `0.0.0.0:0` if its host name does not resolve.
     #[serde(deserialize_with = "address")]
     pub address: SocketAddr,
     /// Its capacity relative to the other nodes.
@@ -130,7 +135,9 @@ impl NodeConfig {
         let text = text::read(file, text::MAX_BYTES)
             .map_err(|error| bad(format!("{}; check --config", error.root_cause())))?;
         let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
-        let mut config = file::parse(file, &with_plain_ids(&text), fits)?;
+        let text = with_plain_ids(&text);
+        let mut config = file::parse(file, &text, fits)?;
+        config.hosts = hosts::in_file(&text).chain(config.hosts).collect();
         config.allow_remote |= remote;
         config.check().map_err(|error| bad(error.to_string()))?;
         // If the path began at the current folder, a start from elsewhere would find an empty disk.
@@ -177,14 +184,21 @@ impl NodeConfig {
     }
 
     pub fn listen(&self) -> Result<SocketAddr> {
-        Ok(self.listen.unwrap_or(self.me()?.address))
+        let listen = self.listen.unwrap_or(self.me()?.address);
+        match self.hosts.get(self.name()).filter(|_| listen == UNRESOLVED) {
+            Some(host) => {
+                bail!("its host name {host} does not resolve; correct it, or set `listen`")
+            }
+            None => Ok(listen),
+        }
     }
 
     /// Why nodes on other machines cannot reach this one. Many machines map their own name to 127.0.1.1.
     pub(super) fn hides_from_others(&self) -> Option<String> {
         let (me, listen) = (self.name(), self.listen().ok()?);
         let mut others = self.nodes.iter().filter(|node| node.name != me);
-        let far = others.find(|node| !node.address.ip().is_loopback());
+        let far =
+            others.find(|node| !node.address.ip().is_loopback() && node.address != UNRESOLVED);
         let far = far.filter(|_| listen.ip().is_loopback())?;
         Some(format!(
             "{me} listens on {listen}, where {} cannot reach it: give the machine's IP address in place of its name, or \
@@ -242,7 +256,7 @@ impl NodeConfig {
         for member in &self.nodes {
             let is_same = member.name == *name
                 || Some(member.id) == joiner.id
-                || member.address == joiner.address;
+                || (member.address == joiner.address && member.address != UNRESOLVED);
             ensure!(
                 !is_same,
                 "[joiner] has the name, id or address of {}, one of [[nodes]]; give it its own",
@@ -253,9 +267,19 @@ impl NodeConfig {
     }
 
     fn check_addresses(&self) -> Result<()> {
-        let listen = self.listen()?;
+        for (name, host) in &self.hosts {
+            ensure!(
+                hosts::has_port(host),
+                "{host:?} in [hosts] is no address; write {name} = \"HOST:PORT\""
+            );
+        }
+        // A name that does not resolve is no mistake in the file: the next start may find it.
+        let listen = self.listen.unwrap_or(self.me()?.address);
         ensure!(
-            listen.ip().is_loopback() || self.secrets.is_some() || self.allow_remote,
+            listen.ip().is_loopback()
+                || self.listen().is_err()
+                || self.secrets.is_some()
+                || self.allow_remote,
             "{listen} can be reached from other machines, and nothing authenticates them; name a file of `dynamo secrets` \
              in `secrets`, or within a network that you trust use --insecure or `allow-remote = true`"
         );
@@ -263,6 +287,9 @@ impl NodeConfig {
         let founders = self.nodes.iter().map(|member| (&member.name, member.address));
         let joiner = self.joiner.iter().map(|joiner| (&joiner.name, joiner.address));
         for (name, address) in founders.chain(joiner) {
+            if address == UNRESOLVED && self.hosts.contains_key(name) {
+                continue;
+            }
             if address.port() == 0 || address.ip().is_unspecified() {
                 bail!("{name} cannot be reached at {address}; name address and port");
             }
@@ -277,13 +304,15 @@ fn within(name: &str, value: u64, least: u64, most: u64) -> Result<()> {
     Ok(())
 }
 
-/// Parses an address: IP address or host name, and a port.
+/// Parses the address of a member: IP address or host name, and a port.
 fn address<'de, D: Deserializer<'de>>(from: D) -> Result<SocketAddr, D::Error> {
-    resolve(&String::deserialize(from)?).map_err(D::Error::custom)
+    let text = String::deserialize(from)?;
+    let unresolved = |why| hosts::has_port(&text).then_some(UNRESOLVED).ok_or(why);
+    resolve(&text).or_else(unresolved).map_err(D::Error::custom)
 }
 
 fn optional_address<'de, D: Deserializer<'de>>(from: D) -> Result<Option<SocketAddr>, D::Error> {
-    address(from).map(Some)
+    resolve(&String::deserialize(from)?).map(Some).map_err(D::Error::custom)
 }
 
 /// The default of a key that a file leaves out.
@@ -387,6 +416,9 @@ address = "127.0.0.1:7401"
             ("data", "allow-remote = true\nlisten = \"0.0.0.0:1\"\ndata", "fine"),
             ("data", "secrets = \"s\"\nlisten = \"0.0.0.0:1\"\ndata", "fine"),
             ("127.0.0.1:7401", "localhost:7401", "fine"),
+            ("127.0.0.1:7400", "not..there:7400", "fine"),
+            ("127.0.0.1:7400", "0.0.0.0:0", "a cannot be reached at 0.0.0.0:0"),
+            ("w = 2", "w = 2\n[hosts]\nj = \"db\"", "\"db\" in [hosts] is no address"),
             ("data", "listen = \"localhost:7402\"\ndata", "fine"),
             ("127.0.0.1:7401", "localhost", "node.toml:15: \"localhost\" is no address"),
             ("data", "request-timeout-ms = 0\ndata", "request-timeout-ms is 0"),

@@ -12,6 +12,7 @@
 //! | [`promise`] | notices a store that is older than what the node has answered for |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
 //! | `socket`, `sources`, [`wire`] | sockets of nodes and clients |
+//! | `hosts` | resolves the host names of members again |
 //! | `recording` | the journal of the node's inputs, for `dynamo audit` |
 //! | [`client`] | the client library |
 //! | [`config`], [`local`] | the configuration file; a cluster of child processes on one machine |
@@ -26,6 +27,7 @@ mod files;
 mod format;
 mod founding;
 mod gather;
+mod hosts;
 pub mod local;
 mod lock;
 mod migrate;

@@ -6,6 +6,7 @@
 use super::NodeError;
 use super::config::NodeConfig;
 use super::gather::Gather;
+use super::hosts::Hosts;
 use super::probe::Probe;
 use super::recording::{self, RecordedDisk};
 use super::socket::{Received, Socket};
@@ -18,7 +19,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::counters::Counters;
-use dynamo_shell::node::Now;
+use dynamo_shell::node::{About, Now};
 use mio::{Events, Interest, Poll, Token, Waker};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::SeedableRng as _;
@@ -45,6 +46,8 @@ pub struct Server {
     stopper: Stopper,
     probe: Probe,
     gather: Gather,
+    /// `None` if the configuration has no host names.
+    hosts: Option<Hosts>,
     /// Whether the socket may hold datagrams that were not read yet.
     readable: bool,
     /// Whether tombstones are removed. Then a node does not run on an old disk.
@@ -73,6 +76,17 @@ impl Clock {
     }
 }
 
+/// A core that has started: its settings, the core with its first effects, and the input that has its disk verified.
+type Core = (Arc<Config>, (Node<RecordedDisk>, Effects), Input);
+
+fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
+    let protocol = Arc::new(config.protocol()?);
+    let latest = last_session_of(Clock::of(config).now().clock_us / 1000);
+    let life = Incarnation(rand::random());
+    let started = start::start(config, &protocol, bootstrap, life, latest)?;
+    Ok((protocol, started, Input::Verify { life, latest }))
+}
+
 impl Server {
     /// Binds the address, opens the disk and starts the core. `bootstrap` says that the node is new.
     pub fn open(config: &NodeConfig, bootstrap: bool) -> Result<Server, NodeError> {
@@ -80,17 +94,51 @@ impl Server {
         let secrets = config.read_secrets()?;
         // Bind first: a second process for the same node must fail before it changes the disk.
         let socket = Socket::listen(config)?;
-        let protocol = Arc::new(config.protocol()?);
-        let latest = last_session_of(Clock::of(config).now().clock_us / 1000);
-        let incarnation = Incarnation(rand::random());
-        let started = start::start(config, &protocol, bootstrap, incarnation, latest)?;
+        let hosts =
+            (!config.hosts.is_empty()).then(|| Hosts::new(config, secrets.clone())).transpose()?;
+        let founded = hosts.as_ref().map_or(config, |hosts| &hosts.config);
+        let (protocol, started, verify) = start_core(founded, bootstrap)?;
         let mut server = Server::around(config, protocol, socket, started)?;
+        if let Some(hosts) = &hosts {
+            hosts.watch(&server.stopper.waker)?;
+        }
+        server.hosts = hosts;
         if let Some(secrets) = secrets {
             server.shell.seal(secrets, rand::random());
         }
         server.shell.store_id = Some(server.shell.node().store().log().last().life.store());
-        server.shell.step(Input::Verify { life: incarnation, latest });
+        server.follow_hosts();
+        server.shell.step(verify);
         Ok(server)
+    }
+
+    /// Gives the shell the latest addresses of host names. Returns true if the core has to restart (`hosts.rs`).
+    fn follow_hosts(&mut self) -> bool {
+        self.hosts.as_mut().is_some_and(|hosts| hosts.tell(&mut self.shell))
+    }
+
+    /// Replaces the core by one with the founding layout of the other nodes. To the protocol this is a crash and a restart.
+    fn restart(mut self) -> Result<Server, NodeError> {
+        let Some(Hosts { config, secrets, me, .. }) = &self.hosts else { return Ok(self) };
+        tracing::warn!(
+            "{} starts again: the other founders have resolved the host names differently",
+            self.name
+        );
+        self.shell.node_mut().store_mut().flush()?;
+        // This unlocks the data folder.
+        drop(self.shell);
+        let (protocol, started, verify) = start_core(config, false)?;
+        let about =
+            About { me: me.member(started.0.id()), ..config.about(protocol, started.0.id())? };
+        let random = Xoshiro256PlusPlus::from_seed(rand::random());
+        self.shell = Shell::new(about, started, random, self.clock.now());
+        if let Some(secrets) = secrets {
+            self.shell.seal(secrets.clone(), rand::random());
+        }
+        self.follow_hosts();
+        self.shell.step(verify);
+        self.readable = true;
+        Ok(self)
     }
 
     /// The server around a core that has been started.
@@ -124,6 +172,7 @@ impl Server {
             clock,
             probe: Probe::new(waker.clone()),
             gather: Gather::new(),
+            hosts: None,
             stopper: Stopper { stopped: Arc::default(), waker },
             readable: true,
             reaps,
@@ -160,6 +209,9 @@ impl Server {
             self.flush_when_due()?;
             self.compact()?;
             self.probe.answer(&self.shell);
+            if self.follow_hosts() {
+                self = self.restart()?;
+            }
         }
         self.shell.node_mut().store_mut().flush()?;
         tracing::info!("{} stops", self.name);

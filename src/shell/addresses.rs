@@ -4,6 +4,9 @@
 //! it comes from an address that a known layout gives this member. While a change moves a member to a new
 //! address, both addresses count, and messages to the member go to both.
 //!
+//! A member's host name may lead to another address than the layout has. Then both count. Messages go to the address of the
+//! name, unless the member was last heard at that of the layout: an operator may have moved it, and left the name behind.
+//!
 //! A node that is no member may write from any address; the answer goes back there. The core ignores such
 //! messages, except that it sends the current layout to a node that was removed without knowing it.
 //!
@@ -29,16 +32,27 @@ pub(crate) struct AddressBook {
     seeds: BTreeMap<NodeId, SocketAddr>,
     /// The members of the current and of the next layout. A member has two addresses while it moves.
     members: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
+    /// The same as the layouts have them, without the addresses of host names.
+    listed: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
+    resolved: BTreeMap<NodeId, Resolved>,
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
     /// Digest of the membership that `members` was built from.
     digest: Option<LayoutHash>,
 }
 
+/// The address of a node's host name.
+#[derive(Clone, Copy, Debug)]
+struct Resolved {
+    address: SocketAddr,
+    /// False while the node was last heard at another address.
+    is_used: bool,
+}
+
 impl AddressBook {
     pub(crate) fn new(me: NodeId, seeds: BTreeMap<NodeId, SocketAddr>) -> AddressBook {
-        let (members, strangers) = (BTreeMap::new(), VecDeque::new());
-        AddressBook { me, seeds, members, strangers, digest: None }
+        let (members, listed, resolved, strangers) = Default::default();
+        AddressBook { me, seeds, members, listed, resolved, strangers, digest: None }
     }
 
     /// Replaces the members' addresses if `membership` is new. Returns whether it was.
@@ -46,15 +60,43 @@ impl AddressBook {
         if self.digest.replace(membership.digest()) == Some(membership.digest()) {
             return false;
         }
-        self.members = addresses(membership);
-        for (node, known) in &mut self.members {
+        self.listed = addresses(membership);
+        for (node, known) in &mut self.listed {
             if known.is_empty() {
                 // The layout of a scenario has no addresses.
                 known.extend(self.seeds.get(node));
             }
         }
+        self.combine();
         self.strangers.retain(|(who, _)| !self.members.contains_key(who));
         true
+    }
+
+    /// Takes the address of a node's host name. Returns whether it is new.
+    pub(crate) fn resolve(&mut self, node: NodeId, address: SocketAddr) -> bool {
+        if self.resolved.get(&node).is_some_and(|known| known.address == address) {
+            return false;
+        }
+        self.resolved.insert(node, Resolved { address, is_used: true });
+        self.seeds.entry(node).and_modify(|seed| *seed = address);
+        self.combine();
+        true
+    }
+
+    /// Builds `members` from the layouts and the host names.
+    fn combine(&mut self) {
+        self.members.clone_from(&self.listed);
+        for (node, mine) in &self.resolved {
+            let Some(known) = self.members.get_mut(node) else { continue };
+            // Containers take over each other's addresses.
+            known.retain(|listed| self.resolved.values().all(|other| other.address != *listed));
+            known.insert(mine.address);
+        }
+    }
+
+    /// Whether a layout gives `node` this address.
+    pub(crate) fn lists(&self, node: NodeId, address: SocketAddr) -> bool {
+        self.listed.get(&node).is_some_and(|listed| listed.contains(&address))
     }
 
     /// Whether this node is a member of a layout that it knows.
@@ -65,6 +107,12 @@ impl AddressBook {
     /// All addresses at which `node` may be reached.
     pub(crate) fn of(&self, node: NodeId) -> Cow<'_, BTreeSet<SocketAddr>> {
         let mut all = self.members.get(&node).map(Cow::Borrowed).unwrap_or_default();
+        if let Some(&Resolved { address, is_used }) = self.resolved.get(&node)
+            && all.len() > 1
+            && !self.lists(node, address)
+        {
+            all.to_mut().retain(|known| (*known == address) == is_used);
+        }
         if all.is_empty() {
             // A node that has left the cluster, or this node has not heard of any layout yet.
             all.to_mut().extend(self.seeds.get(&node));
@@ -92,6 +140,7 @@ impl AddressBook {
     pub(crate) fn believes(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> bool {
         let known = self.members.get(&node);
         if known.is_some_and(|known| known.contains(&address)) {
+            self.resolved.entry(node).and_modify(|it| it.is_used = it.address == address);
             return true;
         }
         let is_outside = !self.is_inside();
@@ -196,6 +245,22 @@ mod tests {
         assert!(book.learn(&membership));
         assert_eq!(all_of(&book, 1), [at(21)]);
         assert!(!book.believes(NodeId(1), at(11), &gossip()));
+    }
+
+    #[test]
+    fn messages_follow_a_host_name_unless_the_member_is_heard_where_the_layout_says() {
+        let (mut book, _) = book(0, &[(0, 10), (1, 11), (2, 12)]);
+        assert!(book.resolve(NodeId(1), at(21)) && !book.resolve(NodeId(1), at(21)));
+        assert_eq!(all_of(&book, 1), [at(21)]);
+        for port in [11, 21] {
+            assert!(book.believes(NodeId(1), at(port), &gossip()));
+            assert_eq!(all_of(&book, 1), [at(port)]);
+        }
+        assert!(book.resolve(NodeId(2), at(11)));
+        assert!(!book.believes(NodeId(1), at(11), &gossip()), "another member has the address");
+        assert!(book.resolve(NodeId(1), at(31)));
+        assert!(!book.believes(NodeId(1), at(21), &gossip()));
+        assert_eq!([all_of(&book, 1), all_of(&book, 2)], [[at(31)], [at(11)]]);
     }
 
     #[test]

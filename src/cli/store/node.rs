@@ -47,8 +47,8 @@ change at any start. To change the former, start a new cluster and move the data
 `metrics = "127.0.0.1:9400"` serves /metrics, /livez and /readyz.
 Other keys: listen, allow-remote, request-timeout-ms, straggler-timeout-ms, handoff-ms, retry-ms,
 exchange-ms, reap-ms, flush-ms, reserve-mib, journal, journal-mib, gossip-ms, gossip, settle-ms;
-weight and zone in [[nodes]] and [joiner]; for tests latency, and in [faults] loss, duplicate,
-reorder, reorder-ms, seed, until-ms.
+weight and zone in [[nodes]] and [joiner]; [hosts]; for tests latency, and in [faults] loss,
+duplicate, reorder, reorder-ms, seed, until-ms.
 
 Exit codes: 0 ended by Ctrl-C, 1 the node cannot start or go on, 64 bad usage or input.
 

@@ -23,6 +23,7 @@ mod effects;
 mod examine;
 mod frames;
 mod health;
+mod hosts;
 mod marks;
 mod peers;
 
@@ -383,10 +384,7 @@ impl Shell {
         let Some(membership) = self.node.membership() else { return };
         let was_inside = self.book.is_inside();
         if self.book.learn(membership) {
-            self.endpoint.trusted = Some(self.book.trusted());
-            if let Some(seal) = &mut self.endpoint.seal {
-                seal.members = Some(self.book.places());
-            }
+            hosts::trust(&self.book, &mut self.endpoint);
             tracing::info!(
                 "{} knows of {}",
                 self.me.name,

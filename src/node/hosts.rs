@@ -1,0 +1,244 @@
+//! The host names of members. Threads resolve them again and again, so a slow name server never blocks the event loop.
+//!
+//! **The founding layout.** Until its first change, each node builds the layout from its file, and the layout's hash covers the
+//! addresses. Nodes serve each other only under the same hash. So a node whose names lead elsewhere than they did for the
+//! running founders takes the founders' addresses for its layout, and uses its own answers only to send datagrams. It asks
+//! before its start. Nodes that start together cannot answer each other, so it also asks later, and restarts its core if it is
+//! outvoted.
+
+use super::config::{JoinerConfig, NodeConfig};
+use super::recording::RecordedDisk;
+use super::wire::caller::{Caller, PING_TIMEOUT};
+use super::wire::seal::Secrets;
+use super::wire::status::Digests;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::Membership;
+use dynamo_shell::Shell;
+use mio::Waker;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::thread;
+use std::time::Duration;
+
+/// The address of a member whose host name does not resolve. The kernel sends nothing to port 0.
+pub(super) const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
+
+/// The interval between two lookups of a name, and between two votes.
+const EVERY: Duration = Duration::from_secs(3);
+
+/// The addresses in the founding layout of the founders that have host names, by id.
+pub(super) type Founding = BTreeMap<u64, SocketAddr>;
+
+pub(super) fn has_port(host: &str) -> bool {
+    let parts = host.rsplit_once(':').filter(|(name, _)| !name.is_empty() && !name.contains(':'));
+    let is_name = parts.is_some_and(|(_, port)| port.parse::<u16>().is_ok_and(|port| port > 0));
+    is_name || host.parse::<SocketAddr>().is_ok()
+}
+
+/// The members that have host names in the text of a node's file, each with its host name.
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+pub(super) fn in_file(text: &str) -> impl Iterator<Item = (String, String)> + use<> {
+    let mut file: toml::Table = text.parse().unwrap_or_default();
+    let founders = file.get("nodes").and_then(|nodes| nodes.as_array().cloned());
+    founders.into_iter().flatten().chain(file.remove("joiner")).filter_map(|member| {
+        let (name, host) = (member.get("name")?.as_str()?, member.get("address")?.as_str()?);
+        host.parse::<SocketAddr>().is_err().then(|| (name.into(), host.into()))
+    })
+}
+
+/// What the threads share with the event loop. They stop when it is dropped.
+#[derive(Debug, Default)]
+struct Shared {
+    /// The last address of each name, by the name of its member. A failed lookup leaves it as it is.
+    addresses: BTreeMap<String, SocketAddr>,
+    /// The founding layout that has won the last vote.
+    winner: Option<Founding>,
+    /// Whether the layout has changed since the founding. Then it is on disk, and the file does not matter.
+    has_changed: bool,
+    has_news: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Hosts {
+    shared: Arc<Mutex<Shared>>,
+    /// The configuration with the addresses of the node's founding layout.
+    pub(super) config: NodeConfig,
+    /// This node, with the address at which it really is.
+    pub(super) me: JoinerConfig,
+    pub(super) secrets: Option<Secrets>,
+}
+
+fn locked(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Hosts {
+    /// Asks the running founders for their founding layout, if the configuration has host names.
+    pub(super) fn new(config: &NodeConfig, secrets: Option<Secrets>) -> anyhow::Result<Hosts> {
+        let named = config.nodes.iter().filter(|node| config.hosts.contains_key(&node.name));
+        let resolved = named.filter(|node| node.address != UNRESOLVED);
+        let addresses = resolved.map(|node| (node.name.clone(), node.address)).collect();
+        let votes = votes(config, &addresses, secrets.as_ref());
+        let shared =
+            Arc::new(Mutex::new(Shared { addresses, has_news: true, ..Shared::default() }));
+        let mut hosts = Hosts { shared, config: config.clone(), me: config.me()?, secrets };
+        if let Some(founding) = winner(votes) {
+            hosts.adopt(&founding);
+        }
+        Ok(hosts)
+    }
+
+    fn adopt(&mut self, founding: &Founding) {
+        for node in &mut self.config.nodes {
+            node.address = founding.get(&node.id).copied().unwrap_or(node.address);
+        }
+    }
+
+    /// Starts the threads. They wake the event loop when they have news.
+    pub(super) fn watch(&self, waker: &Arc<Waker>) -> std::io::Result<()> {
+        let others = self.config.hosts.iter().filter(|(name, _)| *name != self.config.name());
+        for (name, host) in others {
+            let (name, host, mut has_warned) = (name.clone(), host.clone(), false);
+            repeat(Arc::downgrade(&self.shared), waker.clone(), move |shared| {
+                let found = Vec::from_iter(host.to_socket_addrs().into_iter().flatten());
+                if found.is_empty() && !has_warned {
+                    tracing::warn!(
+                        "the host name {host} of {name} does not resolve: this node keeps trying"
+                    );
+                }
+                has_warned = found.is_empty();
+                let addresses = &mut locked(shared).addresses;
+                let chosen = choose(addresses.get(&name).copied(), &found);
+                addresses.extend(chosen.map(|address| (name.clone(), address)));
+            })?;
+        }
+        if founding_of(&self.config).is_empty() {
+            return Ok(());
+        }
+        let (config, secrets) = (self.config.clone(), self.secrets.clone());
+        let mut mine = founding_of(&config);
+        repeat(Arc::downgrade(&self.shared), waker.clone(), move |shared| {
+            let addresses =
+                Some(locked(shared)).filter(|it| !it.has_changed).map(|it| it.addresses.clone());
+            let Some(addresses) = addresses else { return };
+            let votes = votes(&config, &addresses, secrets.as_ref());
+            mine = winner([votes, vec![mine.clone()]].concat()).unwrap_or_default();
+            locked(shared).winner = Some(mine.clone());
+        })
+    }
+
+    /// Gives the shell the latest addresses. Returns true if the node has to restart its core with [`Hosts::config`].
+    pub(super) fn tell(&mut self, shell: &mut Shell<RecordedDisk>) -> bool {
+        let mut shared = locked(&self.shared);
+        if !std::mem::take(&mut shared.has_news) {
+            return false;
+        }
+        let Some(membership) = shell.node().membership().cloned() else { return false };
+        for (name, address) in &shared.addresses {
+            let founder = self.config.nodes.iter().find(|node| node.name == *name);
+            let member = || Some(membership.members().find(|member| member.name == *name)?.id);
+            let node = founder.map(|founder| NodeId(founder.id)).or_else(member);
+            node.into_iter().for_each(|node| shell.relocate(node, *address));
+        }
+        shared.has_changed = membership.version() > 0 || membership.change().is_some();
+        let winner = shared.winner.take().filter(|_| !shared.has_changed);
+        let winner = winner.filter(|winner| *winner != founding_of(&self.config));
+        // A new shell needs the addresses again.
+        shared.has_news = winner.is_some();
+        drop(shared);
+        winner.inspect(|winner| self.adopt(winner)).is_some()
+    }
+}
+
+/// Does `work` at once and then at intervals, on a thread of its own, until `shared` is dropped.
+fn repeat(
+    shared: Weak<Mutex<Shared>>,
+    waker: Arc<Waker>,
+    mut work: impl FnMut(&Mutex<Shared>) + Send + 'static,
+) -> std::io::Result<()> {
+    let run = move || {
+        while let Some(shared) = shared.upgrade() {
+            work(&shared);
+            locked(&shared).has_news = true;
+            // If this fails, the loop notices at its next datagram or timer.
+            let _ = waker.wake();
+            drop(shared);
+            thread::sleep(EVERY);
+        }
+    };
+    thread::Builder::new().spawn(run).map(drop)
+}
+
+/// One of a name's addresses: the known one while the name still has it, because name servers rotate their answers.
+fn choose(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr> {
+    let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
+    known.filter(|known| found.contains(known)).or(first.copied())
+}
+
+/// Empty for a joiner, which takes the layout of the first member that it hears.
+fn founding_of(config: &NodeConfig) -> Founding {
+    let founders = config.nodes.iter().filter(|_| config.joiner.is_none());
+    let named = founders.filter(|node| config.hosts.contains_key(&node.name));
+    named.map(|node| (node.id, node.address)).collect()
+}
+
+/// The founding layouts of the other founders that answer.
+fn votes(
+    config: &NodeConfig,
+    addresses: &BTreeMap<String, SocketAddr>,
+    secrets: Option<&Secrets>,
+) -> Vec<Founding> {
+    let mine = founding_of(config);
+    let of_membership = |theirs: &Membership| {
+        let address =
+            |id| theirs.current().members().iter().find(|it| it.id.0 == id)?.address.parse().ok();
+        let founding = mine.keys().map(|id| Some((*id, address(*id)?)));
+        founding.collect::<Option<Founding>>().filter(|_| theirs.version() == 0)
+    };
+    let ask = |node: SocketAddr| {
+        let mut caller = Caller::towards(node).ok()?.sealed(secrets);
+        of_membership(
+            &caller.examine(node, Digests::Nothing, PING_TIMEOUT).ok()??.members?.membership,
+        )
+    };
+    let others = config.nodes.iter().filter(|node| node.name != config.name() && !mine.is_empty());
+    let others = others.map(|node| addresses.get(&node.name).copied().unwrap_or(node.address));
+    thread::scope(|scope| {
+        let spawn = |node| thread::Builder::new().spawn_scoped(scope, move || ask(node)).ok();
+        let asked = Vec::from_iter(others.filter(|node| *node != UNRESOLVED).filter_map(spawn));
+        asked.into_iter().filter_map(|thread| thread.join().ok()?).collect()
+    })
+}
+
+/// The layout with the most votes. All nodes break a tie in the same way, in favour of resolved names.
+fn winner(votes: Vec<Founding>) -> Option<Founding> {
+    let count = |one: &Founding| votes.iter().filter(|other| *other == one).count();
+    let resolved = |one: &Founding| one.values().filter(|address| **address != UNRESOLVED).count();
+    votes.iter().max_by_key(|one| (count(one), resolved(one), *one)).cloned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(port: u16) -> SocketAddr {
+        ([127, 0, 0, 1], port).into()
+    }
+
+    #[test]
+    fn a_name_keeps_its_address_while_it_has_it() {
+        assert_eq!(choose(Some(at(2)), &[at(1), at(2)]), Some(at(2)));
+        assert_eq!(choose(Some(at(3)), &[at(1), at(2)]), Some(at(1)));
+        assert_eq!(choose(Some(at(3)), &[]), None);
+    }
+
+    #[test]
+    fn the_majority_wins_and_a_tie_ends_the_same_at_all_nodes() {
+        let [none, one, other] = [UNRESOLVED, at(1), at(2)].map(|it| Founding::from([(0, it)]));
+        let vote = |all: &[&Founding]| winner(all.iter().copied().cloned().collect()).unwrap();
+        assert_eq!(vote(&[&none, &one, &none]), none);
+        assert_eq!(vote(&[&one, &none]), one);
+        assert_eq!(vote(&[&one, &other]), vote(&[&other, &one]));
+    }
+}

@@ -1,0 +1,34 @@
+//! Members whose host names lead to new addresses. The driver resolves the names.
+
+use super::Shell;
+use crate::addresses::AddressBook;
+use crate::wire::endpoint::Endpoint;
+use dynamo_protocol::ids::NodeId;
+use std::net::SocketAddr;
+
+impl Shell {
+    /// Takes the address of a node's host name. Ownership and the layout stay as they are.
+    pub fn relocate(&mut self, node: NodeId, address: SocketAddr) {
+        if !self.book.resolve(node, address) {
+            return;
+        }
+        trust(&self.book, &mut self.endpoint);
+        let member = self.node.membership().and_then(|all| all.members().find(|it| it.id == node));
+        if let Some(member) = member.filter(|_| !self.book.lists(node, address)) {
+            tracing::warn!(
+                "the host name of {name} leads to {address}, and this node follows it; clients that read the layout \
+                 find {} there until `dynamo admin address {name} {address}` and `commit`",
+                member.address,
+                name = member.name,
+            );
+        }
+    }
+}
+
+/// Tells the endpoint the addresses of the members.
+pub(super) fn trust(book: &AddressBook, endpoint: &mut Endpoint) {
+    endpoint.trusted = Some(book.trusted());
+    if let Some(seal) = &mut endpoint.seal {
+        seal.members = Some(book.places());
+    }
+}
