@@ -87,6 +87,12 @@ fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
     Ok((protocol, started, Input::Verify { life, latest }))
 }
 
+fn shell_of(about: About, started: (Node<RecordedDisk>, Effects), now: Now) -> Shell<RecordedDisk> {
+    let mut shell = Shell::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
+    shell.store_id = Some(shell.node().store().log().last().life.store());
+    shell
+}
+
 impl Server {
     /// Binds the address, opens the disk and starts the core. `bootstrap` says that the node is new.
     pub fn open(config: &NodeConfig, bootstrap: bool) -> Result<Server, NodeError> {
@@ -106,7 +112,6 @@ impl Server {
         if let Some(secrets) = secrets {
             server.shell.seal(secrets, rand::random());
         }
-        server.shell.store_id = Some(server.shell.node().store().log().last().life.store());
         server.follow_hosts();
         server.shell.step(verify);
         Ok(server)
@@ -130,8 +135,7 @@ impl Server {
         let (protocol, started, verify) = start_core(config, false)?;
         let about =
             About { me: me.member(started.0.id()), ..config.about(protocol, started.0.id())? };
-        let random = Xoshiro256PlusPlus::from_seed(rand::random());
-        self.shell = Shell::new(about, started, random, self.clock.now());
+        self.shell = shell_of(about, started, self.clock.now());
         if let Some(secrets) = secrets {
             self.shell.seal(secrets.clone(), rand::random());
         }
@@ -163,10 +167,9 @@ impl Server {
         let clock = Clock::of(config);
         let reaps = protocol.settings().reap;
         let about = config.about(protocol, started.0.id())?;
-        let random = Xoshiro256PlusPlus::from_seed(rand::random());
         Ok(Server {
             name: config.name().into(),
-            shell: Shell::new(about, started, random, clock.now()),
+            shell: shell_of(about, started, clock.now()),
             socket,
             poll,
             clock,
