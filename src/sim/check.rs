@@ -6,6 +6,7 @@ use super::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::cluster::ClusterTable;
@@ -44,12 +45,13 @@ impl Setup {
         within("load.keys", load.keys, 1, MAX_KEYS)?;
         within("load.duration-ms", load.duration_ms, 1, MAX_MS)?;
         within("load.timeout-ms", load.timeout_ms, 1, MAX_MS)?;
-        within("load.value-bytes", load.value_bytes, 0, 256 * 1024)?;
+        within("load.value-bytes", load.value_bytes, 0, MAX_VALUE_BYTES as u32)?;
         within("settle-ms", self.settle_ms, 0, MAX_MS)?;
         within("machines.flush-ms", self.machines.flush_ms, 1, MAX_MS)?;
         within("machines.clock-skew-ms", self.machines.clock_skew_ms, 0, MAX_SKEW_MS)?;
         within("network.loss", network.loss, 0.0, 1.0)?;
         within("network.duplicate", network.duplicate, 0.0, 1.0)?;
+        network.mbit.map_or(Ok(()), |mbit| within("network.mbit", mbit, 0.1, 1e6))?;
         for link in &network.links {
             within("a link's loss", link.loss, 0.0, 1.0)?;
             if let Some(node) = link.from.iter().chain(&link.to).find(|node| **node >= self.nodes) {

@@ -10,7 +10,7 @@
 //! | `setup`, `check` | the file that describes what to simulate, and its checks |
 //! | `world`, `queue` | the state of a run, and its event loop |
 //! | `host`, `disk` | machines: the node that ships, with a simulated clock and disk |
-//! | `network`, `places` | links, addresses, and the datagrams on their way |
+//! | `network`, `bandwidth`, `places` | links, addresses, and the datagrams on their way |
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
 //! | `judge` | compares answers and disks with the true history (crate `dynamo-judge`) |
@@ -18,6 +18,7 @@
 //! | [`live`] | a cluster that a page shows and breaks |
 //! | [`pbs`] | probabilistically bounded staleness, without the core |
 
+mod bandwidth;
 mod check;
 mod clients;
 mod disk;

@@ -127,16 +127,29 @@ impl World {
         }
     }
 
+    /// When a datagram has passed the links of its sender and its receiver; `None` if a full queue drops it.
+    fn pass_links(&mut self, ends: (Place, Place), bytes: usize) -> Option<Time> {
+        let Some(bandwidth) = &mut self.bandwidth else { return Some(self.now) };
+        let passed = bandwidth.pass(ends, bytes, self.now);
+        match passed {
+            Some(_) if self.has_ended => self.counters.add("link-bytes-after-the-load", bytes),
+            Some(_) => self.counters.add("link-bytes", bytes),
+            None => self.counters.count("link-overflows"),
+        }
+        passed
+    }
+
     /// Lets a datagram travel: once, twice, or into nowhere.
     pub(super) fn carry(&mut self, from: Place, datagram: Datagram) {
         let Datagram { to, leg, bytes } = datagram;
+        let Some(passed) = self.pass_links((from, Place::of(to)), bytes.len()) else { return };
         let (sent, random) = (self.now, &mut self.random.network);
         let arrivals = match (from, Place::of(to)) {
             (Place::Node(from), Place::Node(to)) => {
                 self.outcome.packets += 1;
-                self.network.arrivals((from, to), leg, sent, random)
+                self.network.arrivals((from, to), leg, passed, random)
             }
-            _ => [Some(sent.after_ms(self.client_link.next(&mut self.random.load))), None],
+            _ => [Some(passed.after_ms(self.client_link.next(&mut self.random.load))), None],
         };
         for arrival in arrivals.into_iter().flatten() {
             let (from, bytes) = (from.address(), bytes.clone());

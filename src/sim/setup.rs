@@ -76,6 +76,9 @@ pub struct Network {
     pub stays_lossy: bool,
     /// The probability that a message arrives twice, with independent latencies.
     pub duplicate: f64,
+    /// What a node can send, and what it can receive, in Mbit/s. Without it there is no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mbit: Option<f64>,
     /// The latency of a client's request, and that of its answer.
     pub client: Spec,
     /// Links with other values, by direction. The first entry that matches a link counts.
@@ -302,7 +305,8 @@ impl Default for Network {
     fn default() -> Network {
         let latency = Latency::All(Spec::Uniform { low: 1.0, high: 10.0 });
         let (loss, duplicate, client) = (0.0, 0.0, Spec::Constant(0.0));
-        Network { latency, loss, stays_lossy: false, duplicate, client, links: Vec::new() }
+        let (mbit, links) = (None, Vec::new());
+        Network { latency, loss, stays_lossy: false, duplicate, mbit, client, links }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The state of one run, and its event loop.
 
+use super::bandwidth::Bandwidth;
 use super::clients::Client;
 use super::faults;
 use super::host::Host;
@@ -50,6 +51,7 @@ pub(super) struct World {
     pub(super) queue: Queue<Happening>,
     pub(super) hosts: Vec<Host>,
     pub(super) network: Network,
+    pub(super) bandwidth: Option<Bandwidth>,
     pub(super) clients: Vec<Client>,
     /// The client of each session. Sessions are numbered from 1.
     pub(super) sessions: Vec<u32>,
@@ -199,6 +201,7 @@ impl World {
             queue: Queue::default(),
             hosts: Vec::new(),
             network: network.clone(),
+            bandwidth: setup.network.mbit.map(|mbit| Bandwidth::new(mbit, setup.nodes)),
             clients: (0..asks.clients).map(|_| Client::default()).collect(),
             sessions: Vec::new(),
             idle: Vec::new(),

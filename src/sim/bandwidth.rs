@@ -1,0 +1,67 @@
+//! The bandwidth of links. Each node has one link to a switch, with a queue in each direction. A datagram waits for
+//! those before it, and a full queue drops it. Clients have links without a limit.
+
+use super::places::Place;
+use super::queue::Time;
+
+/// The headers of Ethernet, IPv4 and UDP.
+const HEADER_BYTES: usize = 42;
+
+/// A queue holds what its link carries in this time.
+const QUEUE_MS: f64 = 50.0;
+
+/// On a slow link a queue still holds this many bytes.
+const MIN_QUEUE_BYTES: f64 = 32_768.0;
+
+#[derive(Clone, Debug)]
+pub(super) struct Bandwidth {
+    bytes_per_ms: f64,
+    /// For each node, when its link has sent all that waits.
+    outgoing: Vec<Time>,
+    /// For each node, when its link has received all that waits.
+    incoming: Vec<Time>,
+}
+
+impl Bandwidth {
+    pub(super) fn new(mbit: f64, nodes: u32) -> Bandwidth {
+        let idle = vec![Time::default(); nodes as usize];
+        Bandwidth { bytes_per_ms: mbit * 125.0, outgoing: idle.clone(), incoming: idle }
+    }
+
+    /// When a datagram has passed both links; `None` if a queue is full. It waits in both queues at the same time.
+    pub(super) fn pass(
+        &mut self,
+        (from, to): (Place, Place),
+        bytes: usize,
+        now: Time,
+    ) -> Option<Time> {
+        let takes_ms = (bytes + HEADER_BYTES) as f64 / self.bytes_per_ms;
+        let full = now.after_ms(QUEUE_MS.max(MIN_QUEUE_BYTES / self.bytes_per_ms));
+        let mut passed = now;
+        for (place, queues) in [(from, &mut self.outgoing), (to, &mut self.incoming)] {
+            let Place::Node(node) = place else { continue };
+            let free = queues.get_mut(node as usize).filter(|free| **free <= full)?;
+            *free = now.max(*free).after_ms(takes_ms);
+            passed = passed.max(*free);
+        }
+        Some(passed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn senders_share_the_link_of_their_receiver_until_its_queue_is_full() {
+        // A datagram takes 1 ms.
+        let (mut links, now) = (Bandwidth::new(8.0, 3), Time::default());
+        let mut pass = |from, to| {
+            let passed = links.pass((Place::Node(from), Place::Node(to)), 958, now);
+            passed.map(|passed| passed.ms().round() as u32)
+        };
+        assert!((1..=51).all(|number| pass(number % 2, 2) == Some(number)));
+        assert_eq!(pass(0, 2), None);
+        assert_eq!(pass(2, 0), Some(1), "the other direction is free");
+    }
+}
