@@ -8,9 +8,12 @@
 //!   leaves behind, comparisons of Merkle trees. It doubles while requests are slower than without such work. It has a bound, so
 //!   that the work ends under any load. The bound is higher for a change of the layout, because no copy is missing then.
 //!
-//! Both only refuse, delay and drop, which the model allows at any time.
+//! Both only refuse, delay and drop, which the model allows at any time. `large.rs` also limits the bytes under way.
+
+pub(crate) mod large;
 
 use dynamo_protocol::ids::{Key, RequestId};
+use large::LargeRequests;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -41,7 +44,11 @@ pub(crate) struct Waiting {
     pub(crate) address: SocketAddr,
     pub(crate) is_put: bool,
     pub(crate) since: Duration,
-    group: u32,
+    pub(crate) key_hash: u32,
+}
+
+pub(crate) fn key_hash(key: &Key) -> u32 {
+    crc32fast::hash(&key.0)
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,6 +67,7 @@ pub(crate) struct Admission {
     waiting: BTreeMap<RequestId, Waiting>,
     of_address: BTreeMap<SocketAddr, usize>,
     of_group: Vec<u16>,
+    pub(crate) large: LargeRequests,
     window: Window,
     /// The mean latency without bulk work, smoothed.
     usual: Option<Duration>,
@@ -82,6 +90,7 @@ impl Admission {
             waiting: BTreeMap::new(),
             of_address: BTreeMap::new(),
             of_group: vec![0; KEY_GROUPS as usize],
+            large: LargeRequests::new(request_timeout),
             window: Window::default(),
             usual: None,
             has_clients: false,
@@ -102,17 +111,17 @@ impl Admission {
         since: Duration,
     ) -> bool {
         self.end(id);
-        let group = crc32fast::hash(&key.0) % KEY_GROUPS;
-        self.waiting.insert(id, Waiting { address, is_put, since, group });
+        let key_hash = key_hash(key);
+        self.waiting.insert(id, Waiting { address, is_put, since, key_hash });
         let of_address = self.of_address.entry(address).or_default();
-        let of_key = &mut self.of_group[group as usize];
+        let of_key = &mut self.of_group[(key_hash % KEY_GROUPS) as usize];
         (*of_address, *of_key) = (*of_address + 1, *of_key + 1);
         usize::from(*of_key).max(*of_address) <= self.allowance
     }
 
     pub(crate) fn end(&mut self, id: RequestId) -> Option<Waiting> {
         let waiting = self.waiting.remove(&id)?;
-        self.of_group[waiting.group as usize] -= 1;
+        self.of_group[(waiting.key_hash % KEY_GROUPS) as usize] -= 1;
         match self.of_address.get_mut(&waiting.address) {
             Some(count) if *count > 1 => *count -= 1,
             _ => _ = self.of_address.remove(&waiting.address),

@@ -31,6 +31,7 @@ pub mod metrics;
 pub mod moment;
 mod names;
 pub mod node;
+mod recent;
 pub mod text;
 pub mod timers;
 pub mod trees;

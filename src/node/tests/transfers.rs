@@ -7,7 +7,7 @@ use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Operation, Request};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -127,13 +127,11 @@ fn run(seed: u64, chance: f64, senders: u16, sizes: &[usize]) -> Outcome {
         }
         now += TURN;
     }
-    let took = now - start;
-    assert!(took <= MAX_AGE + 2 * TURN, "nothing is sent for longer: {took:?}");
-    Outcome { delivered: delivered.len(), given_up, took }
+    Outcome { delivered: delivered.len(), given_up, took: now - start }
 }
 
 #[test]
-fn every_frame_arrives_once_and_whole_or_is_given_up_in_time() {
+fn every_frame_arrives_once_and_whole_or_is_given_up() {
     for seed in 0..20 {
         for (chance, must_arrive) in [(0.0, true), (0.01, true), (0.1, true), (0.3, false)] {
             let sizes = [1_200, 250_000, 2_400, 60_000, 5_000];
@@ -205,6 +203,50 @@ fn the_window_doubles_in_a_round_trip_with_one_long_transfer_or_many_short_ones(
         });
         assert_eq!(rounds, [16, 32, 64], "{} transfers", sizes.len());
     }
+}
+
+/// Passes one piece on every `pace`, and acknowledges it. Returns when each frame is complete.
+fn trickle(sizes: &[usize], pace: Duration) -> Vec<Duration> {
+    let (mut transfers, mut fragments) = (Transfers::new(ROOM), Fragments::new(LIMITS));
+    let start = Instant::now();
+    for (&bytes, message) in sizes.iter().zip(0..) {
+        assert!(queue(&mut transfers, message, bytes, start));
+    }
+    transfers.release(start);
+    let (mut now, mut link, mut complete) = (start, VecDeque::new(), Vec::new());
+    while transfers.bytes() > 0 {
+        link.extend(leaving(&mut transfers, now));
+        now += pace;
+        fragments.expire(now);
+        let Some(datagram) = link.pop_front() else { continue };
+        let (header, piece) = Header::parse(&datagram).unwrap();
+        if let Ok(Some(_)) = fragments.accept(address(5), header, piece, now) {
+            complete.push(now - start);
+        }
+        for (_, datagram) in fragments.acknowledge() {
+            let (Header { message, index: before, .. }, ahead) = Header::parse(&datagram).unwrap();
+            let _ = transfers.acknowledged(
+                receiver(),
+                &Acknowledgement { message, before, ahead },
+                now,
+            );
+        }
+    }
+    complete
+}
+
+#[test]
+fn a_narrow_link_finishes_one_frame_after_the_other() {
+    let complete = trickle(&[600 * 1180; 3], Duration::from_millis(5));
+    assert_eq!(Vec::from_iter(complete.iter().map(Duration::as_secs)), [3, 6, 9]);
+}
+
+/// The removal of tombstones relies on this limit.
+#[test]
+fn a_transfer_ends_after_a_minute_in_spite_of_progress() {
+    let pace = Duration::from_millis(20);
+    assert_eq!(trickle(&[2_900 * 1180], pace).len(), 1);
+    assert_eq!(trickle(&[3_300 * 1180], pace).len(), 0);
 }
 
 #[test]

@@ -3,35 +3,101 @@
 //! The id of a client's session holds the time at which it began, by the client's clock, which may be wrong.
 
 use super::Shell;
-use crate::admission::Waiting;
+use crate::admission::large::{Queued, is_large};
+use crate::admission::{Waiting, key_hash};
 use crate::wire::codec::{Frame, Refused};
+use crate::wire::uploads::Upload;
 use crate::wire::{MAX_SESSION_LEAD_MS, last_session_of, session_started_ms};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::RequestId;
-use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
+use dynamo_protocol::message::{Answer, Message, Operation, Refusal, Request, SameLayout};
 use std::net::SocketAddr;
 
 impl Shell {
-    /// Passes a client's request to the core. If the same request arrives again while it is pending, the
-    /// answer still goes to the first address.
+    /// Serves a client's request. A large one waits for admission first.
     pub(super) fn request(&mut self, address: SocketAddr, request: Request) {
+        let bytes = self.admission.large.bytes_of(&request);
+        if !is_large(bytes) || self.admission.large.has_arrived(request.id, self.now.at) {
+            return self.serve(address, request, true);
+        }
+        self.wait_for_admission(Queued {
+            address,
+            request,
+            upload: None,
+            bytes,
+            since: self.began,
+        });
+    }
+
+    fn wait_for_admission(&mut self, queued: Queued) {
+        if let Some(refused) = self.admission.large.push(queued) {
+            self.end_wait(refused, false);
+        }
+        self.end_waits();
+    }
+
+    /// Lets the long puts of this turn wait for admission, and admits what has room now.
+    pub(super) fn admit_large(&mut self) {
+        let uploads = self.endpoint.uploads.replace(Vec::new()).unwrap_or_default();
+        for Upload { from: address, message, head: request, bytes } in uploads {
+            let bytes = bytes.max(self.admission.large.bytes_of(&request));
+            let (upload, since) = (Some(message), self.began);
+            self.wait_for_admission(Queued { address, request, upload, bytes, since });
+        }
+        self.end_waits();
+    }
+
+    fn end_waits(&mut self) {
+        while let Some((queued, is_admitted)) =
+            self.admission.large.pop(self.now.at, self.closes.is_some())
+        {
+            self.end_wait(queued, is_admitted);
+        }
+    }
+
+    fn end_wait(&mut self, Queued { address, request, upload, .. }: Queued, is_admitted: bool) {
+        match upload {
+            None => self.serve(address, request, is_admitted),
+            Some(message) if is_admitted => self.endpoint.resume_upload(address, message),
+            // The core records the refusal, so it never applies another copy of this put.
+            Some(message) if self.endpoint.refuse_upload(address, message, self.now.at) => {
+                self.serve(address, request, false);
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// Passes a request to the core, which refuses it unless the node `has_room`. If the same request arrives again
+    /// while it is pending, the answer still goes to the first address.
+    fn serve(&mut self, address: SocketAddr, request: Request, has_room: bool) {
         let id = request.id;
         let is_put = request.operation != Operation::Get;
         if is_put && self.refuses_session(address, id) {
+            self.admission.large.end(id);
             return;
         }
         let is_allowed = self.node.is_pending(id)
             || self.admission.begin(id, address, &request.key, is_put, self.began);
-        let input =
-            if !is_allowed || self.closes.is_some() || self.endpoint.is_busy(address, is_put) {
-                self.endpoint.counters.count("refused-busy");
-                Input::Overload(request)
-            } else {
-                Input::Client { request, ambient: self.ambient() }
-            };
+        let input = if !(has_room && is_allowed)
+            || self.closes.is_some()
+            || self.endpoint.is_busy(address, is_put)
+        {
+            self.endpoint.counters.count("refused-busy");
+            Input::Overload(request)
+        } else {
+            Input::Client { request, ambient: self.ambient() }
+        };
         self.step(input);
         if !self.node.is_pending(id) {
             self.admission.end(id);
+            self.admission.large.end(id);
+        }
+    }
+
+    /// Learns the sizes of objects from the messages of requests.
+    pub(super) fn watch_size(&mut self, message: &Message) {
+        if let Message::SameLayout(SameLayout::Replicate { key, object, .. }) = message {
+            self.admission.large.learn_size(key_hash(key), object.value_bytes());
         }
     }
 
@@ -42,6 +108,7 @@ impl Shell {
             return;
         };
         self.requests[usize::from(is_put)].count(&answer);
+        self.admission.large.answered(id, waiting.key_hash, &answer, self.now.at);
         if !matches!(answer, Answer::Refused(_)) {
             self.answered.push(waiting);
         }

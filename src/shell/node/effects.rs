@@ -17,7 +17,9 @@ impl Shell {
                 Effect::Send { to, message: Message::AnyLayout(AnyLayout::News(news)), .. }
                     if !self.told.insert((to, news.digest())) => {}
                 Effect::Send { to, view, message } => {
-                    let frame = Frame::Peer { from: self.node.id(), view, message };
+                    self.watch_size(&message);
+                    self.watch_outflow(to, &message);
+                    let frame = self.frame_for(to, view, message);
                     self.send(to, &frame);
                 }
                 Effect::Reply { id, answer } => self.reply(id, answer),

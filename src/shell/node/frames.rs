@@ -1,7 +1,6 @@
 //! Passes each frame to the part that handles it. Bulk work waits for the pause that [`crate::admission`] asks for.
 
 use super::Shell;
-use super::comparisons::depth_of_subtree;
 use crate::wire::codec::Frame;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
@@ -18,19 +17,14 @@ fn is_bulk(frame: &Frame) -> bool {
         }
         // Mostly there are no hints, and each page of them is followed by one of objects.
         Frame::Scan { scan, .. } => !scan.hints,
-        Frame::Import { .. } => true,
+        Frame::Import { .. } | Frame::AskWhole { .. } => true,
         _ => false,
     }
 }
 
 impl Shell {
     pub(super) fn admit(&mut self, from: SocketAddr, frame: Frame) {
-        if self.admission.has_clients
-            && let Some(depth) = depth_of_subtree(&frame)
-            && self.trusts(from)
-        {
-            return self.comparisons.keep(depth, from, frame);
-        }
+        let Some(frame) = self.pace_comparison(from, frame) else { return };
         if !is_bulk(&frame) {
             return self.frame(from, frame);
         }
@@ -68,10 +62,20 @@ impl Shell {
                     self.endpoint.counters.count("forwarded-puts");
                 }
                 self.confirm(from, view, &message);
+                self.watch_inflow(from, address, &message);
                 let ambient = self.ambient();
                 self.heard(from);
                 self.delays.heard(from, &mut self.timers, self.now.at);
+                let is_page = matches!(message, Message::SameLayout(SameLayout::RefillPage { .. }));
                 self.step(Input::Peer { from, view, message, ambient });
+                if is_page {
+                    self.retry_outlines(from);
+                }
+            }
+            Frame::Outline(outline) => self.take_outline(address, outline),
+            Frame::AskWhole { from, view, refill, after } => {
+                let message = SameLayout::RefillAsk { refill, after }.into();
+                self.serve_whole(address, Frame::Peer { from, view, message });
             }
             // The node is not there yet: it does not know whether its disk is old.
             Frame::Ping { .. }

@@ -24,7 +24,9 @@ mod examine;
 mod frames;
 mod health;
 mod hosts;
+mod inflow;
 mod marks;
+mod outlines;
 mod peers;
 
 use crate::addresses::AddressBook;
@@ -51,7 +53,9 @@ use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
 use examine::{Examinations, Examined};
 use health::Confirmations;
+use inflow::Inflow;
 use marks::Marks;
+use outlines::Outlines;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
@@ -101,6 +105,8 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// Frames that ask for bulk work, and wait for its pause to end.
     deferred: VecDeque<(SocketAddr, Frame)>,
     comparisons: Comparisons,
+    inflow: Inflow,
+    outlines: Outlines,
     /// The pending requests of clients.
     admission: Admission,
     /// Requests whose answers wait for the commit.
@@ -160,6 +166,8 @@ impl<S: Store> Shell<S> {
         endpoint.trusted = Some(book.trusted());
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
         let detector = Detector::new(timeout, random.next_u64(), now.at);
+        endpoint.uploads = Some(Vec::new());
+        endpoint.limit_delays(&lengths, config.settings().reap);
         let mut shell = Shell {
             me,
             config,
@@ -169,6 +177,8 @@ impl<S: Store> Shell<S> {
             deferred: VecDeque::new(),
             comparisons: Comparisons::default(),
             admission: Admission::new(timeout),
+            inflow: Inflow::default(),
+            outlines: Outlines::default(),
             answered: Vec::new(),
             requests: Default::default(),
             timers: Timers::default(),
@@ -297,9 +307,11 @@ impl Shell {
         let are_all_up = || self.node.membership().is_none_or(|known| known.down().is_empty());
         self.admission.is_changing = is_changing && are_all_up();
         self.admission.adjust(self.now.at);
+        self.admit_large();
         self.serve_deferred();
         self.compare_on();
         self.detect();
+        self.exchange_again();
         self.fire_timers(is_drained);
         self.gossip();
         self.examine_on();
@@ -329,11 +341,13 @@ impl Shell {
             self.timers.next_deadline(),
             self.gossip.next_deadline(),
             Some(self.detector.deadline),
+            self.inflow.deadline(),
         ];
         let bulk = self.deferred.front().map(|_| self.admission.next_bulk);
         let others =
             [self.endpoint.next_deadline(), self.closes, marks, bulk, self.comparisons.deadline()];
-        timers.into_iter().chain(others).flatten().min()
+        let large = self.admission.large.deadline(self.now.at);
+        timers.into_iter().chain(others).chain([large]).flatten().min()
     }
 
     /// The node ends what it has begun, and begins no more.

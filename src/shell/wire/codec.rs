@@ -25,9 +25,10 @@ use crate::leg::Leg;
 use dynamo_protocol::encoding::{self, USUAL_BYTES};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::membership::{Command, View};
-use dynamo_protocol::message::{Answer, AnyLayout, Message, Request};
+use dynamo_protocol::merkle::Hash;
+use dynamo_protocol::message::{Answer, AnyLayout, Message, RefillId, Request};
 use dynamo_protocol::named;
-use dynamo_protocol::versions::Object;
+use dynamo_protocol::versions::{Incarnation, Object};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
@@ -54,6 +55,9 @@ pub const ACKNOWLEDGED_AHEAD: u16 = 256;
 
 /// The bit of a frame's name that says that its sender reads datagrams with several frames.
 pub const SHARES: u64 = 1 << 63;
+
+/// The bit of a frame's name that says that its sender reads [`Frame::Outline`].
+pub(super) const OUTLINES: u64 = 1 << 62;
 
 /// The most frames in one datagram. It limits how much more than a forged datagram the answers to it can be.
 const MAX_SHARED: usize = 16;
@@ -122,6 +126,28 @@ pub enum Frame {
         view: View,
         objects: Vec<(Key, Object)>,
     },
+    /// Only for a receiver that has set bit 62 of its message ids.
+    Outline(Box<Outline>),
+    /// A `RefillAsk` whose answer must not be an outline.
+    AskWhole {
+        from: NodeId,
+        view: View,
+        refill: RefillId,
+        after: Option<Key>,
+    },
+}
+
+/// A `RefillPage` with the hash of its only object in place of the object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outline {
+    pub(crate) from: NodeId,
+    pub(crate) view: View,
+    pub(crate) refill: RefillId,
+    pub(crate) after: Option<Key>,
+    pub(crate) key: Key,
+    pub(crate) hash: Hash,
+    pub(crate) next: Option<Key>,
+    pub(crate) lost: Option<Incarnation>,
 }
 
 impl Frame {

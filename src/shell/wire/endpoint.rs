@@ -5,10 +5,16 @@
 //! larger frame becomes a transfer, which repeats lost pieces. Members and clients have separate queues and
 //! limits, so that clients cannot crowd out the traffic between members.
 
-use super::codec::{self, Acknowledgement, Datagram, Frame, Header, Packed, Refused, SHARES};
+mod links;
+
+use super::codec::{
+    self, Acknowledgement, Datagram, Frame, Header, OUTLINES, Packed, Refused, SHARES,
+};
 use super::fragments::{Fragments, Limits};
 use super::seal::{Role, Seal};
+use super::traffic::Traffic;
 use super::transfers::{self, Room, Transfers};
+use super::uploads::Upload;
 use crate::counters::Counters;
 use crate::leg::Leg;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -77,6 +83,8 @@ pub struct Endpoint {
     pub counters: Counters,
     from_peers: Fragments<Duration>,
     from_clients: Fragments<Duration>,
+    /// Long puts that were paused since a node has last taken them. `None` pauses none.
+    pub(crate) uploads: Option<Vec<Upload>>,
     to_peers: Transfers<Duration>,
     to_clients: Transfers<Duration>,
     /// The name of the next frame. Names only grow.
@@ -85,12 +93,14 @@ pub struct Endpoint {
     queued: Vec<(SocketAddr, Packed)>,
     /// The last datagram queued for each receiver and leg, if the receiver reads shared ones.
     open: BTreeMap<(SocketAddr, Leg), usize>,
-    /// Receivers that read shared datagrams.
-    sharing: BTreeSet<SocketAddr>,
+    /// Receivers that read shared datagrams, and whether they read outlines too.
+    sharing: BTreeMap<SocketAddr, bool>,
     /// What may leave now.
     ready: VecDeque<Datagram>,
     next_expiry: Duration,
     rooms: Rooms,
+    /// A frame of a request is not queued behind one that has waited longer: it would come too late.
+    max_delay: Duration,
 }
 
 impl Endpoint {
@@ -106,15 +116,17 @@ impl Endpoint {
             counters: Counters::default(),
             from_peers: Fragments::new(PEER_LIMITS),
             from_clients: Fragments::new(CLIENT_LIMITS),
+            uploads: None,
             to_peers: Transfers::new(rooms.peers),
             to_clients: Transfers::new(rooms.clients),
-            next_message: first >> 2 | SHARES,
+            next_message: first >> 3 | SHARES | OUTLINES,
             queued,
             open,
             sharing,
             ready,
             next_expiry: Duration::ZERO,
             rooms,
+            max_delay: transfers::MAX_LIFETIME,
         }
     }
 
@@ -150,7 +162,7 @@ impl Endpoint {
         let frames = self.open(from, &content, Some(role), now)?;
         for frame in frames.iter().filter(|_| role == Role::Client) {
             match *frame {
-                Frame::Peer { .. } => {}
+                Frame::Peer { .. } | Frame::Outline(_) | Frame::AskWhole { .. } => {}
                 Frame::Command { nonce, .. } | Frame::Import { nonce, .. } => {
                     let result = Err("clients may not do this; use the members' secrets".into());
                     self.queue(from, &Frame::Obeyed { nonce, result }, now);
@@ -186,7 +198,7 @@ impl Endpoint {
             let heard = heard.or_else(|_| self.to_clients.acknowledged(from, &told, now));
             return heard.map(|()| Vec::new());
         }
-        self.learn(from, header.message & SHARES != 0);
+        self.learn(from, header.message);
         if header.count == 1 {
             return codec::decode_all(piece);
         }
@@ -195,19 +207,25 @@ impl Endpoint {
         let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
+        if let Some(uploads) = &mut self.uploads
+            && let Some(upload) = Upload::of(from, header, piece)
+            && self.from_clients.pause((from, header.message))
+        {
+            uploads.push(upload);
+        }
         whole.map_or(Ok(Vec::new()), |bytes| Ok(vec![codec::decode(&bytes)?]))
     }
 
-    /// Remembers whether `address` reads shared datagrams.
-    fn learn(&mut self, address: SocketAddr, shares: bool) {
-        if !shares {
+    /// Remembers what `address` reads, by the name of one of its frames.
+    fn learn(&mut self, address: SocketAddr, message: u64) {
+        if message & SHARES == 0 {
             self.sharing.remove(&address);
-        } else if !self.sharing.contains(&address) {
-            if self.sharing.len() >= MAX_SHARING {
-                self.sharing.clear();
-            }
-            self.sharing.insert(address);
+            return;
         }
+        if self.sharing.len() >= MAX_SHARING && !self.sharing.contains_key(&address) {
+            self.sharing.clear();
+        }
+        self.sharing.insert(address, message & OUTLINES != 0);
     }
 
     /// Queues a frame for the next [`Endpoint::release`]. Returns why it is not sent.
@@ -224,10 +242,34 @@ impl Endpoint {
             self.queue_small(to, packed);
             return None;
         }
+        self.queue_large(to, packed, Traffic::of(frame), now)
+    }
+
+    /// Queues a transfer, unless it repeats another, or the link has more to carry than it can.
+    fn queue_large(
+        &mut self,
+        to: SocketAddr,
+        packed: Packed,
+        traffic: Traffic,
+        now: Duration,
+    ) -> Option<Refused> {
         let is_peer = self.trusts(to);
         let transfers = if is_peer { &mut self.to_peers } else { &mut self.to_clients };
+        let receiver = transfers.receiver(to);
+        if receiver.zip(traffic.fingerprint()).is_some_and(|(receiver, it)| receiver.has(it, now)) {
+            self.counters.count("transfers-not-repeated");
+            return None;
+        }
+        let has_room = receiver.is_none_or(|receiver| match traffic {
+            Traffic::Request | Traffic::Foreground => {
+                receiver.delay_of(&packed, now) <= self.max_delay
+            }
+            Traffic::Batch(_) => true,
+            Traffic::Repair(_) => !receiver.is_saturated(now),
+        });
         self.next_message += 1;
-        if transfers.queue(to, (self.next_message, packed), Duration::ZERO, now) {
+        let frame = (self.next_message, packed);
+        if has_room && transfers.queue_as(traffic, to, frame, Duration::ZERO, now) {
             return None;
         }
         self.counters.count(Refused::QueueFull.name());
@@ -242,7 +284,7 @@ impl Endpoint {
             return;
         }
         // Every version that seals reads shared datagrams. Unshared, a first burst would overflow the wait for its channel.
-        if self.seal.is_some() || self.sharing.contains(&to) {
+        if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
         self.queued.push((to, packed));

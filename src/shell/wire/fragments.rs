@@ -1,6 +1,6 @@
 //! The receiving half of a transfer: puts the pieces of large frames together, and acknowledges them.
 //!
-//! [`super::transfers`] is the sending half. A frame that is not complete within [`Limits::max_age`] is
+//! [`super::transfers`] is the sending half. A frame that gets no new piece within [`Limits::max_age`] is
 //! dropped. The names of complete frames are remembered for twice that time: if the last acknowledgement was
 //! lost, the sender repeats pieces, and the frame must not be delivered twice.
 //!
@@ -10,6 +10,8 @@
 use super::codec::{
     ACKNOWLEDGED_AHEAD, Acknowledgement, HEADER_BYTES, Header, MAX_PIECE_BYTES, Refused,
 };
+use super::traffic::SHORT_PIECES;
+use super::transfers::MAX_LIFETIME;
 use crate::moment::Moment;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -26,7 +28,7 @@ pub struct Limits {
     /// Incomplete frames of one sender.
     pub max_frames_of_one: usize,
     pub max_bytes: usize,
-    /// How long a frame may stay incomplete.
+    /// How long a frame may stay without a new piece.
     pub max_age: Duration,
 }
 
@@ -38,7 +40,7 @@ pub struct Fragments<T = Duration> {
     limits: Limits,
     frames: BTreeMap<Name, Incomplete<T>>,
     bytes: usize,
-    /// Recently completed frames, with their number of pieces.
+    /// Recently completed frames, with their number of pieces, and refused ones, with the index of a refusal.
     complete: BTreeMap<Name, u16>,
     /// The same frames in the order of their completion.
     completed: VecDeque<(T, Name)>,
@@ -49,7 +51,11 @@ pub struct Fragments<T = Duration> {
 #[derive(Debug)]
 struct Incomplete<T> {
     since: T,
+    /// When the last new piece came.
+    progressed: T,
     count: u16,
+    /// Whether the sender is to wait: no piece is acknowledged, and only the first ones are kept.
+    is_paused: bool,
     pieces: BTreeMap<u16, Vec<u8>>,
     /// The first missing piece.
     missing: u16,
@@ -91,19 +97,59 @@ impl<T: Moment> Fragments<T> {
         if self.bytes + piece.len() > self.limits.max_bytes {
             return Err(Refused::TooManyFragments);
         }
-        self.answer(name, piece);
+        match self.frames.get(&name).is_some_and(|frame| frame.is_paused) {
+            true if header.index >= SHORT_PIECES => return Ok(None),
+            true => {}
+            false => self.answer(name, piece),
+        }
         let frame = self.frames.entry(name).or_insert_with(|| {
             let (count, pieces) = (header.count, BTreeMap::new());
-            Incomplete { since: now, count, pieces, missing: 0, bytes: 0 }
+            Incomplete {
+                since: now,
+                progressed: now,
+                count,
+                is_paused: false,
+                pieces,
+                missing: 0,
+                bytes: 0,
+            }
         });
         frame.add(header, piece)?;
+        frame.progressed = now;
         self.bytes += piece.len();
         if frame.missing < frame.count {
             return Ok(None);
         }
+        if frame.is_paused {
+            self.answer(name, piece);
+        }
         self.remember(name, header.count, now);
         let whole = self.remove(name);
         Ok(whole.map(|frame| frame.pieces.into_values().collect::<Vec<_>>().concat()))
+    }
+
+    /// Makes the sender of an incomplete frame wait. Returns false if there is no such frame.
+    pub(super) fn pause(&mut self, name: Name) -> bool {
+        let Some(frame) = self.frames.get_mut(&name) else { return false };
+        frame.is_paused = true;
+        self.unacknowledged.remove(&name);
+        true
+    }
+
+    /// Acknowledges the pieces of a paused frame, so that its sender goes on.
+    pub(super) fn resume(&mut self, name: Name) {
+        if let Some(frame) = self.frames.get_mut(&name) {
+            frame.is_paused = false;
+            self.unacknowledged.insert(name, frame.bytes);
+        }
+    }
+
+    /// Drops an incomplete frame, and tells its sender to stop. Returns false if there is no such frame.
+    pub(super) fn refuse(&mut self, name: Name, now: T) -> bool {
+        let Some(frame) = self.remove(name) else { return false };
+        self.remember(name, Acknowledgement::refusal(name.1).before, now);
+        self.unacknowledged.insert(name, frame.bytes);
+        true
     }
 
     /// Whether [`Fragments::acknowledge`] has something to say.
@@ -134,6 +180,11 @@ impl<T: Moment> Fragments<T> {
         *self.unacknowledged.entry(name).or_default() += HEADER_BYTES + piece.len();
     }
 
+    /// When the last new piece of an incomplete frame came from `from`.
+    pub(super) fn last_progress(&self, from: SocketAddr) -> Option<T> {
+        self.frames.range((from, 0)..=(from, u64::MAX)).map(|(_, frame)| frame.progressed).max()
+    }
+
     pub fn len(&self) -> usize {
         self.frames.len()
     }
@@ -146,10 +197,12 @@ impl<T: Moment> Fragments<T> {
         self.bytes
     }
 
-    /// Drops incomplete frames that are too old, and returns their number.
+    /// Drops incomplete frames that are stalled or too old, and returns their number.
     pub fn expire(&mut self, now: T) -> usize {
         let max_age = self.limits.max_age;
-        let too_old = |frame: &Incomplete<T>| now.since(frame.since) > max_age;
+        let too_old = |frame: &Incomplete<T>| {
+            now.since(frame.progressed) > max_age || now.since(frame.since) > MAX_LIFETIME
+        };
         let old = self.frames.iter().filter(|(_, frame)| too_old(frame));
         let old: Vec<_> = old.map(|(name, _)| *name).collect();
         old.iter().for_each(|name| drop(self.remove(*name)));

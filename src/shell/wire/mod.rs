@@ -4,8 +4,10 @@
 //! |---|---|
 //! | [`codec`] | frames and datagrams |
 //! | [`endpoint`] | turns frames into datagrams and back, with limits for what waits |
-//! | [`transfers`] | sends frames that are larger than a datagram, and repeats lost pieces |
+//! | [`transfers`], `receiver` | sends frames that are larger than a datagram, and repeats lost pieces |
 //! | [`fragments`] | receives such frames |
+//! | `traffic` | the classes of such frames: requests, batches, repairs |
+//! | `uploads` | long puts, which wait for admission after their first pieces |
 //! | `window` | congestion control |
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
@@ -13,10 +15,13 @@
 pub mod codec;
 pub mod endpoint;
 pub mod fragments;
+mod receiver;
 pub mod scan;
 pub mod seal;
 pub mod status;
+pub(crate) mod traffic;
 pub mod transfers;
+pub(crate) mod uploads;
 mod window;
 
 use dynamo_protocol::ids::{ClientId, NodeId};

@@ -12,9 +12,12 @@ const FIRST: f64 = 16.0;
 /// Where slow start ends at first contact, in pieces.
 const FIRST_THRESHOLD: f64 = 64.0;
 
-/// The smallest and the largest window, in pieces.
+/// The smallest window after a loss, and the largest one, in pieces.
 const LEAST: f64 = 4.0;
 const MOST: f64 = 256.0;
+
+/// The window after a timeout. A request that waits for admission repeats this many pieces.
+const AFTER_TIMEOUT: f64 = 2.0;
 
 /// The factor by which the window shrinks after a loss.
 const AFTER_LOSS: f64 = 0.7;
@@ -33,8 +36,11 @@ pub(super) struct Window {
     threshold: f64,
     /// Smoothed round-trip time and its variation.
     round_trip: Option<(Duration, Duration)>,
+    pub(super) least_round_trip: Option<Duration>,
     /// Timeouts since the last acknowledgement. Each doubles the next timeout.
     timeouts: u32,
+    /// The window and its threshold before these timeouts.
+    before_timeouts: (f64, f64),
     /// A loss among transmissions before this number does not shrink the window again.
     answered: u64,
 }
@@ -42,7 +48,16 @@ pub(super) struct Window {
 impl Window {
     pub(super) fn new() -> Window {
         let (pieces, threshold) = (FIRST, FIRST_THRESHOLD);
-        Window { pieces, threshold, round_trip: None, timeouts: 0, answered: 0 }
+        let before_timeouts = (pieces, threshold);
+        Window {
+            pieces,
+            threshold,
+            round_trip: None,
+            least_round_trip: None,
+            timeouts: 0,
+            before_timeouts,
+            answered: 0,
+        }
     }
 
     pub(super) fn pieces(&self) -> usize {
@@ -56,7 +71,12 @@ impl Window {
         usual.saturating_mul(1 << self.timeouts.min(8)).min(LONGEST_TIMEOUT)
     }
 
-    pub(super) fn heard(&mut self) {
+    /// An acknowledgement has come. If it names pieces that a timeout took for lost, the receiver was only late, and
+    /// the window returns to its former size.
+    pub(super) fn heard(&mut self, names_lost_pieces: bool) {
+        if self.timeouts > 0 && names_lost_pieces {
+            (self.pieces, self.threshold) = self.before_timeouts;
+        }
         self.timeouts = 0;
     }
 
@@ -68,6 +88,7 @@ impl Window {
 
     /// Takes the round-trip time of a piece that was sent only once. A repeated piece would be ambiguous.
     pub(super) fn measured(&mut self, sample: Duration) {
+        self.least_round_trip = Some(self.least_round_trip.unwrap_or(sample).min(sample));
         self.round_trip = Some(match self.round_trip {
             None => (sample, sample / 2),
             Some((mean, variation)) => {
@@ -89,9 +110,10 @@ impl Window {
     /// Resets the window to its minimum, because no acknowledgement came in time.
     pub(super) fn timed_out(&mut self, next: u64) {
         if self.timeouts == 0 {
+            self.before_timeouts = (self.pieces, self.threshold);
             self.threshold = (self.pieces * AFTER_LOSS).max(LEAST);
         }
-        self.pieces = LEAST;
+        self.pieces = AFTER_TIMEOUT;
         self.timeouts += 1;
         self.answered = next;
     }

@@ -1,5 +1,6 @@
 //! Tests of the simulator and of PBS.
 
+mod links;
 mod pbs;
 mod simulate;
 

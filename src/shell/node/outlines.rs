@@ -1,0 +1,107 @@
+//! Lets a large object of a refill cross the link once, although the core fetches it from every other owner.
+//!
+//! In place of a page with one large object, a node sends an [`Outline`]: the page with the object's hash. If the receiver
+//! holds an object with this hash, it puts the page together, and its core gets exactly what the sender's core has sent.
+//! Otherwise the receiver repeats its question as [`Frame::AskWhole`], which the model knows as a lost page and a duplicate
+//! question. An outline waits while another member is asked for the same object.
+
+use super::Shell;
+use crate::wire::codec::{Frame, Outline};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::limits::MAX_PAGE_BYTES;
+use dynamo_protocol::membership::View;
+use dynamo_protocol::merkle::Hash;
+use dynamo_protocol::message::{Message, SameLayout};
+use dynamo_protocol::store::{Record, RecordKey};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// Larger objects have a page each.
+const MIN_OBJECT_BYTES: usize = MAX_PAGE_BYTES / 2;
+
+/// An outline can cost a round trip. It is sent only for an object that takes longer at this rate, 10 Mbit/s.
+const BYTES_PER_MS: u128 = 1_250;
+
+/// How long other outlines wait for a member that was asked for their object. Each of its own outlines renews this time.
+const MAX_WAIT: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Outlines {
+    /// Whether the core is answering a [`Frame::AskWhole`].
+    sends_whole: bool,
+    /// The object that each member was last asked for, and when.
+    asked: BTreeMap<NodeId, (Hash, Duration)>,
+    waiting: BTreeMap<NodeId, (SocketAddr, Box<Outline>)>,
+}
+
+impl Shell {
+    /// The frame for a message of the core.
+    pub(super) fn frame_for(&self, to: NodeId, view: View, message: Message) -> Frame {
+        let from = self.node.id();
+        if let Message::SameLayout(SameLayout::RefillPage { refill, after, objects, next, lost }) =
+            &message
+            && let [(key, object)] = &objects[..]
+            && self.outline_pays(to, object.value_bytes())
+        {
+            let (refill, lost, hash) = (*refill, *lost, Hash::of_object(key, object));
+            let (after, key, next) = (after.clone(), key.clone(), next.clone());
+            let outline = Outline { from, view, refill, after, key, hash, next, lost };
+            return Frame::Outline(Box::new(outline));
+        }
+        Frame::Peer { from, view, message }
+    }
+
+    fn outline_pays(&self, to: NodeId, bytes: usize) -> bool {
+        let pays = |address: &SocketAddr| {
+            let round_trip = self.endpoint.least_round_trip(*address).unwrap_or_default();
+            self.endpoint.reads_outlines(*address)
+                && bytes as u128 >= round_trip.as_millis() * BYTES_PER_MS
+        };
+        !self.outlines.sends_whole && bytes > MIN_OBJECT_BYTES && self.book.of(to).iter().all(pays)
+    }
+
+    pub(super) fn serve_whole(&mut self, address: SocketAddr, question: Frame) {
+        self.outlines.sends_whole = true;
+        self.frame(address, question);
+        self.outlines.sends_whole = false;
+    }
+
+    pub(super) fn take_outline(&mut self, address: SocketAddr, outline: Box<Outline>) {
+        let (from, hash, now) = (outline.from, outline.hash, self.now.at);
+        if !self.book.of(from).contains(&address) {
+            return self.refuse_address(from, address);
+        }
+        if !self.node.is_refilling() {
+            return self.endpoint.counters.count("ignored-stale");
+        }
+        self.outlines.waiting.remove(&from);
+        if let Some(Record::Object(object)) =
+            self.node.store().get(&RecordKey::Object(outline.key.clone()))
+            && Hash::of_object(&outline.key, &object) == hash
+        {
+            let Outline { view, refill, after, key, next, lost, .. } = *outline;
+            let page =
+                SameLayout::RefillPage { refill, after, objects: vec![(key, object)], next, lost };
+            self.endpoint.counters.count("pages-not-fetched");
+            return self.frame(address, Frame::Peer { from, view, message: page.into() });
+        }
+        self.outlines.asked.retain(|member, (_, at)| *member != from && now < *at + MAX_WAIT);
+        if self.outlines.asked.values().any(|(asked, _)| *asked == hash) {
+            self.outlines.waiting.insert(from, (address, outline));
+            return;
+        }
+        self.outlines.asked.insert(from, (hash, now));
+        let Outline { view, refill, after, .. } = *outline;
+        self.send_to(address, &Frame::AskWhole { from: self.node.id(), view, refill, after });
+    }
+
+    /// The core has handled a page of this member, which may have brought the object of waiting outlines.
+    pub(super) fn retry_outlines(&mut self, member: NodeId) {
+        if self.outlines.asked.remove(&member).is_some() {
+            for (address, outline) in std::mem::take(&mut self.outlines.waiting).into_values() {
+                self.take_outline(address, outline);
+            }
+        }
+    }
+}

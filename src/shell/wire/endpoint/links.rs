@@ -1,0 +1,81 @@
+//! What a node learns about its links, and how it holds traffic back.
+
+use super::Endpoint;
+use crate::delays::Lengths;
+use crate::wire::transfers;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+impl Endpoint {
+    /// Sets how long a transfer to a member may take, and how long the frames of requests may wait for the link.
+    /// If the node `reaps` tombstones, a transfer gets half of `reap-ms`; the other half is left to the network.
+    pub(crate) fn limit_delays(&mut self, lengths: &Lengths, reaps: bool) {
+        self.max_delay = Duration::from_millis(lengths.request_timeout_ms);
+        if reaps {
+            let half = Duration::from_millis(lengths.reap_ms / 2);
+            self.to_peers.lifetime = half.clamp(transfers::MAX_AGE, transfers::MAX_LIFETIME);
+        }
+    }
+
+    /// Whether a large repair for this member would be dropped.
+    pub(crate) fn is_saturated(&self, member: SocketAddr, now: Duration) -> bool {
+        self.to_peers.receiver(member).is_some_and(|receiver| receiver.is_saturated(now))
+    }
+
+    /// Whether a large frame of background work is on its way to this member.
+    pub(crate) fn sends_background(&self, member: SocketAddr) -> bool {
+        self.to_peers.receiver(member).is_some_and(|receiver| receiver.background_bytes > 0)
+    }
+
+    /// When the last piece of a frame came that this member is still sending.
+    pub(crate) fn last_piece_from(&self, member: SocketAddr) -> Option<Duration> {
+        self.from_peers.last_progress(member)
+    }
+
+    /// The shortest round trip of a piece to this member, if it was sent large frames lately.
+    pub(crate) fn least_round_trip(&self, member: SocketAddr) -> Option<Duration> {
+        self.to_peers.receiver(member)?.window.least_round_trip
+    }
+
+    pub(crate) fn reads_outlines(&self, member: SocketAddr) -> bool {
+        self.sharing.get(&member) == Some(&true)
+    }
+
+    pub(crate) fn resume_upload(&mut self, from: SocketAddr, message: u64) {
+        self.from_clients.resume((from, message));
+    }
+
+    /// Returns false if the frame is complete or forgotten.
+    pub(crate) fn refuse_upload(&mut self, from: SocketAddr, message: u64, now: Duration) -> bool {
+        self.from_clients.refuse((from, message), now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::codec::Frame;
+    use crate::wire::endpoint::QUEUE_BYTES;
+
+    /// A message that outlives `reap-ms` can bring a deleted value back.
+    #[test]
+    fn a_node_that_reaps_ends_its_transfers_after_half_of_the_delay() {
+        for (reaps, delivered) in [(false, 1), (true, 0)] {
+            let [mut sender, mut receiver] = [0, 1].map(|_| Endpoint::new(0, QUEUE_BYTES));
+            sender.limit_delays(&Lengths { reap_ms: 5_000, ..Lengths::DEFAULT }, reaps);
+            let (address, mut frames) = (([127, 0, 0, 1], 1).into(), 0);
+            let frame = Frame::Obeyed { nonce: 0, result: Err("x".repeat(400_000)) };
+            sender.queue(address, &frame, Duration::ZERO);
+            sender.release(Duration::ZERO);
+            // 340 pieces, one every 10 ms.
+            for now in (0..500).map(|step| Duration::from_millis(10 * step)) {
+                let Some(piece) = sender.next(now) else { continue };
+                frames += receiver.receive(address, &piece.bytes, now).len();
+                while let Some(acknowledgement) = receiver.next(now) {
+                    sender.receive(address, &acknowledgement.bytes, now);
+                }
+            }
+            assert_eq!(frames, delivered);
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! The transfers to one receiver: which piece leaves next, which pieces are lost, and when a transfer ends.
+//!
+//! Frames wait in three lanes: short ones, long ones, and those of background work. A lane opens its next transfer only
+//! when its open ones have no piece to send. Open transfers share the window and take turns, piece by piece. So no lane
+//! waits for another, and a narrow link finishes one frame after the other instead of all of them late.
+
+use super::codec::{ACKNOWLEDGED_AHEAD, Acknowledgement, MAX_PIECE_BYTES, Packed, Refused};
+use super::traffic::{Fingerprint, SHORT_PIECES, Traffic};
+use super::transfers::{MAX_AGE, MAX_OPEN};
+use super::window::Window;
+use crate::counters::Counters;
+use crate::leg::Leg;
+use crate::moment::Moment;
+use crate::recent::RecentBytes;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+/// A piece counts as lost when a piece sent this many transmissions later has arrived.
+const OVERTAKEN: u64 = 3;
+
+/// How long the window of a receiver is remembered after its last transfer.
+const REMEMBERED: Duration = Duration::from_secs(5);
+
+/// How long a delivered frame of background work is not sent again. The receiver needs this time to commit and answer.
+const NOT_REPEATED: Duration = Duration::from_millis(500);
+
+/// Background work may queue what the link has carried in this time.
+const BACKGROUND_QUEUE: Duration = Duration::from_secs(1);
+
+/// Bytes that background work may queue for an idle link.
+const MIN_BACKGROUND_BYTES: usize = 512 * 1024;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Lane {
+    Short,
+    Long,
+    Background,
+}
+
+const LANES: [Lane; 3] = [Lane::Short, Lane::Long, Lane::Background];
+
+#[derive(Debug)]
+pub(super) struct Receiver<T> {
+    /// By name. Names grow, so the first transfer is the oldest.
+    pub(super) transfers: BTreeMap<u64, Transfer<T>>,
+    /// For each lane, the transfers that have sent nothing yet.
+    waiting: [BTreeSet<u64>; 3],
+    /// The other transfers, with the time of their last progress.
+    open: BTreeMap<u64, T>,
+    pub(super) bytes: usize,
+    pub(super) background_bytes: usize,
+    /// The frames of background work that are queued, and when the others were delivered.
+    fingerprints: BTreeMap<Fingerprint, Option<T>>,
+    delivered: VecDeque<(T, Fingerprint)>,
+    carried: RecentBytes<T>,
+    /// Pieces that are neither acknowledged nor lost, by the number of their transmission.
+    flights: BTreeMap<u64, Flight<T>>,
+    next_flight: u64,
+    /// The last transmission that was acknowledged.
+    last_arrived: u64,
+    pub(super) window: Window,
+    /// The transmissions before this number were in flight while the window was full.
+    filled: u64,
+    /// The transfer that sent the last piece.
+    served: u64,
+    /// When a piece was last sent to this receiver or acknowledged by it.
+    active: T,
+    /// When any transfer last made progress.
+    progressed: T,
+    pub(super) turn: Option<T>,
+}
+
+#[derive(Debug)]
+pub(super) struct Transfer<T> {
+    frame: Packed,
+    traffic: Traffic,
+    queued: T,
+    /// When the first piece may leave; `None` until the frame is released.
+    pub(super) begins: Option<T>,
+    /// The end of its lifetime.
+    ends: T,
+    /// The first piece that was never sent.
+    next: u16,
+    /// Lost pieces that must be sent again.
+    again: BTreeSet<u16>,
+    /// The first piece that the receiver has not acknowledged.
+    missing: u16,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Flight<T> {
+    message: u64,
+    index: u16,
+    sent: T,
+    is_first: bool,
+}
+
+impl<T: Moment> Receiver<T> {
+    pub(super) fn new(now: T) -> Receiver<T> {
+        Receiver {
+            transfers: BTreeMap::new(),
+            waiting: Default::default(),
+            open: BTreeMap::new(),
+            bytes: 0,
+            background_bytes: 0,
+            fingerprints: BTreeMap::new(),
+            delivered: VecDeque::new(),
+            carried: RecentBytes::new(BACKGROUND_QUEUE, now),
+            flights: BTreeMap::new(),
+            next_flight: 0,
+            last_arrived: 0,
+            window: Window::new(),
+            filled: 0,
+            served: 0,
+            active: now,
+            progressed: now,
+            turn: None,
+        }
+    }
+
+    pub(super) fn queue(
+        &mut self,
+        (message, frame): (u64, Packed),
+        traffic: Traffic,
+        now: T,
+        lifetime: Duration,
+    ) {
+        while let Some(&(at, fingerprint)) = self.delivered.front()
+            && at + NOT_REPEATED <= now
+        {
+            self.delivered.pop_front();
+            self.fingerprints.remove(&fingerprint);
+        }
+        self.bytes += frame.bytes();
+        if let Some(fingerprint) = traffic.fingerprint() {
+            self.background_bytes += frame.bytes();
+            self.fingerprints.insert(fingerprint, None);
+        }
+        let (queued, ends, again) = (now, now + lifetime, BTreeSet::new());
+        let transfer =
+            Transfer { frame, traffic, queued, begins: None, ends, next: 0, again, missing: 0 };
+        self.waiting[transfer.lane() as usize].insert(message);
+        self.transfers.insert(message, transfer);
+    }
+
+    /// Whether a frame with this fingerprint is queued, or was delivered a moment ago.
+    pub(super) fn has(&self, fingerprint: Fingerprint, now: T) -> bool {
+        let found = self.fingerprints.get(&fingerprint);
+        found.is_some_and(|delivered| delivered.is_none_or(|at| now < at + NOT_REPEATED))
+    }
+
+    /// Whether background work has queued as much as the link has lately carried.
+    pub(super) fn is_saturated(&self, now: T) -> bool {
+        self.background_bytes >= self.carried.get(now).max(MIN_BACKGROUND_BYTES)
+    }
+
+    /// How long the oldest frame has waited that `frame` would queue behind, outside of background work.
+    pub(super) fn delay_of(&self, frame: &Packed, now: T) -> Duration {
+        let first = self.waiting[Lane::of(frame, Traffic::Foreground) as usize].first();
+        let first = first.and_then(|message| self.transfers.get(message));
+        first.map_or(Duration::ZERO, |transfer| now.since(transfer.queued))
+    }
+
+    /// When this receiver needs attention next; `None` if it can be forgotten.
+    pub(super) fn next_turn(&self, now: T) -> Option<T> {
+        let Some((ends, _)) = self.next_end() else {
+            let forgotten = self.active + REMEMBERED;
+            return (now < forgotten).then_some(forgotten);
+        };
+        let is_free = self.flights.len() < self.window.pieces();
+        let ready = || self.senders().chain(self.next_in_lanes()).filter_map(|(_, it)| it.begins);
+        let begins = is_free.then(|| ready().min()).flatten();
+        [begins, self.overdue(), Some(ends)].into_iter().flatten().min()
+    }
+
+    /// The open transfers that have a piece to send.
+    fn senders(&self) -> impl Iterator<Item = (u64, &Transfer<T>)> {
+        let open = self.open.keys().filter_map(|name| Some((*name, self.transfers.get(name)?)));
+        open.filter(|(_, transfer)| transfer.has_piece())
+    }
+
+    /// The first waiting transfer of each lane that may open one.
+    fn next_in_lanes(&self) -> impl Iterator<Item = (u64, &Transfer<T>)> {
+        LANES.into_iter().filter(|_| self.open.len() < MAX_OPEN).filter_map(|lane| {
+            let message = *self.waiting[lane as usize].first()?;
+            let is_idle = self.senders().all(|(_, transfer)| transfer.lane() != lane);
+            Some((message, self.transfers.get(&message).filter(|_| is_idle)?))
+        })
+    }
+
+    /// The next piece to send. Transfers take turns.
+    pub(super) fn next(&mut self, now: T, tally: &mut Counters) -> Option<(Leg, Vec<u8>)> {
+        if self.flights.len() >= self.window.pieces() {
+            return None;
+        }
+        let ready = self.senders().chain(self.next_in_lanes());
+        let ready = ready.filter(|(_, it)| it.begins.is_some_and(|begins| begins <= now));
+        let message =
+            ready.map(|(name, _)| name).min_by_key(|name| (*name <= self.served, *name))?;
+        let transfer = self.transfers.get_mut(&message)?;
+        if transfer.next == 0 {
+            self.waiting[transfer.lane() as usize].remove(&message);
+            self.open.insert(message, now);
+        }
+        let lost = transfer.again.pop_first();
+        let index = lost.unwrap_or(transfer.next);
+        match lost {
+            Some(_) => tally.count("pieces-repeated"),
+            None => transfer.next += 1,
+        }
+        let flight = Flight { message, index, sent: now, is_first: lost.is_none() };
+        self.flights.insert(self.next_flight, flight);
+        self.next_flight += 1;
+        if self.flights.len() >= self.window.pieces() {
+            self.filled = self.next_flight;
+        }
+        (self.served, self.active) = (message, now);
+        Some((transfer.frame.leg(), transfer.frame.datagram(message, index)))
+    }
+
+    pub(super) fn acknowledged(
+        &mut self,
+        acknowledgement: &Acknowledgement,
+        now: T,
+        tally: &mut Counters,
+    ) -> Result<(), Refused> {
+        let message = acknowledgement.message;
+        let transfer = self.transfers.get_mut(&message).ok_or(Refused::UnknownTransfer)?;
+        if acknowledgement.is_refusal() {
+            tally.count("transfers-refused");
+            self.remove(message, None);
+            return Ok(());
+        }
+        if acknowledgement.before > transfer.next {
+            return Err(Refused::BadFragment);
+        }
+        transfer.missing = transfer.missing.max(acknowledgement.before);
+        let thought_lost = transfer.again.len();
+        transfer.again.retain(|index| !acknowledgement.names(*index));
+        let late = thought_lost - transfer.again.len();
+        self.window.heard(late > 0);
+        let is_complete = transfer.missing == transfer.frame.count();
+        let pieces = late + self.land(acknowledgement, now);
+        if pieces > 0 {
+            self.carried.add(pieces * MAX_PIECE_BYTES, now);
+            self.open.insert(message, now);
+            (self.progressed, self.active) = (now, now);
+        }
+        if is_complete {
+            self.remove(message, Some(now));
+        }
+        Ok(())
+    }
+
+    /// Removes the acknowledged pieces from `flights`, and those that are lost because later ones have
+    /// arrived. Returns the number of the acknowledged ones.
+    fn land(&mut self, acknowledgement: &Acknowledgement, now: T) -> usize {
+        let has_come = |flight: &Flight<T>| {
+            flight.message == acknowledgement.message && acknowledgement.names(flight.index)
+        };
+        let landed = self.flights.iter().filter(|(_, flight)| has_come(flight));
+        let landed: Vec<(u64, Flight<T>)> =
+            landed.map(|(number, flight)| (*number, *flight)).collect();
+        let Some((last, flight)) = landed.last() else { return 0 };
+        if flight.is_first {
+            self.window.measured(now.since(flight.sent));
+        }
+        for (number, _) in &landed {
+            self.flights.remove(number);
+        }
+        self.window.arrived(landed.partition_point(|(number, _)| *number < self.filled));
+        self.last_arrived = self.last_arrived.max(*last);
+        while let Some((&number, flight)) = self.flights.first_key_value()
+            && number + OVERTAKEN <= self.last_arrived
+        {
+            self.window.lost(number, self.next_flight);
+            lose(&mut self.transfers, flight);
+            self.flights.remove(&number);
+        }
+        landed.len()
+    }
+
+    /// When the pieces in flight count as lost. Progress restarts the timeout: on a narrow link pieces wait in a queue.
+    fn overdue(&self) -> Option<T> {
+        let oldest = self.flights.values().next()?;
+        Some(oldest.sent.max(self.progressed) + self.window.timeout())
+    }
+
+    /// If no piece was acknowledged in time, counts all pieces in flight as lost.
+    pub(super) fn time_out(&mut self, now: T) {
+        if self.overdue().is_some_and(|overdue| overdue <= now) {
+            self.window.timed_out(self.next_flight);
+            let flights = std::mem::take(&mut self.flights);
+            flights.values().for_each(|flight| lose(&mut self.transfers, flight));
+        }
+    }
+
+    /// The transfer that ends next unless there is progress, and when. An open transfer needs progress of its own,
+    /// because a receiver that has restarted has forgotten the first pieces.
+    fn next_end(&self) -> Option<(T, u64)> {
+        let (&message, oldest) = self.transfers.first_key_value()?;
+        let ends = oldest.ends.min(oldest.queued.max(self.progressed) + MAX_AGE);
+        let stalls = self.open.iter().map(|(message, at)| (*at + MAX_AGE, *message));
+        stalls.chain([(ends, message)]).min()
+    }
+
+    /// Ends the transfers that are stalled or too old.
+    pub(super) fn give_up(&mut self, now: T, tally: &mut Counters) {
+        while let Some((_, message)) = self.next_end().filter(|(ends, _)| *ends <= now) {
+            self.remove(message, None);
+            tally.count("transfers-given-up");
+        }
+    }
+
+    fn remove(&mut self, message: u64, delivered: Option<T>) {
+        let Some(transfer) = self.transfers.remove(&message) else { return };
+        self.bytes -= transfer.frame.bytes();
+        self.waiting[transfer.lane() as usize].remove(&message);
+        self.open.remove(&message);
+        self.flights.retain(|_, flight| flight.message != message);
+        let Some(fingerprint) = transfer.traffic.fingerprint() else { return };
+        self.background_bytes -= transfer.frame.bytes();
+        match delivered {
+            Some(at) => {
+                self.fingerprints.insert(fingerprint, Some(at));
+                self.delivered.push_back((at, fingerprint));
+            }
+            None => _ = self.fingerprints.remove(&fingerprint),
+        }
+    }
+}
+
+fn lose<T>(transfers: &mut BTreeMap<u64, Transfer<T>>, flight: &Flight<T>) {
+    if let Some(transfer) = transfers.get_mut(&flight.message) {
+        transfer.again.insert(flight.index);
+    }
+}
+
+impl Lane {
+    fn of(frame: &Packed, traffic: Traffic) -> Lane {
+        match traffic {
+            Traffic::Batch(_) | Traffic::Repair(_) => Lane::Background,
+            Traffic::Request | Traffic::Foreground if frame.count() <= SHORT_PIECES => Lane::Short,
+            Traffic::Request | Traffic::Foreground => Lane::Long,
+        }
+    }
+}
+
+impl<T> Transfer<T> {
+    fn lane(&self) -> Lane {
+        Lane::of(&self.frame, self.traffic)
+    }
+
+    /// Whether the transfer has a piece to send. A piece more than [`ACKNOWLEDGED_AHEAD`] after the first
+    /// missing one must wait, because no acknowledgement could name it.
+    fn has_piece(&self) -> bool {
+        let is_unheard = self.traffic == Traffic::Request && self.missing == 0;
+        let ahead = if is_unheard { SHORT_PIECES } else { ACKNOWLEDGED_AHEAD };
+        let last = self.missing.saturating_add(ahead).min(self.frame.count());
+        !self.again.is_empty() || self.next < last
+    }
+}

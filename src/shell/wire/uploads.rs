@@ -1,0 +1,64 @@
+//! Long requests of clients, which a node may let wait or refuse after their first pieces.
+
+use super::codec::{Header, MAX_PIECE_BYTES};
+use super::traffic::SHORT_PIECES;
+use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::message::{Operation, Request};
+use std::net::SocketAddr;
+
+/// The numbers of `Frame::Request` and of `Operation::Put` on the wire.
+const REQUEST: u32 = 0;
+const PUT: u32 = 1;
+
+/// A put whose first piece has come.
+#[derive(Debug)]
+pub(crate) struct Upload {
+    pub(crate) from: SocketAddr,
+    /// The name of the frame.
+    pub(crate) message: u64,
+    /// The put without its context and value. It may be refused, but never applied: it reads like a delete.
+    pub(crate) head: Request,
+    pub(crate) bytes: usize,
+}
+
+impl Upload {
+    /// `None` unless this is the first piece of a long put.
+    pub(super) fn of(from: SocketAddr, header: Header, piece: &[u8]) -> Option<Upload> {
+        if header.index > 0 || header.count <= SHORT_PIECES {
+            return None;
+        }
+        let ((REQUEST, id, key, PUT), _) =
+            postcard::take_from_bytes::<(u32, RequestId, Key, u32)>(piece).ok()?
+        else {
+            return None;
+        };
+        let operation = Operation::Put { context: None, value: None };
+        let head = Request { id, key, operation, quorum: None };
+        let bytes = usize::from(header.count) * MAX_PIECE_BYTES;
+        Some(Upload { from, message: header.message, head, bytes })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::codec::{self, Frame};
+    use dynamo_protocol::ids::{ClientId, Value};
+
+    #[test]
+    fn the_first_piece_of_a_long_put_names_its_request() {
+        let (id, key) = (RequestId { client: ClientId(7), sequence: 3 }, Key::from("k"));
+        let uploads = |bytes| {
+            let operation = Operation::Put { context: None, value: Some(Value(vec![0; bytes])) };
+            let frame = Frame::Request(Request { id, key: key.clone(), operation, quorum: None });
+            let datagrams = codec::encode(&frame, 1).unwrap();
+            let pieces = datagrams.iter().map(|datagram| Header::parse(datagram).unwrap());
+            let from = ([127, 0, 0, 1], 1).into();
+            let uploads = pieces.filter_map(|(header, piece)| Upload::of(from, header, piece));
+            Vec::from_iter(uploads.map(|upload| (upload.head.id, upload.head.key)))
+        };
+        let short = usize::from(SHORT_PIECES) * MAX_PIECE_BYTES;
+        assert_eq!(uploads(short - 100), []);
+        assert_eq!(uploads(short), [(id, key.clone())]);
+    }
+}

@@ -1,0 +1,83 @@
+//! Tests nodes on links with a bandwidth: replicas catch up at the link's rate, and overload does not lower throughput.
+
+use dynamo_sim::{Choice, Mix, Outcome, Property, Setup, run};
+
+fn setup(name: &str) -> Setup {
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("models/simulations");
+    Setup::read(&folder.join(name)).unwrap()
+}
+
+fn outcome(setup: &Setup) -> Outcome {
+    let outcome = run(setup, 0).unwrap();
+    for property in Property::ALL.iter().filter(|property| setup.must_hold(**property)) {
+        assert_eq!(outcome.violations.get(property), None);
+    }
+    outcome
+}
+
+fn count(outcome: &Outcome, name: &str) -> u64 {
+    outcome.counts.get(name).copied().unwrap_or(0)
+}
+
+/// The setup allows twice the time that the link needs for the data.
+fn catches_up(setup: &Setup) -> Outcome {
+    let outcome = outcome(setup);
+    let stored = count(&outcome, "puts-stored") * u64::from(setup.load.value_bytes);
+    let data = stored * 3 / u64::from(setup.nodes);
+    let moved = count(&outcome, "link-bytes-after-the-load");
+    assert!(stored > 7_000_000 && moved <= data * 3 / 2, "{:?}", outcome.counts);
+    outcome
+}
+
+#[test]
+fn repair_fills_a_narrow_link_and_sends_each_object_once() {
+    // Only the node with the lower id begins an exchange.
+    for (down, contact) in [(2, 0), (0, 2)] {
+        let mut setup = setup("narrow.toml");
+        setup.faults.events[0].crash = Some(down);
+        setup.load.contact = dynamo_sim::Contact::Node(contact);
+        catches_up(&setup);
+    }
+}
+
+#[test]
+fn a_refill_fetches_each_large_object_from_one_owner() {
+    let mut setup = setup("narrow.toml");
+    let event = &mut setup.faults.events[0];
+    event.erase = event.crash.take();
+    assert!(count(&catches_up(&setup), "pages-not-fetched") > 30);
+}
+
+#[test]
+fn hints_are_not_repeated_while_they_are_on_their_way() {
+    let mut setup = setup("narrow.toml");
+    setup.nodes = 4;
+    setup.timers.request_timeout_ms = 2_000;
+    setup.load.timeout_ms = 10_000;
+    assert!(count(&catches_up(&setup), "merged-hints") > 10);
+}
+
+#[test]
+fn many_writers_store_as_much_as_few() {
+    for (mbit, value_bytes, many) in [(100.0, 1 << 20, 50), (10.0, 10_000, 200)] {
+        let [few, many] = [4, many].map(|clients| {
+            let mut setup = setup("writers.toml");
+            setup.network.mbit = Some(mbit);
+            (setup.load.clients, setup.load.value_bytes) = (clients, value_bytes);
+            count(&outcome(&setup), "puts-stored")
+        });
+        assert!(few > 40 && many * 10 >= few * 7, "{value_bytes} bytes: {few} and {many} puts");
+    }
+}
+
+/// Each of the writers adds a sibling, and each request moves all of them.
+#[test]
+fn a_hot_key_with_large_siblings_is_served_without_timeouts() {
+    let mut setup = setup("writers.toml");
+    (setup.load.value_bytes, setup.load.duration_ms) = (10_000, 4_000);
+    setup.load.choice = Choice::Hotspot { keys: 1, share: 1.0 };
+    setup.load.mix = Mix { get: 0.0, put: 0.0, update: 1.0, blind: 0.0, delete: 0.0 };
+    let outcome = outcome(&setup);
+    let failed = count(&outcome, "quorum-unavailable") + count(&outcome, "given-up");
+    assert!(failed * 10 < count(&outcome, "puts-stored"), "{:?}", outcome.counts);
+}
