@@ -17,6 +17,8 @@ pub(super) struct Disk {
     committed: BTreeMap<RecordKey, (Option<Record>, Option<Option<Record>>)>,
     /// Whether the next commit changes more than marks.
     has_news: bool,
+    /// Whether the next commit has a durable write.
+    pub(super) must_sync: bool,
     /// Changes since the last call of [`Disk::take_changes`], which comes with each commit.
     changes: Vec<Change>,
     /// Whether a crash restores the disk as it was at the last flush, like a backup.
@@ -79,7 +81,24 @@ impl Disk {
     /// The writes since the last commit count from now on.
     pub(super) fn commit(&mut self) {
         self.committed.clear();
-        self.has_news = false;
+        (self.has_news, self.must_sync) = (false, false);
+    }
+
+    /// The writes since the last commit; `None` is a removal.
+    pub(super) fn uncommitted(&self) -> impl Iterator<Item = (&RecordKey, Option<&Record>)> {
+        self.committed.keys().map(|name| (name, self.visible.get(name)))
+    }
+
+    /// A crash after which a log has recovered these records.
+    pub(super) fn recover(&mut self, mut records: BTreeMap<RecordKey, Record>) {
+        self.committed.values_mut().for_each(|(_, durable)| *durable = None);
+        self.durable.clear();
+        self.crash();
+        for name in Vec::from_iter(self.visible.keys().cloned()) {
+            let record = records.remove(&name);
+            self.set(name, record);
+        }
+        records.into_iter().for_each(|(name, record)| self.set(name, Some(record)));
     }
 
     pub(super) fn crash(&mut self) {
@@ -92,7 +111,7 @@ impl Disk {
         }
         // Nobody has seen the writes that were not committed.
         self.changes.clear();
-        (self.has_news, self.is_full) = (false, false);
+        (self.has_news, self.must_sync, self.is_full) = (false, false, false);
         for (name, record) in std::mem::take(&mut self.durable) {
             self.set(name, record);
         }
@@ -120,6 +139,7 @@ impl Disk {
             self.committed.insert(name.clone(), before);
         }
         self.has_news |= !name.is_mark();
+        self.must_sync |= durability == Durability::Durable;
         match durability {
             Durability::Durable => _ = self.durable.remove(&name),
             Durability::Buffered if !self.durable.contains_key(&name) => {

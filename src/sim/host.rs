@@ -2,6 +2,7 @@
 
 use super::disk::Disk;
 use super::judge::number_of;
+use super::log::SimulatedLog;
 use super::network::uniform;
 use super::places::Place;
 use super::places::{secrets, seed_of};
@@ -38,6 +39,7 @@ const MAX_WAITING: usize = 4096;
 pub(super) struct Host {
     /// The node. While it is down, only its disk counts.
     pub(super) shell: Shell<WithTrees<Disk>>,
+    log: Option<SimulatedLog>,
     pub(super) faults: u32,
     /// Number of crashes. Events of an earlier life are ignored.
     pub(super) life: u32,
@@ -106,6 +108,7 @@ impl World {
         let shell = self.start(node, 0, skew, Disk::default(), start);
         self.hosts.push(Host {
             shell,
+            log: self.setup.machines.log.then(SimulatedLog::new),
             faults: 0,
             life: 0,
             inbox: VecDeque::new(),
@@ -259,6 +262,10 @@ impl World {
     pub(super) fn committed(&mut self, node: u32) {
         self.look_at_disk(node, self.hosts[node as usize].reaps);
         let host = &mut self.hosts[node as usize];
+        if let Some(log) = &mut host.log {
+            let disk = host.shell.node().store();
+            log.commit(disk, disk.must_sync);
+        }
         host.disk_mut().commit();
         if host.node().store().has_buffered() && !host.is_flushing {
             host.is_flushing = true;
@@ -293,7 +300,8 @@ impl World {
         host.faults += 1;
         host.life += 1;
         host.inbox.clear();
-        let disk = host.disk_mut();
+        self.recover_log(node, erases);
+        let disk = self.hosts[node as usize].disk_mut();
         if disk.has_uncommitted() && uniform(&mut self.random.nodes) < 0.5 {
             disk.commit();
             self.look_at_disk(node, self.hosts[node as usize].reaps);
@@ -304,6 +312,22 @@ impl World {
             disk.erase();
         }
         self.look_at_disk(node, false);
+    }
+
+    /// If the node has a real log: cuts its power amid the last commit, and keeps what it recovers.
+    fn recover_log(&mut self, node: u32, erases: bool) {
+        let host = &mut self.hosts[node as usize];
+        let Some(log) = &mut host.log else { return };
+        let disk = host.shell.node_mut().store_mut();
+        let reaps = host.reaps && disk.has_uncommitted();
+        log.commit(disk, false);
+        let (torn, records) = log.crash(&mut self.random.nodes);
+        disk.recover(records);
+        if erases {
+            *log = SimulatedLog::new();
+        }
+        self.counters.add("torn-pages", torn);
+        self.look_at_disk(node, reaps);
     }
 
     /// For a probe: records whether the copy that is about to be read has the value already.
@@ -346,6 +370,7 @@ impl World {
         let host = &mut self.hosts[node as usize];
         host.is_flushing = false;
         host.disk_mut().flush();
+        host.log.iter_mut().for_each(SimulatedLog::flush);
     }
 
     /// Schedules the node's timers anew, after it has missed some.

@@ -116,6 +116,9 @@ pub struct Machines {
     pub queue_kib: usize,
     /// The longest time until a buffered write is on disk.
     pub flush_ms: u64,
+    /// Whether a node commits to its real log, on simulated files whose pages a crash tears.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub log: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -318,6 +321,7 @@ impl Default for Machines {
             clock_skew_ms: 0,
             queue_kib: QUEUE_BYTES >> 10,
             flush_ms: 1_000,
+            log: false,
         }
     }
 }

@@ -93,7 +93,9 @@ fn large_values_and_slow_disks_break_no_promise() {
         }
         outcome
     });
-    for name in ["pieces-repeated", "transfers-given-up", "refused-busy", "released-hints"] {
+    for name in
+        ["pieces-repeated", "transfers-given-up", "refused-busy", "released-hints", "torn-pages"]
+    {
         assert!(
             outcome.counts.get(name).copied().unwrap_or(0) > 10,
             "{name}: {:?}",

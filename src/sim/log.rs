@@ -1,0 +1,130 @@
+//! The node's real log on simulated files (`log = true` in `[machines]`).
+//!
+//! Every commit goes to the log. A crash tears the pages that were not synced, and the node restarts with the records that
+//! the log recovers. Between crashes the node reads its records from memory (`disk.rs`).
+
+use super::disk::Disk;
+use super::network::uniform;
+use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_shell::log::Log;
+use dynamo_shell::log::files::Files;
+use rand_xoshiro::Xoshiro256PlusPlus;
+use std::collections::BTreeMap;
+use std::io::{ErrorKind, Result};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+const PAGE_BYTES: usize = 4096;
+
+const NEVER_FAILS: &str = "simulated files have no errors";
+
+/// A log only appends, so the synced bytes of a file are its first ones.
+#[derive(Debug, Default)]
+struct File {
+    bytes: Vec<u8>,
+    synced: usize,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Folder(Arc<Mutex<BTreeMap<u64, File>>>);
+
+#[derive(Debug)]
+pub(super) struct SimulatedLog {
+    folder: Folder,
+    log: Log<Folder>,
+}
+
+impl SimulatedLog {
+    pub(super) fn new() -> SimulatedLog {
+        let folder = Folder::default();
+        SimulatedLog { log: Log::open(folder.clone(), None).expect(NEVER_FAILS).log, folder }
+    }
+
+    /// Appends the uncommitted writes of `disk` as one batch.
+    pub(super) fn commit(&mut self, disk: &Disk, syncs: bool) {
+        for (name, record) in disk.uncommitted() {
+            match record {
+                Some(record) => self.log.put(name.clone(), record),
+                None => self.log.remove(name),
+            }
+        }
+        self.log.commit(syncs).expect(NEVER_FAILS);
+    }
+
+    pub(super) fn flush(&mut self) {
+        self.log.flush().expect(NEVER_FAILS);
+    }
+
+    /// Cuts the power: half of the pages that were not synced are zeros. Returns the number of these pages, and the
+    /// records that the log recovers.
+    pub(super) fn crash(
+        &mut self,
+        random: &mut Xoshiro256PlusPlus,
+    ) -> (usize, BTreeMap<RecordKey, Record>) {
+        let mut torn = 0;
+        for File { bytes, synced } in self.folder.files().values_mut() {
+            let mut at = std::mem::replace(synced, bytes.len());
+            while at < bytes.len() {
+                let end = (at + 1).next_multiple_of(PAGE_BYTES).min(bytes.len());
+                if uniform(random) < 0.5 {
+                    bytes[at..end].fill(0);
+                    torn += 1;
+                }
+                at = end;
+            }
+        }
+        let last = self.log.last();
+        let answered = Some((last.life, last.durable));
+        self.log = Log::open(self.folder.clone(), answered).expect(NEVER_FAILS).log;
+        (torn, self.log.readable().collect())
+    }
+}
+
+impl Folder {
+    fn files(&self) -> MutexGuard<'_, BTreeMap<u64, File>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn with<R>(&self, number: u64, change: impl FnOnce(&mut File) -> R) -> Result<R> {
+        self.files().get_mut(&number).map(change).ok_or(ErrorKind::NotFound.into())
+    }
+}
+
+impl Files for Folder {
+    fn list(&self) -> Result<BTreeMap<u64, u64>> {
+        Ok(self.files().iter().map(|(number, file)| (*number, file.bytes.len() as u64)).collect())
+    }
+
+    fn create(&mut self, number: u64) -> Result<()> {
+        self.files().insert(number, File::default());
+        Ok(())
+    }
+
+    fn read(&self, number: u64, at: u64, length: usize) -> Result<Vec<u8>> {
+        let range = at as usize..at as usize + length;
+        let bytes = self.with(number, |file| file.bytes.get(range).map(<[u8]>::to_vec))?;
+        bytes.ok_or(ErrorKind::UnexpectedEof.into())
+    }
+
+    fn write(&mut self, number: u64, at: u64, bytes: &[u8]) -> Result<()> {
+        let (at, end) = (at as usize, at as usize + bytes.len());
+        self.with(number, |file| {
+            file.bytes.resize(file.bytes.len().max(end), 0);
+            file.bytes[at..end].copy_from_slice(bytes);
+            file.synced = file.synced.min(at);
+        })
+    }
+
+    fn sync(&mut self, number: u64) -> Result<()> {
+        self.with(number, |file| file.synced = file.bytes.len())
+    }
+
+    fn cut(&mut self, number: u64, length: u64) -> Result<()> {
+        self.with(number, |file| file.bytes.truncate(length as usize))?;
+        self.sync(number)
+    }
+
+    fn remove(&mut self, number: u64) -> Result<()> {
+        self.files().remove(&number);
+        Ok(())
+    }
+}
