@@ -169,6 +169,21 @@ fn a_set_replaces_nothing_after_its_client_has_closed_the_connection() {
 }
 
 #[test]
+fn an_abandoned_set_does_not_create_its_key() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    let mut line = node.line(address);
+    line.0.write_all(b"SET k old\r\n").unwrap();
+    let read = node.request();
+    line.0.shutdown(Shutdown::Write).unwrap();
+    assert_eq!(node.request_within(PAUSE), None);
+    let (context, replicas) = (Versioning::Dotted.empty_context(), Default::default());
+    let answer = Answer::NotFound { deletes: Vec::new(), context, replicas };
+    node.0.send(read.0, &Frame::Reply { id: read.1.id, view: Default::default(), answer }).unwrap();
+    assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
+}
+
+#[test]
 fn a_set_waits_for_a_slow_set_of_its_key_on_another_connection() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();

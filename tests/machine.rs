@@ -140,7 +140,9 @@ fn founders_agree_on_their_layout_although_their_names_resolve_differently() {
     cluster.signal(0, "-STOP");
     cluster.restart(1);
     cluster.signal(0, "-CONT");
-    assert!(cluster.values(0, "k").is_empty() && cluster.values(1, "k").is_empty());
+    // A node that starts again refuses requests until it has verified its disk.
+    let serves = |node| matches!(cluster.client(node).get(&"k".into()), Ok(Read::NotFound { .. }));
+    wait_until("both nodes serve", || serves(0) && serves(1));
     let log = cluster.log(0);
     assert!(log.contains("of n2 does not resolve") && log.contains("starts again"), "{log}");
 }

@@ -64,8 +64,6 @@ struct Write {
     /// The place of its command in the batch.
     place: usize,
     put: Put,
-    /// Whether the key had no version, so that the put replaces nothing.
-    is_first: bool,
     /// The error of an attempt that may be applied.
     doubt: Option<String>,
 }
@@ -160,7 +158,7 @@ impl Store<'_> {
             None => (present, Vec::new()),
         };
         let put = Put { key: key.clone(), value, context: Some(context), after };
-        (reply, Some(Write { place, put, is_first: siblings.is_empty(), doubt: None }))
+        (reply, Some(Write { place, put, doubt: None }))
     }
 
     /// Sends the puts, and turns the outcome of each that fails into an error. A put that may be applied is repeated with
@@ -170,8 +168,9 @@ impl Store<'_> {
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
-            if writes.iter().any(|write| !write.is_first) && self.line.is_closed() {
-                writes.extract_if(.., |it| !it.is_first).for_each(|it| fail(&it, CLOSED.into()));
+            // Even the first version of a key would hide a later write, or replace it under last-writer-wins.
+            if self.line.is_closed() {
+                return writes.iter().for_each(|write| fail(write, CLOSED.into()));
             }
             let doubted = self.writes.doubted();
             writes.iter_mut().for_each(|write| write.put.after.extend(doubted));
@@ -198,8 +197,6 @@ impl Store<'_> {
 
     /// Prepares a further attempt, if one can succeed.
     fn can_repeat(&mut self, write: &mut Write, error: &PutError) -> bool {
-        // A repetition takes a new id, which would hide a write that has come meanwhile.
-        write.is_first = false;
         match error {
             // The clients of this key never merge siblings, so they mean to overwrite.
             PutError::Refused(Refusal::TooManySiblings | Refusal::ObjectTooLarge) => self
@@ -277,7 +274,7 @@ impl Store<'_> {
             }
             result.map(drop)
         };
-        self.client.put_all(puts).into_iter().map(note).collect()
+        self.client.put_all_while(puts, &|| !self.line.is_closed()).into_iter().map(note).collect()
     }
 
     /// Each call waits for the next attempt, or returns false.

@@ -4,8 +4,8 @@
 //! it comes from an address that a known layout gives this member. While a change moves a member to a new
 //! address, both addresses count, and messages to the member go to both.
 //!
-//! A member's host name may lead to another address than the layout has. Then both count. Messages go to the address of the
-//! name, unless the member was last heard at that of the layout: an operator may have moved it, and left the name behind.
+//! A member's host name may lead to another address than the layout has. Then both count. Messages go to the one at which the member
+//! was last heard, and until then to both: an operator may have moved it, and left the name behind.
 //!
 //! A node that is no member may write from any address; the answer goes back there. The core ignores such
 //! messages, except that it sends the current layout to a node that was removed without knowing it.
@@ -45,8 +45,8 @@ pub(crate) struct AddressBook {
 #[derive(Clone, Copy, Debug)]
 struct Resolved {
     address: SocketAddr,
-    /// False while the node was last heard at another address.
-    is_used: bool,
+    /// Whether the node was last heard at this address; `None` if it was not heard since the name leads here.
+    is_used: Option<bool>,
 }
 
 impl AddressBook {
@@ -77,7 +77,7 @@ impl AddressBook {
         if self.resolved.get(&node).is_some_and(|known| known.address == address) {
             return false;
         }
-        self.resolved.insert(node, Resolved { address, is_used: true });
+        self.resolved.insert(node, Resolved { address, is_used: None });
         self.seeds.entry(node).and_modify(|seed| *seed = address);
         self.combine();
         true
@@ -107,7 +107,7 @@ impl AddressBook {
     /// All addresses at which `node` may be reached.
     pub(crate) fn of(&self, node: NodeId) -> Cow<'_, BTreeSet<SocketAddr>> {
         let mut all = self.members.get(&node).map(Cow::Borrowed).unwrap_or_default();
-        if let Some(&Resolved { address, is_used }) = self.resolved.get(&node)
+        if let Some(&Resolved { address, is_used: Some(is_used) }) = self.resolved.get(&node)
             && all.len() > 1
             && !self.lists(node, address)
         {
@@ -140,7 +140,7 @@ impl AddressBook {
     pub(crate) fn believes(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> bool {
         let known = self.members.get(&node);
         if known.is_some_and(|known| known.contains(&address)) {
-            self.resolved.entry(node).and_modify(|it| it.is_used = it.address == address);
+            self.resolved.entry(node).and_modify(|it| it.is_used = Some(it.address == address));
             return true;
         }
         let is_outside = !self.is_inside();
@@ -251,7 +251,7 @@ mod tests {
     fn messages_follow_a_host_name_unless_the_member_is_heard_where_the_layout_says() {
         let (mut book, _) = book(0, &[(0, 10), (1, 11), (2, 12)]);
         assert!(book.resolve(NodeId(1), at(21)) && !book.resolve(NodeId(1), at(21)));
-        assert_eq!(all_of(&book, 1), [at(21)]);
+        assert_eq!(all_of(&book, 1), [at(11), at(21)], "it was heard at neither");
         for port in [11, 21] {
             assert!(book.believes(NodeId(1), at(port), &gossip()));
             assert_eq!(all_of(&book, 1), [at(port)]);
@@ -260,6 +260,7 @@ mod tests {
         assert!(!book.believes(NodeId(1), at(11), &gossip()), "another member has the address");
         assert!(book.resolve(NodeId(1), at(31)));
         assert!(!book.believes(NodeId(1), at(21), &gossip()));
+        assert!(book.believes(NodeId(2), at(11), &gossip()));
         assert_eq!([all_of(&book, 1), all_of(&book, 2)], [[at(31)], [at(11)]]);
     }
 

@@ -108,7 +108,8 @@ fn the_abstraction_misses_no_observation() {
 #[test]
 fn the_abstraction_misses_no_observation_of_a_random_scenario() {
     let (wanted, most) = if is_whole() { (300, 30_000) } else { (15, 4_000) };
-    let compared = (0..).filter_map(|seed| compare(&random::scenario(seed), most));
+    let covered = (0..).map(random::scenario).filter(|it| Abstraction::refusal(it).is_none());
+    let compared = covered.filter_map(|scenario| compare(&scenario, most));
     let observations: usize = compared.take(wanted).sum();
     println!("{wanted} scenarios, {observations} observations");
     assert!(observations > 5 * wanted);

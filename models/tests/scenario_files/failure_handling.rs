@@ -309,6 +309,7 @@ fn a_report_names_what_differs_from_the_defaults_and_what_is_excluded() {
             "repeated puts",
             "one-way partitions",
             "lost answers",
+            "suspicions",
             "changes of the layout"
         ]
     );
@@ -325,6 +326,7 @@ fn a_report_names_what_differs_from_the_defaults_and_what_is_excluded() {
             "repeated puts",
             "one-way partitions",
             "lost answers",
+            "suspicions",
             "changes of the layout"
         ]
     );

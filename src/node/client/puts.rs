@@ -72,13 +72,24 @@ impl Client {
     /// Writes several keys at the same time, through one node, in any order. Returns the id of each put, and what
     /// [`Client::put`] would. A busy node refuses more than 32 puts of one client.
     pub fn put_all(&mut self, puts: &[&Put]) -> Vec<(RequestId, Result<Replicas, PutError>)> {
+        self.put_all_while(puts, &|| true)
+    }
+
+    /// Like [`Client::put_all`], but asks `is_wanted` before it offers puts to a node. Once that says no, the puts that are
+    /// left fail as refused.
+    #[doc(hidden)]
+    pub fn put_all_while(
+        &mut self,
+        puts: &[&Put],
+        is_wanted: &dyn Fn() -> bool,
+    ) -> Vec<(RequestId, Result<Replicas, PutError>)> {
         // In a history, a client has one request at a time.
         if self.recorder.is_some() && puts.len() > 1 {
-            return puts.iter().flat_map(|put| self.put_all(&[put])).collect();
+            return puts.iter().flat_map(|put| self.put_all_while(&[put], is_wanted)).collect();
         }
         let mut outcomes =
             Vec::from_iter(puts.iter().map(|_| (self.last, Err(PutError::NobodyThere))));
-        if let Err(error) = self.offer(puts, &mut outcomes) {
+        if let Err(error) = self.offer(puts, &mut outcomes, is_wanted) {
             for outcome in outcomes.iter_mut().filter(|outcome| can_move(outcome)) {
                 outcome.1 = Err(PutError::NotSent(copy(&error)));
             }
@@ -87,13 +98,23 @@ impl Client {
     }
 
     /// Offers the puts to one live node after the other, until none is refused.
-    fn offer(&mut self, puts: &[&Put], outcomes: &mut [Outcome]) -> io::Result<()> {
+    fn offer(
+        &mut self,
+        puts: &[&Put],
+        outcomes: &mut [Outcome],
+        is_wanted: &dyn Fn() -> bool,
+    ) -> io::Result<()> {
         let Some(first) = puts.first() else { return Ok(()) };
         let mut nodes = self.candidates(&first.key, true)?;
         let has_choice = nodes.len() > 1;
         while outcomes.iter().any(can_move)
             && let Some(node) = self.choose(&mut nodes)?
         {
+            if !is_wanted() {
+                let left = outcomes.iter_mut().filter(|outcome| can_move(outcome));
+                left.for_each(|outcome| outcome.1 = Err(PutError::Refused(Refusal::Busy)));
+                break;
+            }
             self.current = node;
             let mut open = BTreeMap::new();
             let sent = self.send_puts(node, puts, outcomes, &mut open);

@@ -116,7 +116,10 @@ impl Shell {
     pub(super) fn watch_outflow(&mut self, to: NodeId, message: &Message) {
         self.watch_puts(message);
         if is_repair(message) && large_background(message).is_some() && self.is_quiet() {
-            self.inflow.repaired.extend(self.book.of(to).first().map(|address| (to, *address)));
+            // A node of an earlier release with a full disk would drop the objects, and ask for them again at once.
+            let address =
+                self.book.of(to).first().copied().filter(|it| self.endpoint.reads_outlines(*it));
+            self.inflow.repaired.extend(address.map(|address| (to, address)));
         }
     }
 

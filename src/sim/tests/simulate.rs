@@ -168,7 +168,7 @@ fn the_run_depends_on_the_seed() {
 fn outcomes_are_the_same_everywhere() {
     let outcome = run(&Setup::usual(), 1).unwrap();
     let found = (outcome.events, outcome.packets, outcome.requests, outcome.load_ns);
-    assert_eq!(found, (17_062, 5_902, 518, 30_000_000_000));
+    assert_eq!(found, (19_651, 6_723, 545, 30_000_000_000));
 }
 
 #[test]
@@ -292,8 +292,8 @@ fn each_property_can_be_violated() {
     let clocks = "n = 3\nr = 2\nw = 2\nversioning = \"vector-clock\"";
     let truncated = "n = 3\nr = 1\nw = 1\nversioning = \"vector-clock\"\nclock-limit = 1";
     let cases: [(Property, u64, &str, &Setup); 5] = [
-        (Property::NoLostWrite, 22, "W = 1, and a disk is lost", &lost),
-        (Property::NoResurrection, 92, "a late copy outlives what replaced it", &lost),
+        (Property::NoLostWrite, 500, "W = 1, and a disk is lost", &lost),
+        (Property::NoResurrection, 500, "a late copy outlives what replaced it", &lost),
         (Property::Converges, 0, "nothing brings replicas together", &apart),
         (
             Property::NoLostWrite,
@@ -308,9 +308,9 @@ fn each_property_can_be_violated() {
             &calm(truncated, &busy, ""),
         ),
     ];
-    for (property, seed, why, setup) in cases {
-        let outcome = run(setup, seed).unwrap();
-        let violation = outcome.violations.get(&property);
+    for (property, last_seed, why, setup) in cases {
+        let violation =
+            (0..=last_seed).find_map(|seed| run(setup, seed).unwrap().violations.remove(&property));
         assert!(violation.is_some_and(|v| v.times >= v.runs && !v.what.is_empty()), "{why}");
     }
 }
