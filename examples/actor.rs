@@ -26,8 +26,10 @@ const SPAWNED: &str = r#"Three nodes listen on UDP ports 3000 to 3002. Try `nc -
 
     {"put": {"key": "cart", "value": "milk"}}
     {"get": {"key": "cart"}}
+    {"put": {"key": "cart", "value": "milk, tea", "context": "THE CONTEXT OF THE GET"}}
 
-Stateright saves each node in a file *.storage in this folder. To keep data, use `dynamo node`."#;
+Any other line gets no answer. Stateright saves each node in a file *.storage
+in this folder. To keep data, use `dynamo node`."#;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let scenario = Scenario::parse(SCENARIO, "actor.rs")?;
@@ -35,10 +37,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         Some("check") => {
             let checker = ActorCluster::of(&scenario)?.checker().spawn_bfs();
             checker.report(&mut WriteReporter::new(&mut std::io::stdout())).assert_properties();
+            println!("Every `always` holds. The run above is the example of the `sometimes`.");
         }
         Some("explore") => {
             let explorer = explorer(&scenario)?;
-            let listener = listen(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 3000).into())?;
+            let listener = listen(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 3000).into())
+                .map_err(|error| error.to_string())?;
             println!("{}: http://127.0.0.1:3000{}", explorer.summary(), explorer.path());
             return Err(explorer.serve(listener).into());
         }

@@ -1,6 +1,6 @@
 //! Commands that the output names, ready to be pasted into a shell.
 
-use super::CheckArgs;
+use super::{CheckArgs, Encoding};
 use crate::report::suite::Named;
 use dynamo_models::scenario::Property;
 
@@ -20,15 +20,16 @@ pub(in crate::cli::lab) fn again(seed: u64) -> String {
 
 /// The command that shows how a property of a scenario is refuted, step by step.
 pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
+    let encoding = if args.search.encoding == Encoding::Actor { " --encoding actor" } else { "" };
     match named.argument() {
         Some(scenario) if args.without.is_empty() => {
             let scenario = quoted(&scenario);
-            format!("dynamo trace {scenario} --property {property}")
+            format!("dynamo trace {scenario} --property {property}{encoding}")
         }
         Some(scenario) => {
             let without: Vec<String> = args.without.iter().map(ToString::to_string).collect();
             let (scenario, without) = (quoted(&scenario), without.join(","));
-            format!("dynamo check {scenario} --without {without} --property {property}")
+            format!("dynamo check {scenario} --without {without} --property {property}{encoding}")
         }
         None => {
             let words = without(std::env::args().skip(1), "--property");
