@@ -81,10 +81,9 @@ impl Shell {
         if self.detector.reported.insert(node) {
             tracing::warn!("{name} does not answer {}", self.me.name);
         }
-        if is_suspect {
-            return;
+        if !is_suspect {
+            self.step(Input::Suspect(node));
         }
-        self.step(Input::Suspect(node));
         // The clients of these puts need not wait any longer to hear "maybe applied".
         for id in Vec::from_iter(self.node.forwarded_to(node)) {
             self.timers.bring_forward(Timer::Request(id), self.now.at);
