@@ -115,12 +115,11 @@ fn client(through: &str, cluster: &Cluster, gateway: SocketAddr, number: usize) 
         }
         _ => Box::new(move |is_put, key| {
             let words: &[&str] = if is_put { &["put", key, VALUE] } else { &["get", key] };
-            let status = command(&nodes).args(words).arg("--no-context").status();
-            // A get of a key whose put has failed finds nothing, and exits with 1.
-            status
-                .expect("a command")
-                .code()
-                .is_some_and(|code| code == 0 || (!is_put && code == 1))
+            let output =
+                command(&nodes).args(words).arg("--no-context").stderr(Stdio::piped()).output();
+            let output = output.expect("a command");
+            // A get of a key whose put has failed is answered, although it finds nothing.
+            output.status.success() || output.stderr.starts_with(b"not found")
         }),
     }
 }
