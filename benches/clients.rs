@@ -1,4 +1,4 @@
-//! What clients see when one of five nodes dies, and how fast the gateway runs pipelines:
+//! Measures the clients' failures and latencies when one of five nodes dies, and the gateway's rate with pipelines:
 //! `cargo bench --bench clients [-- death|pipelines]`. It takes about a minute.
 //!
 //! `DYNAMO` names another program for the nodes, and `CLIENT` for the gateway and the commands.

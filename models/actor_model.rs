@@ -75,11 +75,6 @@ impl ActorCluster {
         ActorCluster { claims: Claim::all_of(&cluster), goal: Marks::default(), cluster, actors }
     }
 
-    /// The cluster model that has the bounds.
-    pub fn cluster(&self) -> &ClusterModel {
-        &self.cluster
-    }
-
     /// Keeps the clients' answers in the state. There are more states then.
     pub(super) fn keep_answers(&mut self) {
         self.actors.init_history.answers.get_or_insert_default();

@@ -1,4 +1,4 @@
-//! What nodes and `dynamo status` say about the health of a cluster.
+//! The health of a cluster, as nodes and `dynamo status` report it.
 
 use crate::support::{Cluster, free_tcp_address, patient, wait_until};
 use dynamo_node::local::Plan;

@@ -1,4 +1,4 @@
-//! What a search reports while it runs, and at its end.
+//! The progress and the result of a search.
 
 use crate::{Coverage, Marks, Property};
 use serde::{Deserialize, Serialize};

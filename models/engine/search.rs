@@ -26,7 +26,7 @@ pub struct Search<'a, Q> {
     report: Box<dyn FnMut(&Progress) -> bool + 'a>,
 }
 
-/// What a [`Search`] takes: a space with properties, or a Stateright model. Other crates cannot implement it.
+/// The input of a [`Search`]: a space with properties, or a Stateright model. Other crates cannot implement it.
 pub trait Query {
     /// The result of a search.
     type Answer;

@@ -47,7 +47,7 @@ pub(super) fn in_file(text: &str) -> impl Iterator<Item = (String, String)> + us
     })
 }
 
-/// What the threads share with the event loop. They stop when it is dropped.
+/// The state that the threads share with the event loop. They stop when it is dropped.
 #[derive(Debug, Default)]
 struct Shared {
     /// The last address of each name, by the name of its member. A failed lookup leaves it as it is.

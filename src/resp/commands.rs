@@ -246,7 +246,7 @@ pub(crate) fn usage(name: &str) -> String {
     }
 }
 
-/// What a command on exactly one key does with that key.
+/// The action of a command that names exactly one key.
 fn action(words: &[Vec<u8>]) -> Option<Action<'_>> {
     match words {
         [name, _, value] if is(name, "set") => Some(Action::Set(value)),

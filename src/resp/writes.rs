@@ -1,4 +1,4 @@
-//! What the connections of a gateway know of each other's writes.
+//! The writes that a gateway's connections share with each other.
 //!
 //! A client can give up on a slow write without closing its connection, and write the key again on another connection.
 //! So a write waits until earlier slow writes of its key have ended. Each of those is then stored, and the later write

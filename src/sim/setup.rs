@@ -76,7 +76,7 @@ pub struct Network {
     pub stays_lossy: bool,
     /// The probability that a message arrives twice, with independent latencies.
     pub duplicate: f64,
-    /// What a node can send, and what it can receive, in Mbit/s. Without it there is no limit.
+    /// The bandwidth of a node in each direction, in Mbit/s. Without it there is no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mbit: Option<f64>,
     /// The latency of a client's request, and that of its answer.

@@ -41,6 +41,20 @@ pub enum Engine {
     StaterightDfs,
 }
 
+impl Engine {
+    /// Whether this search decides a property of this model. On the actors, our engine takes what Stateright cannot decide.
+    #[doc(hidden)]
+    pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
+        match self {
+            _ if encoding != Encoding::Cluster => true,
+            Engine::Dynamo => true,
+            Engine::DynamoDfs => can_judge_depth_first(property),
+            #[cfg(feature = "stateright")]
+            Engine::StaterightBfs | Engine::StaterightDfs => stateright::can_judge(property),
+        }
+    }
+}
+
 /// Checks a scenario. `Check::new(&scenario).run()` decides its properties by the cheapest search that can, in memory and
 /// without a limit. The other methods change that.
 #[must_use]
@@ -234,13 +248,7 @@ impl<'a> Check<'a> {
         let models = passes::models(scenario, &self.variant, how)?;
         let (encoding, engine) = (self.encoding, self.chosen_engine());
         if (encoding, engine) != (Encoding::Cluster, Engine::Dynamo) || self.team.is_some() {
-            let can_judge = |property: Property| match engine {
-                _ if encoding != Encoding::Cluster => true,
-                Engine::Dynamo => true,
-                Engine::DynamoDfs => can_judge_depth_first(property),
-                #[cfg(feature = "stateright")]
-                Engine::StaterightBfs | Engine::StaterightDfs => stateright::can_judge(property),
-            };
+            let can_judge = |property| engine.can_judge(encoding, property);
             let search = |model: &ClusterModel, asked: &[Property], limits| {
                 self.search(model, asked, limits)
             };

@@ -56,7 +56,7 @@ pub trait Explorable:
     + Sync
     + 'static
 {
-    /// Searches with our engine. Both encodings repeat this body, so that it is compiled here, optimised.
+    /// Searches with our engine.
     fn explore(
         &self,
         asked: &[Property],
@@ -67,27 +67,9 @@ pub trait Explorable:
     }
 }
 
-impl Explorable for ClusterModel {
-    fn explore(
-        &self,
-        asked: &[Property],
-        limits: Limits,
-        report: &mut dyn FnMut(&Progress) -> bool,
-    ) -> Exploration<<Self as Model>::Action> {
-        explore(self, asked, limits, report)
-    }
-}
+impl Explorable for ClusterModel {}
 
-impl Explorable for Encoded {
-    fn explore(
-        &self,
-        asked: &[Property],
-        limits: Limits,
-        report: &mut dyn FnMut(&Progress) -> bool,
-    ) -> Exploration<<Self as Model>::Action> {
-        explore(self, asked, limits, report)
-    }
-}
+impl Explorable for Encoded {}
 
 impl Explorable for ActorCluster {}
 

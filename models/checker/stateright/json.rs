@@ -12,6 +12,7 @@
 
 use super::Msg;
 use super::actor::now;
+use crate::trace::json::hex;
 use crate::world::Disk;
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -73,7 +74,7 @@ pub fn decode(datagram: &[u8]) -> Result<Msg> {
 
 /// A value as an opaque string of hexadecimal digits. JSON has no maps with clocks as keys.
 fn to_digits(value: &impl Serialize) -> Result<String> {
-    Ok(postcard::to_stdvec(value)?.into_iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex(&postcard::to_stdvec(value)?))
 }
 
 fn from_digits<T: DeserializeOwned>(digits: &str) -> Result<T> {

@@ -204,6 +204,6 @@ pub(super) fn named((node, digest): (usize, &[u8; 32])) -> (String, String) {
     (format!("n{node}"), hex(digest))
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

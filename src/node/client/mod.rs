@@ -235,15 +235,6 @@ impl Client {
         Ok(())
     }
 
-    /// Returns one of the client's nodes that is alive, or `None` if none answers.
-    ///
-    /// # Errors
-    /// `Io` if the socket fails.
-    pub fn live_node(&mut self) -> Result<Option<SocketAddr>, ClientError> {
-        let mut nodes = self.suspects_last(self.given_nodes()).map_err(ClientError::Io)?;
-        self.choose(&mut nodes).map_err(ClientError::Io)
-    }
-
     /// Pings the current node. Returns its id, or `None` if it does not answer.
     ///
     /// # Errors

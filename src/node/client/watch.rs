@@ -180,7 +180,7 @@ impl Client {
     }
 }
 
-/// What [`Client::listen`] has waited for.
+/// The event that has ended the wait of [`Client::listen`].
 pub(super) enum Event {
     Reply(RequestId, Answer),
     /// The caller's time is over, and no frame waits.

@@ -1,4 +1,4 @@
-//! What a node can tell of the cluster's health: whether it reaches a quorum, and whether its copies equal those of
+//! A node's view of the cluster's health: whether it reaches a quorum, and whether its copies equal those of
 //! the other owners. The protocol uses none of it.
 //!
 //! In anti-entropy, a node gets the roots of each neighbour with a lower id. So the node with the higher id checks a pair,

@@ -1,10 +1,9 @@
 //! The model and the search that `--encoding` and `--engine` choose.
 
 use clap::{Args, ValueEnum};
-use dynamo_models::check::{self, Check, How, Judgement, Method, Report, can_judge_depth_first};
+use dynamo_models::check::{self, Check, How, Judgement, Method, Report};
 use dynamo_models::explore::Progress;
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::stateright;
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(in crate::cli::lab) struct Search {
@@ -47,6 +46,17 @@ impl From<Encoding> for check::Encoding {
     }
 }
 
+impl From<Engine> for check::Engine {
+    fn from(engine: Engine) -> check::Engine {
+        match engine {
+            Engine::Dynamo => check::Engine::Dynamo,
+            Engine::DynamoDfs => check::Engine::DynamoDfs,
+            Engine::StaterightBfs => check::Engine::StaterightBfs,
+            Engine::StaterightDfs => check::Engine::StaterightDfs,
+        }
+    }
+}
+
 pub(super) fn name(value: impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().into()).unwrap_or_default()
 }
@@ -80,11 +90,7 @@ impl Search {
     }
 
     pub(super) fn can_judge(self, property: Property) -> bool {
-        match self.engine() {
-            Engine::Dynamo => true,
-            Engine::DynamoDfs => can_judge_depth_first(property),
-            _ => self.encoding == Encoding::Actor || stateright::can_judge(property),
-        }
+        check::Engine::from(self.engine()).can_judge(self.encoding.into(), property)
     }
 
     /// Says which checker has judged the actors for which properties; `None` for the cluster model.
@@ -114,14 +120,11 @@ impl Search {
         report: &mut dyn FnMut(&Progress) -> bool,
         found: &mut dyn FnMut(&Judgement, Method),
     ) -> anyhow::Result<Report> {
-        let engine = match self.engine() {
-            Engine::Dynamo => check::Engine::Dynamo,
-            Engine::DynamoDfs => check::Engine::DynamoDfs,
-            Engine::StaterightBfs => check::Engine::StaterightBfs,
-            Engine::StaterightDfs => check::Engine::StaterightDfs,
-        };
         let overflow = std::env::temp_dir();
-        let check = Check::new(scenario).encoding(self.encoding.into()).engine(engine).how(how);
+        let check = Check::new(scenario)
+            .encoding(self.encoding.into())
+            .engine(self.engine().into())
+            .how(how);
         Ok(check.overflow(&overflow).progress(report).early_verdicts(found).run()?)
     }
 }

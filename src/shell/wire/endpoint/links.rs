@@ -1,4 +1,4 @@
-//! What a node learns about its links, and how it holds traffic back.
+//! The node's measurements of its links, and the pacing of its traffic.
 
 use super::Endpoint;
 use crate::delays::Lengths;
