@@ -1,1 +1,26 @@
-../build.rs
+//! Computes a hash of everything that can change the result of an exploration: the sources, their dependencies
+//! and the compiler. Results saved under another hash are stale.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::{env, fs, io};
+
+/// Our other crates whose code takes part in a search.
+const CRATES: [&str; 3] = ["protocol", "judge", "engine"];
+
+fn main() -> io::Result<()> {
+    let mut parts = vec![dynamo_sources::own()?.into_bytes()];
+    for name in CRATES {
+        parts.push(dynamo_sources::announced(name)?.into_bytes());
+    }
+    let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
+    let lock = root.ancestors().map(|folder| folder.join("Cargo.lock")).find(|file| file.exists());
+    let lock = lock.ok_or_else(|| io::Error::other("no Cargo.lock names the dependencies"))?;
+    println!("cargo::rerun-if-changed={}", lock.display());
+    parts.push(fs::read(lock)?);
+    let compiler = env::var_os("RUSTC").expect("cargo sets it");
+    parts.push(Command::new(compiler).arg("-vV").output()?.stdout);
+    println!("cargo::rustc-env=DYNAMO_SOURCES={}", dynamo_sources::hash(&parts));
+    println!("cargo::metadata=sources={}", dynamo_sources::hash(&parts));
+    Ok(())
+}

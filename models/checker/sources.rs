@@ -1,1 +1,0 @@
-../../src/journal/sources.rs
