@@ -27,7 +27,7 @@ fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
     let has = |packages: &str, name: &str| {
         packages.lines().any(|line| line.split(' ').next() == Some(name))
     };
-    for name in ["dynamo-checker", "dynamo-engine", "dynamo-models", "dynamo-sim", "stateright"] {
+    for name in ["dynamo-engine", "dynamo-models", "dynamo-sim", "stateright"] {
         assert!(has(&all, name), "{name}");
         assert!(!has(&node, name), "{name}");
     }

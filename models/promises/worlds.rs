@@ -10,7 +10,7 @@
 //!   reads, each at the coordinator of a put, see the puts in different orders.
 //!
 //! These arguments are not trusted: `tests/falsifier/` checks each "Yes" in random scenarios, and
-//! `models/checker/tests/oracle.rs` compares the answers with a search of its own.
+//! `models/tests/oracle.rs` compares the answers with a search of its own.
 
 use super::{Promise, rules};
 use crate::scenario::{

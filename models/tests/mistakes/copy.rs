@@ -37,9 +37,10 @@ const PARTS: [&str; 8] = [
 
 /// All source files of the core, of the shell and of the reductions, except tests.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
-    let files = [CORE, REDUCTIONS, SHELL].map(|folder| walk(&workspace.join(folder)));
+    let parts = [CORE, REDUCTIONS, SHELL].concat();
+    let files = parts.into_iter().map(|folder| walk(&workspace.join(folder)));
     let mut sources = Vec::new();
-    for file in files.into_iter().flatten() {
+    for file in files.flatten() {
         let name = file.strip_prefix(workspace).expect("it is in there");
         let name = name.to_string_lossy().into_owned();
         if name.ends_with(".rs") && !name.contains("/tests/") {
@@ -74,7 +75,7 @@ impl Copy {
             }
             contents.insert(name.into(), woven.into_bytes());
         }
-        for root in ["models/checker/lib.rs", "src/shell/lib.rs"] {
+        for root in ["models/lib.rs", "src/shell/lib.rs"] {
             let root = contents.get_mut(Path::new(root)).expect("the root of the crate");
             root.extend(b"pub(crate) use dynamo_protocol::planted;\n");
         }

@@ -23,8 +23,8 @@ pub(crate) struct Mistake {
 }
 
 impl Mistake {
-    /// The folder of the sources in which it is planted.
-    pub(crate) fn folder(&self) -> &'static str {
+    /// The folders and files in which it is planted.
+    pub(crate) fn paths(&self) -> &'static [&'static str] {
         match self.caught_by {
             Catcher::Reductions => REDUCTIONS,
             Catcher::Simulator => SHELL,
@@ -34,11 +34,11 @@ impl Mistake {
 }
 
 /// The folder of the core's sources.
-pub(crate) const CORE: &str = "src/protocol";
+pub(crate) const CORE: &[&str] = &["src/protocol"];
 /// The folder of the rest of a node.
-pub(crate) const SHELL: &str = "src/shell";
-/// The folder in which the model leaves out states.
-pub(crate) const REDUCTIONS: &str = "models/checker/world";
+pub(crate) const SHELL: &[&str] = &["src/shell"];
+/// Where the model leaves out states.
+pub(crate) const REDUCTIONS: &[&str] = &["models/world", "models/cluster_model.rs"];
 
 /// The check that is expected to notice a mistake first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

@@ -27,7 +27,8 @@ pub(crate) fn find(sources: &Sources, number: usize, mistake: &Mistake) -> Resul
     for (file, (name, source)) in sources.iter().enumerate() {
         // Most files lack one of the words, which is much faster to find out.
         let mut words = mistake.old.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-        if !name.starts_with(mistake.folder()) || !words.all(|word| source.contains(word)) {
+        let is_its_place = mistake.paths().iter().any(|path| name.starts_with(path));
+        if !is_its_place || !words.all(|word| source.contains(word)) {
             continue;
         }
         for part in parts(source, mistake.function.as_deref()) {

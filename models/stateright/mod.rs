@@ -9,7 +9,9 @@
 //! takes only strict quorums without background work. It shares no bounds with the other two, so `models/tests/encodings.rs`
 //! compares the states that it reaches with theirs.
 
+#[path = "../actor.rs"]
 mod actor;
+#[path = "../actor_model.rs"]
 mod actor_model;
 mod actors;
 mod checker;
@@ -20,6 +22,7 @@ pub mod json;
 mod model;
 mod numbered;
 mod passes;
+#[path = "../properties.rs"]
 mod properties;
 
 pub use actor::{LocalEvent, NodeActor, NodeState};

@@ -5,6 +5,7 @@ mod action;
 mod agree;
 mod ahead;
 mod client;
+#[path = "../cluster_model.rs"]
 mod cluster_model;
 mod describe;
 mod disk;

@@ -32,8 +32,8 @@ pub type EncodedAction = ActorModelAction<Msg, OwnedTimer, ()>;
 /// - A message to a crashed actor waits until the actor is back.
 ///
 /// ```
-/// use dynamo_checker::scenario::Scenario;
-/// use dynamo_checker::stateright::ActorEncoding;
+/// use dynamo_models::scenario::Scenario;
+/// use dynamo_models::stateright::ActorEncoding;
 /// use stateright::{Checker, Model};
 ///
 /// let scenario = Scenario::parse(

@@ -18,9 +18,9 @@ use std::net::TcpListener;
 /// nothing is refuted.
 ///
 /// ```no_run
-/// use dynamo_checker::check::Check;
-/// use dynamo_checker::scenario::Scenario;
-/// use dynamo_checker::stateright::{ActorCluster, Explorer, listen};
+/// use dynamo_models::check::Check;
+/// use dynamo_models::scenario::Scenario;
+/// use dynamo_models::stateright::{ActorCluster, Explorer, listen};
 ///
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let report = Check::new(&Scenario::load("my.toml")?).run()?;

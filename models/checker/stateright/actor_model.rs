@@ -1,1 +1,0 @@
-../../actor_model.rs
