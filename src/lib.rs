@@ -46,30 +46,12 @@ pub use {
     dynamo_sim as sim,
 };
 
-pub mod balance;
-pub mod bench;
-pub mod cli;
-pub mod contexts;
-pub mod export;
-mod http;
-pub mod plot;
-
+pub use dynamo_cli::{self as cli, bench, contexts, export, hex};
 #[cfg(feature = "lab")]
-pub mod experiments;
-#[cfg(feature = "lab")]
-pub mod histories;
-#[cfg(feature = "lab")]
-pub mod measure;
-#[cfg(feature = "lab")]
-pub mod playground;
-#[cfg(feature = "lab")]
-pub mod processes;
-#[cfg(feature = "lab")]
-pub mod replay;
-#[cfg(feature = "lab")]
-pub mod report;
-#[cfg(feature = "lab")]
-pub mod torture;
+pub use dynamo_lab::{
+    experiments, histories, measure, playground, processes, replay, report, torture,
+};
+pub use dynamo_plot::{self as plot, balance};
 
 /// A node for production contains none of the wrong decisions that re-create known bugs. If this fails, some
 /// package of the same build has the feature `museum` of `dynamo-protocol`: build `-p dynamo` alone.
@@ -81,8 +63,3 @@ const _: () = {
         left = rest;
     }
 };
-
-/// Bytes as hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}

@@ -18,10 +18,10 @@ pub(super) use json::merged;
 use super::colour::say_findings;
 use super::shards;
 use super::{cores, heed_interruptions, interruptible, is_interrupted, judged, say, scenarios};
-use crate::report::coverage;
-use crate::report::suite::{Checked, FOLDER, Named};
 use anyhow::Context as _;
 use clap::Args;
+use dynamo_lab::report::coverage;
+use dynamo_lab::report::suite::{Checked, FOLDER, Named};
 use dynamo_models::check::{How, Judgement, Outcome, Report};
 use dynamo_models::explore::{Crew, Limits, ProcessMemory, Progress, Stopped};
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
@@ -223,7 +223,7 @@ pub(super) fn check_all<'a>(
         let began = Instant::now();
         let mut found = |one: &Judgement, method| {
             if scenarios.len() == 1 && !args.json {
-                meters.hidden(|| crate::cli::tell(verdicts::early(one, method, began.elapsed())));
+                meters.hidden(|| crate::tell(verdicts::early(one, method, began.elapsed())));
             }
         };
         let checked = args.search.check(&named.scenario, &how(place), &mut report, &mut found);

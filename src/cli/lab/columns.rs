@@ -4,7 +4,7 @@ use comfy_table::{CellAlignment, Table, TableStyle};
 use std::ops::Range;
 
 /// The longest line of tables and paragraphs, in characters.
-pub(super) const WIDTH: usize = crate::cli::WIDTH as usize;
+pub(super) const WIDTH: usize = crate::WIDTH as usize;
 
 /// Prints a table. The columns in `numbers` are aligned to the right.
 pub(super) fn print(

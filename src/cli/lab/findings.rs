@@ -2,10 +2,10 @@
 
 use super::check::progress::Meters;
 use super::{is_interrupted, say};
-use crate::report::Sheet;
-use crate::report::kept::{Finding, Kept, line};
 use anyhow::Result;
 use clap::Args;
+use dynamo_lab::report::Sheet;
+use dynamo_lab::report::kept::{Finding, Kept, line};
 use dynamo_models::explore::Progress;
 use serde::Serialize;
 use std::path::{Path, PathBuf};

@@ -2,10 +2,10 @@
 
 use super::pbs;
 use super::{columns, cores, fail, heed_interruptions, is_interrupted, say};
-use crate::measure::{Options, Probe, Report, run as measure};
-use crate::report::numbers::{ms, share};
 use clap::Args;
 use comfy_table::presets;
+use dynamo_lab::measure::{Options, Probe, Report, run as measure};
+use dynamo_lab::report::numbers::{ms, share};
 use dynamo_shell::latency::Latency;
 use dynamo_sim::pbs::{CONFIDENCE, Histogram, Legs, Outcome, Quorum, Study, wilson};
 use indicatif::ProgressBar;

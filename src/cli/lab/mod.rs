@@ -83,7 +83,7 @@ impl Test {
             Test::Torture(args) => torture::run(args),
             Test::Measure(args) => measure::run(args),
             Test::Audit(args) => audit::run(args),
-            Test::SteppedNode => crate::replay::process::run().map(|()| ExitCode::SUCCESS),
+            Test::SteppedNode => dynamo_lab::replay::process::run().map(|()| ExitCode::SUCCESS),
         }
     }
 }

@@ -3,11 +3,11 @@
 mod plot;
 
 use super::{columns, cores, heed_interruptions, is_interrupted, say};
-use crate::experiments::{self, Lab};
-use crate::report::numbers::{interval, ms, share};
 use anyhow::Context as _;
 use clap::Args;
 use comfy_table::presets;
+use dynamo_lab::experiments::{self, Lab};
+use dynamo_lab::report::numbers::{interval, ms, share};
 use dynamo_shell::latency;
 use dynamo_sim::pbs::{CONFIDENCE, Outcome, Quantile, Quorum, Study, closed};
 use indicatif::ProgressBar;

@@ -11,7 +11,7 @@ use super::check::question::duration;
 use super::colour::say_findings;
 use super::columns::paragraph;
 use super::{heed_interruptions, interruptible, is_interrupted, judged, say, shards};
-use crate::cli::settings::SettingFlags;
+use crate::settings::SettingFlags;
 use anyhow::ensure;
 use clap::{Args, ValueEnum, value_parser};
 use dynamo_models::check::Outcome;

@@ -1,9 +1,9 @@
 //! `dynamo replay`: takes the steps of a trace on other nodes than the model's.
 
 use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
-use crate::cli::table;
-use crate::replay::{Venue, replay};
+use crate::table;
 use anyhow::{Context as _, bail};
+use dynamo_lab::replay::{Venue, replay};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::json::FORMAT;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};

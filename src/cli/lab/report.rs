@@ -3,12 +3,12 @@
 use super::check::question::duration;
 use super::check::{CheckArgs, Encoding, check_all};
 use super::{cores, heed_interruptions, interruptible, is_interrupted, museum};
-use crate::experiments::{self, Lab};
-use crate::report::museum::Record;
-use crate::report::suite::FOLDER;
-use crate::report::{self, actors, commit, coverage, machine, verdicts, write};
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
+use dynamo_lab::experiments::{self, Lab};
+use dynamo_lab::report::museum::Record;
+use dynamo_lab::report::suite::FOLDER;
+use dynamo_lab::report::{self, actors, commit, coverage, machine, verdicts, write};
 use dynamo_models::explore::Limits;
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};

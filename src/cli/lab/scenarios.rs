@@ -1,9 +1,9 @@
 //! Finds the scenarios that the command line names. The default suite is part of the program; in a clone of the
 //! repository its files count.
 
-use crate::report::suite::FOLDER;
-use crate::report::topics::TOPICS;
 use anyhow::{Context as _, anyhow, bail, ensure};
+use dynamo_lab::report::suite::FOLDER;
+use dynamo_lab::report::topics::TOPICS;
 use dynamo_models::scenario::Scenario;
 use dynamo_protocol::names::nearest;
 use std::path::{Path, PathBuf};

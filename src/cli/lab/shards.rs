@@ -81,7 +81,7 @@ impl Part {
 }
 
 pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
-    let texts = args.files.iter().map(|file| crate::cli::read(file));
+    let texts = args.files.iter().map(|file| crate::read(file));
     let texts = texts.collect::<anyhow::Result<Vec<String>>>()?;
     let is_answer = |line: &str| line.contains("\"scenario\":") || line.contains("\"promises\":[");
     if !texts.iter().flat_map(|text| text.lines().next()).any(is_answer) {
@@ -114,7 +114,7 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
         let (left, again) = (count - answers.len() as u64, again.join(", "));
         let text =
             format!("INCOMPLETE: {left} of {count} answers are missing; run --shard {again}.");
-        if args.json { crate::cli::tell(text) } else { say(text + "\n\n")? }
+        if args.json { crate::tell(text) } else { say(text + "\n\n")? }
     }
     match args.json {
         true => answers.iter().try_for_each(|answer| say(format_args!("{answer}\n")))?,

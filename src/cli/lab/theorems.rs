@@ -3,9 +3,9 @@
 use super::check::question::duration;
 use super::findings::{Findings, Work};
 use super::{heed_interruptions, interruptible, is_interrupted, say};
-use crate::report::theorems::{legend, sheet};
 use anyhow::{Context as _, bail};
 use clap::Args;
+use dynamo_lab::report::theorems::{legend, sheet};
 use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{Property, Switch};
 use dynamo_models::theorems::{Configuration, Effort, Gets, PROPERTIES, Row, required};

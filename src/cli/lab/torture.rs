@@ -6,11 +6,11 @@ use super::incident::{incident, minimise};
 use super::{
     INCONCLUSIVE, INTERRUPTED, heed_interruptions, is_interrupted, judged, say, tell, write,
 };
-use crate::cli::settings::SettingFlags;
-use crate::cli::table;
-use crate::torture::plan::{Kind, Options};
-use crate::torture::{DiskReport, JOURNALS, Report, run as torture, torture_disks};
+use crate::settings::SettingFlags;
+use crate::table;
 use anyhow::{Context, Result};
+use dynamo_lab::torture::plan::{Kind, Options};
+use dynamo_lab::torture::{DiskReport, JOURNALS, Report, run as torture, torture_disks};
 use dynamo_models::incident::Incident;
 use dynamo_models::scenario::{Fault, Op, Property};
 use dynamo_node::client::Recorder;

@@ -4,9 +4,9 @@ mod engine;
 
 use super::{INTERRUPTED, interruptible, say};
 use crate::http::{self, Request, Response};
-use crate::playground;
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
+use dynamo_lab::playground;
 use dynamo_models::explore::{Limits, Progress};
 use dynamo_web::Work;
 use dynamo_web::cluster::{Clusters, Plan};
@@ -60,7 +60,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
         anyhow!("cannot listen on {address}: {error}; choose another one: --port 0")
     })?;
     let address = listener.local_addr()?;
-    crate::cli::signals::on_stop(move || {
+    crate::signals::on_stop(move || {
         INTERRUPTED.store(true, Ordering::Relaxed);
         // The server looks at the next connection.
         drop(TcpStream::connect(address));

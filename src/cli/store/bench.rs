@@ -6,7 +6,7 @@ use crate::bench::etcd::{self, Etcd};
 use crate::bench::redis::Redis;
 use crate::bench::stores::{Dynamo, Remote, Store};
 use crate::bench::{Bench, Load, Outcome, Tally, Workload, plot};
-use crate::cli::{INTERRUPTED, heed_interruptions};
+use crate::{INTERRUPTED, heed_interruptions};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_node::wire::resolve;
 use indicatif::{ProgressBar, ProgressStyle};

@@ -3,8 +3,8 @@
 use super::connect::Contact;
 use super::get::escaped;
 use super::{fail, is_closed_output, say, tell};
-use crate::cli::{heed_interruptions, is_interrupted};
 use crate::export::{Bytes, Export, Import};
+use crate::{heed_interruptions, is_interrupted};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use dynamo_node::client::{Bulk, Key, Span};
 use indicatif::{ProgressBar, ProgressStyle};

@@ -1,7 +1,7 @@
 //! `dynamo cluster`: a cluster on this machine.
 
 use super::tell;
-use crate::cli::settings::SettingFlags;
+use crate::settings::SettingFlags;
 use anyhow::{Context, Result, bail};
 use dynamo_node::local::{Event, LocalCluster, Plan, Roll, START_TIMEOUT};
 use dynamo_protocol::settings::Settings;
@@ -56,7 +56,7 @@ pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
     let (events, inbox) = mpsc::channel();
     let stop = events.clone();
     let on_stop = move || drop(stop.send(Event::Stop));
-    crate::cli::signals::on_stop(on_stop)?;
+    crate::signals::on_stop(on_stop)?;
     let binary = std::env::current_exe().context("cannot find my own binary")?;
     let mut cluster = LocalCluster::start(&binary, &plan, folder, &events)?;
     if let Some(ended) = await_start(&mut cluster, &inbox)? {

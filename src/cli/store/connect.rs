@@ -39,7 +39,7 @@ pub(super) struct Contact {
         value_name = "ADDR",
         num_args = 1..,
         value_delimiter = ',',
-        value_terminator = crate::cli::END_OF_NODES,
+        value_terminator = crate::END_OF_NODES,
         env = "DYNAMO_NODES",
         value_parser = address,
         default_values = NODES

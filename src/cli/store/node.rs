@@ -121,7 +121,7 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     };
     probe.get_or_init(|| server.probe());
     let stopper = server.stopper();
-    crate::cli::signals::on_stop(move || stopper.stop())?;
+    crate::signals::on_stop(move || stopper.stop())?;
     if args.until_stdin_ends {
         let stopper = server.stopper();
         std::thread::spawn(move || {

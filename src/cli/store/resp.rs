@@ -78,7 +78,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
         }
     };
     allow_many_files();
-    crate::cli::signals::on_stop(|| std::process::exit(0))?;
+    crate::signals::on_stop(|| std::process::exit(0))?;
     tell(format_args!("Redis clients can connect to {}", listener.local_addr()?));
     gateway.serve(&listener)
 }

@@ -1,7 +1,7 @@
 //! What clients asked and what they were told, as the journals of all nodes have it.
 
 use super::history;
-use crate::cli::lab::incident::{incident, small};
+use crate::lab::incident::{incident, small};
 use dynamo_journal::replay::Step;
 use dynamo_journal::run::{Event as RunEvent, Skipped};
 use dynamo_judge::clients::{Event, Finding, Judge, Name, Operation, Store, Verdict, What};

@@ -1,7 +1,7 @@
 //! `dynamo audit --coverage`: what a run of real nodes has met of the state space of a scenario.
 
-use crate::cli::lab::check::progress::Meters;
-use crate::cli::lab::{columns, interruptible, scenarios};
+use crate::lab::check::progress::Meters;
+use crate::lab::{columns, interruptible, scenarios};
 use anyhow::Result;
 use dynamo_journal::replay::Step;
 use dynamo_models::scenario::Scenario;

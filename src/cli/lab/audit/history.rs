@@ -1,11 +1,11 @@
 //! `dynamo audit --history`: what the answers to clients say about a store.
 
-use crate::cli::lab::judged;
-use crate::cli::{say, table};
-use crate::histories::{Assumed, Caveat, History};
+use crate::lab::judged;
+use crate::{say, table};
 use anyhow::{Context, Result, anyhow};
 use clap::ValueEnum;
 use dynamo_judge::clients::{Finding, Judge, Store, Verdict};
+use dynamo_lab::histories::{Assumed, Caveat, History};
 use dynamo_models::numbers::counted;
 use serde_json::json;
 use std::fs::File;

@@ -3,10 +3,10 @@
 use super::AuditArgs;
 use super::clients::{Clients, Told};
 use super::coverage::Coverage;
-use crate::cli::lab::{
+use crate::lab::{
     INCONCLUSIVE, check, columns, heed_interruptions, incident, is_interrupted, judged,
 };
-use crate::cli::{say, tell, write};
+use crate::{say, tell, write};
 use anyhow::{Context as _, Error, Result, anyhow, bail, ensure};
 use comfy_table::presets;
 use dynamo_journal::files::ENDING;
@@ -82,7 +82,7 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
 }
 
 /// Re-executes all nodes whose journals are in `folder`. Returns whether all conform, and the result as JSON or text.
-pub(in crate::cli::lab) fn conform(folder: &Path, json: bool) -> Result<(bool, Value)> {
+pub(in crate::lab) fn conform(folder: &Path, json: bool) -> Result<(bool, Value)> {
     let audit = judge(&journals(&[folder.into()])?, false, None)?;
     let is_good = audit.nodes.iter().all(|verdict| verdict.difference.is_none());
     Ok((is_good, if json { as_json(&audit) } else { as_text(&audit).into() }))

@@ -1,7 +1,7 @@
 //! Commands that the output names, ready to be pasted into a shell.
 
 use super::{CheckArgs, Encoding};
-use crate::report::suite::Named;
+use dynamo_lab::report::suite::Named;
 use dynamo_models::scenario::Property;
 
 pub(super) fn this_and(options: &str) -> String {
@@ -9,7 +9,7 @@ pub(super) fn this_and(options: &str) -> String {
 }
 
 /// The command line of this process with this seed, and without the flags that name a folder or a file for its results.
-pub(in crate::cli::lab) fn again(seed: u64) -> String {
+pub(in crate::lab) fn again(seed: u64) -> String {
     let words = ["--seed", "--data", "--history", "--minimise"]
         .iter()
         .fold(std::env::args().skip(1).collect::<Vec<_>>(), |words, flag| {
@@ -43,7 +43,7 @@ fn command(words: impl Iterator<Item = String>) -> String {
 }
 
 /// A word as a shell reads it.
-pub(in crate::cli::lab) fn quoted(word: &str) -> String {
+pub(in crate::lab) fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./=,:@%+".contains(c);
     match !word.is_empty() && word.chars().all(is_plain) {
         true => word.into(),

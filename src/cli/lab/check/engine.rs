@@ -6,10 +6,10 @@ use dynamo_models::explore::Progress;
 use dynamo_models::scenario::{Property, Scenario};
 
 #[derive(Args, Clone, Copy, Debug, Default)]
-pub(in crate::cli::lab) struct Search {
+pub(in crate::lab) struct Search {
     /// The model. Both have the same runs and the same verdicts
     #[arg(long, value_enum, default_value_t)]
-    pub(in crate::cli::lab) encoding: Encoding,
+    pub(in crate::lab) encoding: Encoding,
     /// The search: dynamo and dynamo-dfs are ours, the others are Stateright's [default: dynamo, and
     /// stateright-bfs for actors]
     #[arg(long, value_enum)]
@@ -17,7 +17,7 @@ pub(in crate::cli::lab) struct Search {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(in crate::cli::lab) enum Encoding {
+pub(in crate::lab) enum Encoding {
     /// The cluster model: the fast one
     #[default]
     Cluster,
@@ -26,7 +26,7 @@ pub(in crate::cli::lab) enum Encoding {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(in crate::cli::lab) enum Engine {
+pub(in crate::lab) enum Engine {
     /// Ours: breadth-first, the cheapest search first
     Dynamo,
     /// Ours: depth-first, in a fraction of the memory, one thread per scenario
@@ -113,7 +113,7 @@ impl Search {
         (self.encoding == Encoding::Actor).then_some(text)
     }
 
-    pub(in crate::cli::lab) fn check(
+    pub(in crate::lab) fn check(
         self,
         scenario: &Scenario,
         how: &How,

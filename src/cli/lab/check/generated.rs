@@ -1,9 +1,9 @@
 //! The generated scenarios of `dynamo check`: tries them, and prints what their runs have found.
 
 use super::{CheckArgs, json};
-use crate::cli::lab::colour::say_findings;
-use crate::cli::lab::columns::paragraph;
-use crate::cli::lab::{is_interrupted, judged, say};
+use crate::lab::colour::say_findings;
+use crate::lab::columns::paragraph;
+use crate::lab::{is_interrupted, judged, say};
 use dynamo_models::check::{Report, Verdict};
 use dynamo_models::explore::Crew;
 use dynamo_models::families::{FAMILIES, Family, SCENARIOS, Sample};

@@ -1,9 +1,9 @@
 //! `--json`: prints one object for each scenario, and sums up such objects for `dynamo merge`.
 
 use super::engine::{Search, name as name_of};
-use crate::cli::lab::columns::paragraph;
-use crate::report::coverage;
-use crate::report::tally::Tally;
+use crate::lab::columns::paragraph;
+use dynamo_lab::report::coverage;
+use dynamo_lab::report::tally::Tally;
 use dynamo_models::check::{Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
 use dynamo_models::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
@@ -66,7 +66,7 @@ pub(super) fn of(name: &str, report: &Report, search: Search) -> Value {
 }
 
 /// The verdicts of many objects as text: the result, then each scenario that is not as expected.
-pub(in crate::cli::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
+pub(in crate::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
     let (mut tally, mut surprises) = (Tally::default(), String::new());
     for object in objects {
         let list = |key: &str| object[key].as_array().cloned().unwrap_or_default();
@@ -77,7 +77,7 @@ pub(in crate::cli::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
         let unreached = list("unreached").into_iter().map(|name| format!("{name} is not reached"));
         let odd: Vec<String> = odd.chain(unreached).collect();
         if !odd.is_empty() {
-            let name = crate::cli::visible(object["scenario"].as_str().unwrap_or_default());
+            let name = crate::visible(object["scenario"].as_str().unwrap_or_default());
             surprises += &(paragraph(&format!("{name}: "), &odd.join(", ")) + "\n");
         }
     }

@@ -2,11 +2,11 @@
 
 use super::progress::Meters;
 use super::{CheckArgs, Tell};
-use crate::cli::lab::INCONCLUSIVE;
-use crate::cli::{BAD_USAGE, say_error, tell};
-use crate::report::suite::{Checked, Named};
+use crate::lab::INCONCLUSIVE;
+use crate::{BAD_USAGE, say_error, tell};
 use anyhow::Context as _;
 use clap::Args;
+use dynamo_lab::report::suite::{Checked, Named};
 use dynamo_models::check::{CheckError, Report, check_spilled};
 use dynamo_models::explore::{MOST_WORKERS, SpillError, Stopped, Team};
 use std::io::ErrorKind::StorageFull;

@@ -1,6 +1,6 @@
 //! Progress bars on standard error, if that is a terminal. They leave the screen when they are dropped.
 
-use crate::cli::lab::is_interrupted;
+use crate::lab::is_interrupted;
 use dynamo_models::explore::Progress;
 use dynamo_models::numbers::grouped;
 use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};

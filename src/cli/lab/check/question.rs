@@ -1,8 +1,8 @@
 //! Builds the scenario that the flags of the command line describe.
 
-use crate::cli::lab::{members, scenarios};
-use crate::cli::settings::SettingFlags;
-use crate::cli::visible;
+use crate::lab::{members, scenarios};
+use crate::settings::SettingFlags;
+use crate::visible;
 use clap::Args;
 use dynamo_models::promises::zones::representatives;
 use dynamo_models::scenario::{
@@ -15,7 +15,7 @@ use dynamo_protocol::settings::{Quorum, SETTINGS, Settings};
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub(in crate::cli::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
+pub(in crate::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
     let others = ["config", "nodes", "faults"];
     SETTINGS.iter().map(|setting| setting.key).chain(others)
 }

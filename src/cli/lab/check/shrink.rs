@@ -2,9 +2,9 @@
 //! parts that make the original one large.
 
 use super::{CheckArgs, commands};
-use crate::cli::lab::columns::paragraph;
-use crate::cli::lab::is_interrupted;
-use crate::report::suite::Named;
+use crate::lab::columns::paragraph;
+use crate::lab::is_interrupted;
+use dynamo_lab::report::suite::Named;
 use dynamo_models::check::{How, Judgement, Report, Verdict};
 use dynamo_models::explore::{Limits, Progress, Stopped};
 use dynamo_models::numbers::grouped;

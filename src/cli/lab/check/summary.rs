@@ -4,11 +4,11 @@
 use super::generated::Tried;
 use super::verdicts::{block, unjudged, unreached};
 use super::{CheckArgs, commands};
-use crate::cli::lab::columns::{self, paragraph};
-use crate::report::suite::Checked;
-use crate::report::tally::{Tally, effort};
-use crate::report::topics::{TOPICS, Topic};
+use crate::lab::columns::{self, paragraph};
 use comfy_table::presets;
+use dynamo_lab::report::suite::Checked;
+use dynamo_lab::report::tally::{Tally, effort};
+use dynamo_lab::report::topics::{TOPICS, Topic};
 use dynamo_models::check::{Outcome, Verdict};
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! `--table`: prints every verdict, with a row for each scenario and a column for each promise.
 
-use crate::cli::lab::columns::WIDTH;
-use crate::report::suite::{Checked, cell};
+use crate::lab::columns::WIDTH;
 use comfy_table::{CellAlignment, Table, presets};
+use dynamo_lab::report::suite::{Checked, cell};
 use dynamo_models::scenario::Property;
 use std::iter::once;
 

@@ -3,9 +3,9 @@
 
 use super::engine::{Engine, name};
 use super::{CheckArgs, commands};
-use crate::cli::lab::columns::paragraph;
-use crate::report::suite::{Checked, Named, names};
-use crate::report::tally::{Tally, effort};
+use crate::lab::columns::paragraph;
+use dynamo_lab::report::suite::{Checked, Named, names};
+use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict};
 use dynamo_models::explore::Progress;
 use dynamo_models::scenario::{Expectation, Faults, Property, Scenario};

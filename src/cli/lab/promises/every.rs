@@ -1,6 +1,6 @@
 //! `dynamo promises --every`: a table with a row for each configuration.
 
-use crate::cli::lab::columns::{self, paragraph};
+use crate::lab::columns::{self, paragraph};
 use clap::ValueEnum;
 use comfy_table::presets;
 use dynamo_models::promises::Promise;
@@ -44,7 +44,7 @@ const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Let
     -: not asked, because one fault loses a write. *: by a rule; --search asks the checker instead.";
 
 /// The table of answers as `--json` prints them.
-pub(in crate::cli::lab) fn table(answers: &[Value]) -> String {
+pub(in crate::lab) fn table(answers: &[Value]) -> String {
     let headings = Promise::ALL.iter().map(|promise| match promise {
         Promise::ConcurrentWrites => "two\nwrites".into(),
         _ => promise.property().heading().replace(' ', "\n"),

@@ -1,9 +1,9 @@
 //! `dynamo promises --config`: the answers about the loss of a zone.
 
-use crate::cli::lab::check::commands::quoted;
-use crate::cli::lab::columns::paragraph;
-use crate::cli::lab::members;
-use crate::cli::visible;
+use crate::lab::check::commands::quoted;
+use crate::lab::columns::paragraph;
+use crate::lab::members;
+use crate::visible;
 use dynamo_models::promises::zones::{ZoneAnswer, answers};
 use dynamo_models::scenario::Cluster;
 use dynamo_node::config::NodeConfig;

@@ -1,7 +1,7 @@
 //! `dynamo simulate --minimise`.
 
 use super::{smaller, violated};
-use crate::cli::lab::incident::{incident, minimise as shortest};
+use crate::lab::incident::{incident, minimise as shortest};
 use dynamo_models::scenario::{Fault, Op};
 use dynamo_sim::Setup;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! The result of a simulation as text.
 
-use crate::cli::lab::columns;
+use crate::lab::columns;
 use comfy_table::presets;
 use dynamo_sim::pbs::{Histogram, Proportion, Quantile, wilson};
 use dynamo_sim::{AGES_MS, Judgement, Outcome, Property, Sum, Violation, judgement};

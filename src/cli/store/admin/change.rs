@@ -1,7 +1,7 @@
 //! The verbs that stage a change of the layout, and those that control a change under way.
 
 use super::{Admin, find, member_called};
-use crate::cli::store::connect::address;
+use crate::store::connect::address;
 use anyhow::{Context, Result, bail};
 use dynamo_node::wire::status::{Digests, Members};
 use dynamo_protocol::ids::NodeId;

@@ -2,10 +2,10 @@
 
 use super::Admin;
 use super::change::planned_layout;
-use crate::cli::store::motion::{Changed, Move, changes, moves, ownership};
-use crate::cli::store::percent;
-use crate::cli::{table, tell};
 use crate::hex;
+use crate::store::motion::{Changed, Move, changes, moves, ownership};
+use crate::store::percent;
+use crate::{table, tell};
 use anyhow::{Result, bail};
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::ids::NodeId;

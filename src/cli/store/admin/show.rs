@@ -2,10 +2,10 @@
 
 use super::Admin;
 use super::plan::{name_of, owned, waits_for};
-use crate::cli::store::motion::ownership;
-use crate::cli::store::percent;
-use crate::cli::{table, visible};
 use crate::hex;
+use crate::store::motion::ownership;
+use crate::store::percent;
+use crate::{table, visible};
 use anyhow::Result;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::ids::{Key, NodeId};

@@ -1,8 +1,8 @@
 //! `dynamo ring --balance`: how evenly the three strategies share requests (paper §6.2, Figure 8).
 
 use super::{RingArgs, table};
-use crate::balance::{PAPER_MEMBERS, Point, Study, plot};
 use anyhow::Context as _;
+use dynamo_plot::balance::{PAPER_MEMBERS, Point, Study, plot};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -49,7 +49,7 @@ pub(super) fn run(args: &RingArgs) -> anyhow::Result<ExitCode> {
             .with_context(|| format!("cannot write the plot to {}", file.display()))?;
     }
     let text = if args.json { json_text(&study, &points) } else { text(&study, &points) };
-    crate::cli::say(format_args!("{text}\n"))?;
+    crate::say(format_args!("{text}\n"))?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Cause {
+pub enum Cause {
     Nemesis,
     Unanswered,
     ReadWithoutValue,
@@ -17,7 +17,7 @@ pub(crate) enum Cause {
 
 impl Cause {
     /// The name in JSON.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         self.words().0
     }
 
@@ -59,10 +59,10 @@ impl Cause {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Caveat {
-    pub(crate) cause: Cause,
-    pub(crate) count: u64,
-    pub(crate) first_line: u64,
+pub struct Caveat {
+    pub cause: Cause,
+    pub count: u64,
+    pub first_line: u64,
 }
 
 impl fmt::Display for Caveat {

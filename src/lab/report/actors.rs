@@ -8,10 +8,10 @@ use dynamo_models::scenario::Property;
 use std::time::Duration;
 
 /// The time that a scenario gets as actors, unless the user gives another.
-pub(crate) const TIME: Duration = Duration::from_secs(10);
+pub const TIME: Duration = Duration::from_secs(10);
 
 /// `actors` and `cluster` are the reports on the same scenarios.
-pub(crate) fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
+pub fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
     let row = |((named, actors), (_, cluster)): (&Checked, &Checked)| {
         let ours: Vec<&str> = by_our_engine(actors).map(Property::name).collect();
         let (states, seconds) = (grouped(actors.unique()), actors.elapsed().as_secs_f64());

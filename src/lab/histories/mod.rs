@@ -11,7 +11,8 @@ mod kind;
 mod pairs;
 mod records;
 
-pub(crate) use caveats::Caveat;
+#[doc(hidden)]
+pub use caveats::Caveat;
 
 use anyhow::{Context as _, Result};
 use caveats::{Cause, Caveats};
@@ -51,11 +52,8 @@ impl History {
     }
 
     /// With `is_set`, the store is a set even if no operation shows it.
-    pub(crate) fn read(
-        mut input: impl BufRead,
-        assumed: &Assumed,
-        is_set: bool,
-    ) -> Result<History> {
+    #[doc(hidden)]
+    pub fn read(mut input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
         let mut bytes = Vec::new();
         input.read_to_end(&mut bytes).context("it cannot be read")?;
         let mut records = Records::new(text::decode(bytes)?)?;
@@ -104,7 +102,8 @@ impl History {
     }
 
     /// The parts of the history that the verdicts do not cover, or that are read by an assumption.
-    pub(crate) fn caveats(&self) -> impl Iterator<Item = &Caveat> {
+    #[doc(hidden)]
+    pub fn caveats(&self) -> impl Iterator<Item = &Caveat> {
         self.caveats.all()
     }
 

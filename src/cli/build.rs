@@ -1,6 +1,6 @@
 //! Builds the engine of the page without a server into the program, if the feature `page` asks for it.
 
-#[path = "src/cli/lab/web/engine.rs"]
+#[path = "lab/web/engine.rs"]
 mod engine;
 
 use std::path::{Path, PathBuf};
@@ -9,11 +9,15 @@ fn main() {
     if std::env::var_os("CARGO_FEATURE_PAGE").is_none() {
         return println!("cargo::rerun-if-changed=build.rs");
     }
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    if !root.join("src/web/wasm/Cargo.toml").exists() {
+        return println!("cargo::error=the feature `page` needs a clone of the repository");
+    }
     for source in ["src", "models", "Cargo.lock"] {
-        println!("cargo::rerun-if-changed={source}");
+        println!("cargo::rerun-if-changed={}", root.join(source).display());
     }
     let folder = PathBuf::from(std::env::var_os("OUT_DIR").expect("Cargo names it"));
-    match engine::build(Path::new(env!("CARGO_MANIFEST_DIR")), &folder) {
+    match engine::build(&root, &folder) {
         Ok(module) => println!("cargo::rustc-env=DYNAMO_ENGINE={}", module.display()),
         Err(error) => println!("cargo::error={error}"),
     }

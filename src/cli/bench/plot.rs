@@ -1,7 +1,7 @@
 //! Draws latency over percentile.
 
 use super::Outcome;
-use crate::plot::{self, Area, BLUE, Drawn, VERMILION};
+use dynamo_plot::{self as plot, Area, BLUE, Drawn, VERMILION};
 use plotters::prelude::*;
 
 /// The plot ends at the percentile with so many nines.

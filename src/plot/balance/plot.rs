@@ -1,7 +1,7 @@
 //! The plot of `dynamo ring --balance`.
 
 use super::{Point, Study};
-use crate::plot::{self, Area, BLUE, Drawn, GREEN, VERMILION};
+use crate::{self as plot, Area, BLUE, Drawn, GREEN, VERMILION};
 use plotters::prelude::*;
 
 const SIZE: (u32, u32) = (800, 500);

@@ -1,4 +1,6 @@
-//! What all plots share: SVG on white, and colours.
+//! What all plots share: SVG on white, and colours. [`balance`] measures and plots how evenly a ring spreads keys.
+
+pub mod balance;
 
 use anyhow::anyhow;
 use plotters::coord::Shift;

@@ -7,11 +7,11 @@ mod facts;
 
 pub use desk::Lab;
 
-use crate::balance::{self, PAPER_MEMBERS, PAPER_N, Study};
 use crate::report::{Sheet, fill, write};
 use anyhow::Context as _;
 use chart::Chart;
 use desk::{Cell, Desk};
+use dynamo_plot::balance::{self, PAPER_MEMBERS, PAPER_N, Study};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;

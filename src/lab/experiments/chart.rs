@@ -1,6 +1,6 @@
 //! Plots with lines, circles and bars over one pair of axes.
 
-use crate::plot::{self, Area, BLUE, Drawn, GREEN, VERMILION};
+use dynamo_plot::{self as plot, Area, BLUE, Drawn, GREEN, VERMILION};
 use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};
 use plotters::prelude::*;
 use serde::Deserialize;

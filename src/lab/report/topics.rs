@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn every_topic_has_a_folder_and_an_example_that_is_refuted() {
-        let suite = Path::new(env!("CARGO_MANIFEST_DIR")).join("models/scenarios");
+        let suite = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/scenarios");
         let folders = suite.read_dir().expect("the suite").map(|entry| entry.expect("a folder"));
         let folders: BTreeSet<_> =
             folders.map(|entry| entry.file_name().into_string().expect("a name")).collect();

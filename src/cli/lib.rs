@@ -1,7 +1,11 @@
 //! The command line: one file for each verb. A verb parses its arguments, calls a library and prints the
 //! result.
 
+pub mod bench;
 mod completions;
+pub mod contexts;
+pub mod export;
+mod http;
 #[cfg(feature = "lab")]
 mod lab;
 mod settings;
@@ -201,6 +205,11 @@ fn visible(text: &str) -> String {
         false => char.to_string(),
     };
     text.chars().map(shown).collect()
+}
+
+/// Bytes as hexadecimal digits.
+pub fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn say(text: impl Display) -> anyhow::Result<()> {

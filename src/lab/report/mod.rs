@@ -1,6 +1,7 @@
 //! Results of the checker as tables, and the pages of `dynamo report`.
 
-pub(crate) mod actors;
+#[doc(hidden)]
+pub mod actors;
 pub mod coverage;
 pub mod kept;
 pub mod museum;
