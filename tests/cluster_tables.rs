@@ -84,7 +84,7 @@ fn what_runs_can_be_checked() {
     let (configs, _) = Plan::default().on_free_ports(folder.path()).unwrap();
     for (source, text) in [
         ("docs/cluster.md", read("docs/cluster.md")),
-        ("docs/growing.md", read("docs/growing.md")),
+        ("docs/operations.md", read("docs/operations.md")),
         ("faults.toml", read("models/simulations/faults.toml")),
         ("hour.toml", read("models/simulations/hour.toml")),
         ("probes.toml", read("models/simulations/probes.toml")),

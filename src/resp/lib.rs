@@ -1,4 +1,4 @@
-//! A gateway that speaks RESP 2 and 3, the protocol of Redis, and is an ordinary client of a cluster (`docs/redis.md`).
+//! A gateway that speaks RESP 2 and 3, the protocol of Redis, and is an ordinary client of a cluster (`docs/clients.md`).
 //!
 //! It is a process of its own, so its connections outlive any node and cannot use up a node's files or memory. Each connection
 //! has a thread and one batch of commands under way.

@@ -1,4 +1,4 @@
-//! One line of an export: the head, a key with its siblings, or the end (`docs/export.md`).
+//! One line of an export: the head, a key with its siblings, or the end (`docs/formats.md`).
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};

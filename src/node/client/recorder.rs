@@ -1,7 +1,7 @@
 //! Records what clients ask and what they are told, so that `dynamo audit --history` can judge the cluster.
 //!
 //! The file has one JSON object for each call and each answer, in the order in which they happened. Every line
-//! is written at once, so a client that is killed loses at most its last one. `docs/histories.md` explains the
+//! is written at once, so a client that is killed loses at most its last one. `docs/formats.md` explains the
 //! keys.
 
 use crate::wire::now_us;

@@ -18,7 +18,7 @@ use std::process::ExitCode;
 ///
 /// --history reads the calls and answers of all clients, from `dynamo torture --history`, from Jepsen (EDN), or from
 /// your own program (JSON lines). The store is a black box: its clocks are not trusted. The store must be empty at the
-/// start, or have the value of --initial, and the file must have every write of its keys. docs/histories.md explains the format.
+/// start, or have the value of --initial, and the file must have every write of its keys. docs/formats.md explains the format.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 the nodes conform, or every judged promise holds for this history; 1 a node did something else, or an answer in \
