@@ -14,8 +14,9 @@
 //! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request; or the fault [`Action::LoseAnswer`] |
 //! | a node refuses a restored disk, and the operator empties it | [`Action::Wipe`] |
 //!
-//! A message may be lost without spending a fault if its receiver is down or cut off, or if its sender has
-//! crashed since. The second case also covers a crash between commit and send, which is no step of its own.
+//! A message may be lost without spending a fault if its receiver is down or cut off, or if its
+//! sender has crashed since. The second case also covers a crash between commit and send, which is
+//! not a separate step.
 
 use super::client::Answers;
 use super::driver::Driver;
@@ -43,11 +44,11 @@ pub struct ClusterModel {
     pub(super) with_history: bool,
     /// For each client, the one that must start first (symmetry reduction).
     pub(super) begins_after: Vec<Option<usize>>,
-    /// Whether messages that can have no effect any more stay in the network.
+    /// Whether pruning is off, so that messages that can no longer have an effect stay in flight.
     pub(super) keeps_the_dead: bool,
     pub(super) buries_unseen: bool,
     pub(super) setup: Arc<Vec<Action>>,
-    /// The state in which the exploration begins, if it is not that after the setup.
+    /// Overrides the initial state, see [`ClusterModel::continued`].
     pub(super) reached: Option<Arc<State>>,
     /// A cache of node steps. All clones share it, because they have the same configuration.
     pub(super) memo: Arc<Memo>,
@@ -64,7 +65,7 @@ pub enum ModelError {
     /// A step of the setup is impossible, or does not lead to the state that it names.
     #[error("step `{0}` of the setup cannot happen where it stands, or leads nowhere")]
     Setup(String),
-    /// The protocol puts no copy there.
+    /// A past write is placed on a node where the protocol would never store it.
     #[error(
         "`{write}` of the past cannot be on node {node}: that node does not own the key, or is no fallback"
     )]
@@ -72,7 +73,7 @@ pub enum ModelError {
 }
 
 impl ClusterModel {
-    /// The cluster of a scenario. This model judges every property but `linearizable`.
+    /// Builds the model of a scenario. It checks every property except `linearizable`.
     pub fn new(scenario: &Scenario) -> Result<ClusterModel, ModelError> {
         ClusterModel::varied(scenario, Variant::default())
     }
@@ -104,16 +105,16 @@ impl ClusterModel {
         Ok(model)
     }
 
-    /// Puts the history of all operations into the state, and judges only `linearizable`. There are many more
-    /// states then.
+    /// Adds the history of all operations to the state, and checks only `linearizable`. This
+    /// multiplies the number of states.
     #[must_use]
     pub fn with_history(mut self) -> ClusterModel {
         self.with_history = true;
         self
     }
 
-    /// The same cluster, explored from a state that some run has reached: the answer to "what can still follow?".
-    /// Do not combine it with reductions, which assume that the exploration begins at the beginning.
+    /// Starts the search from `state`, to find what can still follow it. Do not combine this with
+    /// reductions: they assume the usual initial state.
     #[must_use]
     pub fn continued(mut self, state: &State) -> ClusterModel {
         self.reached = Some(Arc::new(state.clone()));
@@ -140,8 +141,8 @@ impl ClusterModel {
         &self.plan
     }
 
-    /// The part of the sentence about a verdict's bounds that names the reductions; empty if there is none to
-    /// name.
+    /// The phrase on reductions for the description of a verdict's bounds. Empty in the default
+    /// case.
     pub fn leaves_out(&self) -> &'static str {
         match (self.keeps_the_dead, self.is_symmetric()) {
             (true, _) => ", nothing left out",
@@ -150,8 +151,8 @@ impl ClusterModel {
         }
     }
 
-    /// Distinguishes the models of one scenario, for the key of a checkpoint: with history, with symmetry
-    /// reduction, with messages that can have no effect any more.
+    /// The options that distinguish models of one scenario in a checkpoint key: history, symmetry
+    /// reduction, and no pruning.
     pub(crate) fn flags(&self) -> [bool; 3] {
         [self.has_history(), self.is_symmetric(), self.keeps_the_dead]
     }
@@ -182,7 +183,7 @@ impl ClusterModel {
         self.setup.iter().fold(self.founded(), |before, action| {
             let mut after = self.step(&before, action);
             if after.spent.total() > 0 {
-                // After a fault of the setup, a request of the setup may fail.
+                // A setup request may fail once the setup has injected a fault.
                 after.violated.judge(Property::NoFalseFailure, true);
             }
             const STORES: Violated = Violated::all_of(Subject::Stores);
@@ -224,8 +225,8 @@ impl ClusterModel {
         after
     }
 
-    /// The first half of a step: the action itself, and the judgement of its answers. `after` may be any state of this
-    /// model: parts that are equal are not copied again.
+    /// The first half of a step: applies the action and checks its answers. `after` is overwritten;
+    /// it may be any state of this model, and parts that it shares with `before` are not copied.
     pub(super) fn act(
         &self,
         before: &State,
@@ -250,8 +251,8 @@ impl ClusterModel {
         }
     }
 
-    /// The second half of a step, which looks at the whole cluster. Properties of stores are not judged here;
-    /// [`ClusterModel::judge_stores`] does that for new states.
+    /// The second half of a step: prunes dead messages and checks `no-resurrection`. Store
+    /// invariants are left to [`ClusterModel::judge_stores`], which runs only for new states.
     pub(super) fn tidy_up(&self, before: &State, after: &mut State) {
         self.bury_the_dead(after);
         self.judge_resurrection(before, after);
@@ -289,7 +290,8 @@ impl ClusterModel {
             }
             Action::Flush(node) => {
                 self.befall(after, *node, &Event::Flush, driver);
-                // A backup has been made. From now on it counts as old.
+                // With unnoticed rollbacks a flush is a backup. The node then raises its rollback
+                // counter, which makes the backup detectably old.
                 return self.faults().unnoticed.then_some((*node, Event::Mark));
             }
             Action::Fill(node) => self.befall(after, *node, &Event::Full(true), driver),
@@ -331,16 +333,17 @@ impl ClusterModel {
         self.memo.handle(&self.config, host, event)
     }
 
-    /// The clock and the fresh epoch that a node gets with an input, because the core may not produce them
-    /// itself. The clocks agree, unless the scenario skews them. The epochs of a node are 0, 1, 2, ...
+    /// The clock and the fresh epoch to pass to a node with an input, since the deterministic core
+    /// cannot produce them. Clocks agree unless the scenario skews them. A node's epochs are 0, 1,
+    /// 2, ...
     pub(super) fn ambient(&self, state: &State, node: NodeId) -> Ambient {
         let epoch = Epoch(u64::from(state.run.epochs[node.0 as usize]));
         let ahead = if self.faults().skewed_clocks { node.0 } else { 0 };
         Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
     }
 
-    /// Counts an epoch as taken if the node has written a counter with it. Otherwise the node is offered the
-    /// same epoch again: to count offers would only multiply the states.
+    /// Marks the offered epoch as used if the node has stored a counter with it. An unused epoch is
+    /// offered again, because counting offers would only multiply the states.
     fn count_epoch(&self, state: &mut State, node: NodeId, disk: &Disk, id: Option<RequestId>) {
         let Some(key) = id.and_then(|id| self.plan().key_of_put(id)) else { return };
         if let Some(Record::Counter { epoch, .. }) = disk.get(&RecordKey::Counter(key.clone()))

@@ -1,4 +1,4 @@
-//! [`Check`], the one way to check a scenario.
+//! [`Check`], the entry point for checking a scenario.
 
 use super::storage::Storage;
 use super::{
@@ -13,11 +13,11 @@ use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
 use std::path::Path;
 
-/// The model that a [`Check`] searches. Both have the same actions and the same verdicts.
+/// The model that a [`Check`] searches. Both encodings have the same actions and the same verdicts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Encoding {
-    /// The cluster model. It is the fast one.
+    /// The hand-written cluster model. It is the faster encoding.
     #[default]
     Cluster,
     /// Stateright actors: [`ActorCluster`](crate::stateright::ActorCluster).
@@ -42,7 +42,8 @@ pub enum Engine {
 }
 
 impl Engine {
-    /// Whether this search decides a property of this model. On the actors, our engine takes what Stateright cannot decide.
+    /// Whether this engine can check a property in this encoding. With actors it always can: our
+    /// engine takes over the properties that Stateright cannot decide.
     #[doc(hidden)]
     pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
         match self {
@@ -55,8 +56,9 @@ impl Engine {
     }
 }
 
-/// Checks a scenario. `Check::new(&scenario).run()` decides its properties by the cheapest search that can, in memory and
-/// without a limit. The other methods change that.
+/// A builder that checks a scenario. `Check::new(&scenario).run()` decides each property with the
+/// cheapest sufficient search, in memory and without limits. The other methods change these
+/// defaults.
 #[must_use]
 pub struct Check<'a> {
     scenario: &'a Scenario,
@@ -103,19 +105,22 @@ impl<'a> Check<'a> {
         Check { engine: Some(engine), ..self }
     }
 
-    /// Sets limits of states, time and memory. A property that is open at a limit is inconclusive.
+    /// Limits states, time and memory. A property that is undecided when a limit is hit is
+    /// inconclusive.
     pub fn limits(mut self, limits: Limits) -> Self {
         self.how.limits = limits;
         self
     }
 
-    /// With [`Switch::Off`], the search leaves out no run, and takes many more states.
+    /// Turns the state-space reductions on or off. With [`Switch::Off`] the search explores every
+    /// run, which takes many more states.
     pub fn reductions(mut self, reductions: Switch) -> Self {
         self.how.reductions = reductions;
         self
     }
 
-    /// Saves a search in memory in this folder, and continues a search that is there.
+    /// Writes checkpoints of an in-memory search to `folder`, and resumes from a checkpoint found
+    /// there.
     pub fn checkpoints(mut self, folder: &Path) -> Self {
         self.how.checkpoints = Some(folder.into());
         self
@@ -138,8 +143,10 @@ impl<'a> Check<'a> {
         Check { variant: Variant::new(handle), ..self }
     }
 
-    /// Adds a property that must be true in every state. Stateright checks it on the actors, in a further search with the same
-    /// limits. A check takes up to 16 properties and goals, each with a name that no other property or mechanism has.
+    /// Adds an invariant: a condition that must be true in every state. Stateright checks it on the
+    /// actors, in an extra search with the same limits. A check accepts up to 16 invariants and
+    /// goals. Their names must differ from each other, and from all built-in properties and
+    /// mechanisms.
     #[cfg(feature = "stateright")]
     pub fn always(
         mut self,
@@ -150,7 +157,8 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// Adds a goal that must be true in some state. It is checked like [`Check::always`].
+    /// Adds a goal: a condition that must be true in some state. It is checked like
+    /// [`Check::always`].
     #[cfg(feature = "stateright")]
     pub fn sometimes(
         mut self,
@@ -161,17 +169,18 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// A search that runs out of memory goes on in a new folder within this one.
+    /// Lets a search that runs out of memory restart on disk, in a new subfolder of `folder`.
     pub fn overflow(self, folder: &'a Path) -> Self {
         Check { overflow: Some(folder), ..self }
     }
 
-    /// Keeps the visited states in `folder`, and continues a search that is there.
+    /// Keeps the visited states on disk in `folder`, and resumes a search found there.
     pub fn on_disk(self, folder: &'a Path) -> Self {
         Check { disk: Some(folder), ..self }
     }
 
-    /// Makes this check one worker of a search [on disk](Check::on_disk). Only the whole model is searched then.
+    /// Makes this check one worker of a distributed search [on disk](Check::on_disk). Such a search
+    /// does not use the abstraction.
     pub fn team(self, team: &'a mut dyn Team) -> Self {
         Check { team: Some(team), ..self }
     }
@@ -181,7 +190,8 @@ impl<'a> Check<'a> {
         Check { progress: Box::new(progress), ..self }
     }
 
-    /// In a large scenario, calls `found` with each verdict that is known before the end.
+    /// Calls `found` with each verdict as soon as it is known, while a large scenario is still
+    /// being searched.
     pub fn early_verdicts(self, found: impl FnMut(&Judgement, Method) + 'a) -> Self {
         Check { early: Box::new(found), ..self }
     }
@@ -238,7 +248,8 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    /// Checks one placement of the keys. `is_only` says that there is no other.
+    /// Checks the scenario for one placement of its keys. `is_only` is true if there is no other
+    /// placement.
     fn run_placed(
         &mut self,
         scenario: &Scenario,
@@ -265,7 +276,7 @@ impl<'a> Check<'a> {
         passes::in_stages(&models, how, storage, &mut self.progress, &mut early)
     }
 
-    /// One search of the whole model.
+    /// Runs one exhaustive search with the chosen engine.
     fn search(
         &mut self,
         model: &ClusterModel,

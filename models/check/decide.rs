@@ -1,15 +1,19 @@
-//! Decides properties of a model by the cheapest search that can. `check`, `trace`, `promises` and the page all use it.
+//! Decides each property of a model with the cheapest sufficient search. `check`, `trace`,
+//! `promises` and the web page all use this.
 //!
-//! The searches come in stages (`pass.rs`). Each takes the properties that are still open:
+//! The searches run in stages (`pass.rs`). Each stage takes the properties that are still
+//! undecided:
 //!
-//! 1. The whole model, up to a number of states. Most small scenarios end here, with shortest counterexamples.
-//! 2. The abstraction, first briefly and then to its end. A property holds if it has no candidate there, and the core
-//!    meets the premises. For each candidate, narrowed parts of the model are searched for a real run.
-//! 3. Narrowed parts of the model, without a candidate.
+//! 1. The whole model, up to a state limit. Most small scenarios end here, with shortest
+//!    counterexamples.
+//! 2. The abstraction, first briefly and then to its end. A property holds if it has no abstract
+//!    counterexample (*candidate*), and the core meets the abstraction's premises. For each
+//!    candidate, narrowed parts of the model are searched for a real counterexample.
+//! 3. Narrowed parts of the model, not guided by a candidate.
 //! 4. The whole model, to its end.
 //!
-//! Each stage ends after a number of states, not after a time. So the results are the same on every machine, unless a
-//! limit is met.
+//! Stages are limited by states, not by time. So the results are the same on every machine, unless
+//! one of the caller's limits is hit.
 
 use super::Verdict;
 use super::pass::{Pass, STAGES};
@@ -23,11 +27,13 @@ use crate::world::{Action, ClusterModel};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Method {
-    /// The whole model.
+    /// An exhaustive search of the whole model.
     Exhaustive,
-    /// An abstraction that allows all runs of the model, and more. It only gives `holds`.
+    /// A search of an over-approximation, which allows all runs of the model and more. It can only
+    /// give `holds`.
     Abstraction,
-    /// A part of the model. It only gives `refuted`, and a shorter counterexample may exist.
+    /// A search of a subset of the model's runs. It can only give `refuted`, and a shorter
+    /// counterexample may exist.
     Narrowed,
 }
 
@@ -44,17 +50,18 @@ impl Method {
 /// What to search for, and with how much effort.
 #[derive(Clone, Copy, Debug)]
 pub struct Strategy {
-    /// The limit of states counts for all searches together.
+    /// The caller's limits. The state limit is shared by all stages.
     pub limits: Limits,
-    /// Whether a counterexample is wanted for each minimal set of faults, and not only one.
+    /// Whether to find a counterexample for each minimal set of faults, instead of just one.
     pub every_way: bool,
-    /// The states of the whole model that are explored first.
+    /// The state limit of the first stage, which searches the whole model.
     pub first_states: u64,
 }
 
 impl Strategy {
-    /// With anti-entropy the whole model is seldom small, so the first stage is shorter. It stays long for a scenario that
-    /// expects verdicts: that is a test of the core, and should rest on no premise.
+    /// The strategy for a scenario. Anti-entropy makes the whole model large, so it shortens the
+    /// first stage. A scenario with expected verdicts keeps the long first stage: it tests the
+    /// core, and should not rely on the abstraction's premises.
     pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
         let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
         match scenario.cluster.anti_entropy && !is_test {
@@ -73,9 +80,10 @@ impl From<Limits> for Strategy {
 /// The result of all searches on one model.
 #[derive(Clone, Debug)]
 pub struct Decision {
-    /// The sum of their efforts, and the counterexamples. Marks and coverage are those of the whole model.
+    /// The counterexamples and the summed statistics of all stages. Marks and coverage come from
+    /// the whole model only.
     pub exploration: Exploration<Action>,
-    /// The properties that are decided.
+    /// The decided properties, each with the search that decided it.
     pub methods: Vec<(Property, Method)>,
     /// Why the abstraction could not be used, if it was needed.
     pub no_abstraction: Option<String>,
@@ -103,7 +111,7 @@ impl Decision {
     }
 }
 
-/// Decides the properties `asked`, in memory. The search stops if `report` returns false.
+/// Decides the properties in `asked`, in memory. The search stops if `report` returns false.
 pub fn decide(
     model: &ClusterModel,
     asked: &[Property],

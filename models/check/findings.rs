@@ -1,4 +1,5 @@
-//! The results of a [`Report`] by name, each with its trace: the scenario's properties, and those of a user.
+//! Looks up the results of a [`Report`] by name, each with its trace. Covers built-in and
+//! user-defined properties.
 
 use super::{Judgement, Report, Verdict};
 use crate::numbers::counted;
@@ -11,7 +12,7 @@ use std::fmt;
 pub struct Finding {
     pub name: &'static str,
     pub status: Status,
-    /// The counterexample of a property that is refuted, or the run to a goal that is reached.
+    /// The counterexample of a refuted property, or the run that reaches a goal.
     pub trace: Option<Trace>,
 }
 
@@ -26,7 +27,8 @@ pub enum Status {
     Reached,
     /// No run within the bounds reaches the goal.
     Unreachable,
-    /// A limit came first. For a property of your own also: a variant has violated `only-merges`, on which the reductions rest.
+    /// The search hit a limit. A user-defined property is also inconclusive if a protocol variant
+    /// violates `only-merges`, because the reductions assume it.
     Inconclusive,
 }
 
@@ -55,8 +57,8 @@ impl Report {
         Finding { name: property.name(), status, trace }
     }
 
-    /// Adds the results for a user's properties and goals, from every placement of the keys. Symmetry reduction is off,
-    /// because a condition may name a client.
+    /// Checks the user-defined properties and goals in every placement of the keys, and adds the
+    /// results. Symmetry reduction is off, because a condition may refer to a particular client.
     #[cfg(feature = "stateright")]
     pub(super) fn with_own(
         mut self,
@@ -107,7 +109,7 @@ impl Status {
     }
 }
 
-/// One line, without the trace.
+/// Prints one line, without the trace.
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let status = match self.status {
@@ -129,7 +131,7 @@ impl fmt::Debug for Finding {
     }
 }
 
-/// One line for each finding, then the bounds.
+/// Prints one line for each finding, then the bounds.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.findings().try_for_each(|finding| writeln!(f, "{finding}"))?;

@@ -1,4 +1,4 @@
-//! Says in words what was checked: the cluster, its clients, and the bounds.
+//! Describes what was checked: the cluster, its clients, and the bounds.
 
 use super::Report;
 use crate::numbers::counted;
@@ -6,7 +6,7 @@ use crate::scenario::{Batches, Fault, Membership, Property};
 use crate::world::Kind;
 
 impl Report {
-    /// The bounds of the exploration, as a sentence. It names only what may happen.
+    /// The bounds of the search as a sentence. Excluded faults are not mentioned.
     pub fn bounds(&self) -> String {
         let scenario = self.model.scenario();
         let taken =
@@ -59,7 +59,7 @@ impl Report {
         text
     }
 
-    /// The faults that the exploration may still commit: the setup may have spent some of the budget.
+    /// The fault budget that remains after the setup, as text.
     fn budgets_left(&self) -> String {
         let (faults, spent) = (self.model.scenario().faults, self.model.initial().spent);
         let left = faults.left(spent);
@@ -73,7 +73,7 @@ impl Report {
         }
     }
 
-    /// The fairness that `converges` assumes; `None` if it is not judged.
+    /// The fairness assumption of `converges` as text; `None` if `converges` is not checked.
     #[doc(hidden)]
     pub fn fairness(&self) -> Option<String> {
         let is_judged = self.judgements.iter().any(|one| one.property == Property::Converges);

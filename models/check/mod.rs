@@ -1,7 +1,8 @@
-//! Checks a scenario: [`Check`] runs the explorations that it needs, and turns them into a [`Report`].
+//! Checks a scenario: [`Check`] runs the necessary searches and sums them up in a [`Report`].
 //!
-//! There are up to two models (*passes*). `linearizable` needs the order of all operations in the state, so it
-//! has its own; the first pass judges all other properties. `decide.rs` chooses the searches of a pass.
+//! A check has up to two *passes*, each with its own model. `linearizable` needs the order of all
+//! operations in the state, which multiplies the states, so it gets the *history pass*. The *main
+//! pass* checks all other properties. `decide.rs` chooses the searches of a pass.
 
 mod builder;
 mod decide;
@@ -36,14 +37,15 @@ use crate::world::{Action, ClusterModel, Kind, ModelError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The result for one property. `Holds` is no proof: it covers only the stated bounds.
+/// The result for one property. `Holds` is not a proof: it covers only the stated bounds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// True at every state within the bounds.
     Holds,
-    /// False after these actions. [`Report::method`] tells whether a shorter sequence may exist.
+    /// These actions violate the property. [`Report::method`] tells whether a shorter
+    /// counterexample may exist.
     Refuted(Vec<Action>),
-    /// The exploration met a limit before it could decide.
+    /// The search hit a limit of states, time or memory before it could decide.
     Inconclusive,
 }
 
@@ -57,30 +59,34 @@ pub struct Judgement {
 #[derive(Clone, Debug)]
 pub struct Report {
     pub model: ClusterModel,
-    /// The exploration that judged all properties but `linearizable`, if any was asked.
+    /// The search for all properties except `linearizable`. `None` if the scenario has no such
+    /// property.
     pub main: Option<Exploration<Action>>,
-    /// The exploration that judged `linearizable`, if asked. Its states carry the history.
+    /// The search for `linearizable`, if the scenario asks for it. Its states include the history
+    /// of operations.
     pub history: Option<Exploration<Action>>,
-    /// The verdicts on the properties that the engine can judge, in the order of the scenario.
+    /// The verdicts, in the scenario's order. Properties that the chosen engine cannot check are
+    /// left out.
     pub judgements: Vec<Judgement>,
-    /// Whether a `holds` comes from the abstraction, in which merges stand for repair in the background.
+    /// Whether some `holds` comes from the abstraction, which replaces anti-entropy and read repair
+    /// by arbitrary merges.
     pub omits_repair: bool,
     /// The search that decided each property.
     pub methods: Vec<(Property, Method)>,
-    /// Why the abstraction could not decide a scenario that was large enough to need it.
+    /// Why the abstraction could not be used, if the scenario was large enough to need it.
     pub no_abstraction: Option<String>,
     placed: placed::Placed,
-    /// The results for the properties and goals of a user.
+    /// The results for user-defined properties and goals.
     own: Vec<Finding>,
 }
 
 #[derive(Clone, Debug)]
 pub struct How {
-    /// Whether to use the reductions that are sound for the scenario: symmetry of clients
-    /// ([`ClusterModel::up_to_symmetry`]), and the removal of messages that can have no effect any more (see
-    /// [`ClusterModel::with_the_dead`]). Large scenarios are also searched in an abstraction.
+    /// Whether to use the state-space reductions that are sound for the scenario: client symmetry
+    /// ([`ClusterModel::up_to_symmetry`]), pruning of messages that can no longer have an effect
+    /// (see [`ClusterModel::with_the_dead`]) and, for large scenarios, an abstraction.
     pub reductions: Switch,
-    /// Limits of each pass; that of time holds for all passes together.
+    /// The limits of each pass. The time limit is shared by both passes.
     pub limits: Limits,
     /// The folder for checkpoints. Without one, no checkpoint is written.
     pub checkpoints: Option<PathBuf>,
@@ -107,26 +113,26 @@ pub enum CheckError {
     Checkpoint(#[from] CheckpointError),
     #[error(transparent)]
     Spill(#[from] SpillError),
-    /// A limit on the engine's own memory was given to a Stateright checker, which does not report its
-    /// memory.
+    /// [`Limits::memory_bytes`] was set for a Stateright checker, which does not report its memory
+    /// use.
     #[error("Stateright does not tell how much memory it takes: limit that of the process")]
     Memory,
-    /// Two settings of a [`Check`] do not go together.
+    /// Two settings of a [`Check`] conflict.
     #[error("{0}")]
     Unsupported(&'static str),
 }
 
-/// How a check ended, in the order of precedence of exit codes.
+/// How a check ended. If several variants apply, the last one decides the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
-    /// Every verdict is as expected, or nothing was expected of it.
+    /// Every verdict is the expected one, or the scenario expects none.
     AsExpected,
     Inconclusive,
     /// Some verdict differs from what is expected.
     Different,
 }
 
-/// [`Check`] with its defaults.
+/// Shorthand for a plain [`Check`] with these options.
 pub fn check(
     scenario: &Scenario,
     how: &How,
@@ -135,7 +141,7 @@ pub fn check(
     Check::new(scenario).how(how).progress(report).run()
 }
 
-/// [`Check`] with [`Check::overflow`] and [`Check::early_verdicts`].
+/// Shorthand for [`Check`] with [`Check::overflow`] and [`Check::early_verdicts`].
 pub fn check_watched(
     scenario: &Scenario,
     how: &How,
@@ -147,7 +153,7 @@ pub fn check_watched(
     overflow.into_iter().fold(check, Check::overflow).run()
 }
 
-/// [`Check`] with [`Check::on_disk`] and [`Check::team`].
+/// Shorthand for [`Check`] with [`Check::on_disk`] and [`Check::team`].
 pub fn check_spilled(
     scenario: &Scenario,
     how: &How,
@@ -159,7 +165,7 @@ pub fn check_spilled(
     team.into_iter().fold(check, |check, team| check.team(team)).run()
 }
 
-/// [`Check`] with [`Engine::DynamoDfs`]. It writes no checkpoint.
+/// Shorthand for [`Check`] with [`Engine::DynamoDfs`]. It writes no checkpoint.
 pub fn check_depth_first(
     scenario: &Scenario,
     how: &How,
@@ -169,14 +175,14 @@ pub fn check_depth_first(
     Check::new(scenario).how(&how).engine(Engine::DynamoDfs).progress(report).run()
 }
 
-/// Whether the depth-first search can judge a property. `converges` needs the graph of all steps, which that
-/// search does not keep.
+/// Whether the depth-first search can check a property. Convergence needs the state graph, which
+/// that search does not keep.
 pub fn can_judge_depth_first(property: Property) -> bool {
     !property.is_about_convergence()
 }
 
-/// The key of a checkpoint: everything that the results of an exploration depend on. If something is missing
-/// here, a check continues from a checkpoint of another question.
+/// The key of a checkpoint: everything that the results of a search depend on. If something is
+/// missing here, a check can resume from the checkpoint of a different search.
 fn key(model: &ClusterModel, asked: &[Property]) -> String {
     let (scenario, flags) = (model.scenario().content_hash(), model.flags());
     format!("{SOURCES} {scenario} {asked:?} {flags:?}")
@@ -205,7 +211,7 @@ impl Judgement {
 }
 
 impl Report {
-    /// The report on the decisions of the main pass, and of that with history.
+    /// Builds the report from the results of the main pass and the history pass, in that order.
     fn of(
         model: &ClusterModel,
         passes: [Option<Decision>; 2],
@@ -241,8 +247,8 @@ impl Report {
         self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)
     }
 
-    /// Takes over the counterexamples of a smaller scenario for the properties that are inconclusive, as far as they are
-    /// runs of this scenario, too.
+    /// Reuses the counterexamples of a smaller scenario for inconclusive properties, if they replay
+    /// in this scenario.
     #[doc(hidden)]
     pub fn adopt(&mut self, smaller: &Report) {
         for place in 0..self.judgements.len() {
@@ -273,8 +279,8 @@ impl Report {
         Mechanism::ALL.iter().copied().filter(move |&it| marks.has(it as u32))
     }
 
-    /// The mechanisms that the scenario demands and that no step reached. Empty if every property was
-    /// refuted: then the exploration ended early, and no `holds` depends on these mechanisms.
+    /// The mechanisms that the scenario lists in `reaches` but that no step exercised. Empty if
+    /// every property was refuted: the search then stopped early, and no `holds` can be vacuous.
     pub fn unreached(&self) -> impl Iterator<Item = Mechanism> {
         let marks = self.marks();
         let claims = self.passes().any(|pass| pass.stopped != Some(Stopped::AllRefuted));
@@ -286,7 +292,7 @@ impl Report {
         self.passes().fold(Marks::default(), |all, pass| all.with(pass.marks))
     }
 
-    /// The number of steps of each kind of action, in both passes. [`Kind`] gives the numbers of the kinds.
+    /// The number of steps taken for each [`Kind`] of action, summed over both passes.
     pub fn coverage(&self) -> Coverage {
         self.passes().fold(Coverage::default(), |all, pass| all.with(pass.coverage))
     }
@@ -333,11 +339,13 @@ impl Report {
     }
 }
 
-/// What the model cannot express, so that no verdict covers it. `docs/check.md` has the whole list.
+/// A sentence on what the model cannot express, and so no verdict covers. `docs/check.md` has the
+/// whole list.
 pub const NEVER_COVERED: &str = "requests that are lost or late on the way to a node, real time, limits of size, and all that lies outside the protocol core (docs/check.md has the whole list)";
 
 impl Report {
-    /// The model on which a property was judged: `linearizable` has its own pass, and a counterexample its placement.
+    /// The model on which a property was checked, and on which its counterexample replays. It can
+    /// differ from [`Report::model`] in the history and in the placement of the keys.
     pub fn model_of(&self, property: Property) -> ClusterModel {
         let model = self.placed_model(property).clone();
         match property {
@@ -348,7 +356,7 @@ impl Report {
     }
 }
 
-/// The same cluster as a model that judges `property`.
+/// The same cluster, configured to check `property`.
 fn asking(model: &ClusterModel, property: Property) -> Result<ClusterModel, ModelError> {
     varied_model_for(model.scenario(), model.variant().clone(), Some(property))
 }

@@ -4,8 +4,8 @@ use crate::explore::{Limits, explore};
 use crate::scenario::Property;
 use crate::world::{Action, ClusterModel, Narrowed, Orders};
 
-/// A run that refutes the property, from the part of the model in which answers arrive at once and anti-entropy rests.
-/// `None` says nothing about the whole model.
+/// Searches for a counterexample among the runs in which responses arrive at once and anti-entropy
+/// is off. `None` does not mean that the property holds.
 pub fn refute_in_part(
     model: &ClusterModel,
     property: Property,

@@ -1,4 +1,4 @@
-//! Orders the searches of the two passes of a scenario, and shares the time between them.
+//! Schedules the searches of a scenario's two passes, and divides the time between them.
 
 use super::pass::{Pass, STAGES, Stage};
 use super::storage::Storage;
@@ -8,7 +8,7 @@ use crate::explore::{Exploration, Limits, Progress};
 use crate::scenario::{Property, Scenario};
 use crate::world::{Action, ClusterModel, ModelError, Variant};
 
-/// The models of the two passes.
+/// The models of the main pass and the history pass.
 pub(super) fn models(
     scenario: &Scenario,
     variant: &Variant,
@@ -54,7 +54,8 @@ pub(super) fn in_stages(
             }
             told = so_far.methods;
         }
-        // The pass with history mostly ends early, and must not wait for the whole time of the main pass.
+        // The history pass usually ends early. Run it first, so that the main pass cannot use up
+        // its time.
         if (stage, pass) == (Stage::Last, 0) && is_open(&passes[0]) {
             passes[1].iter_mut().try_for_each(|history| history.run(Stage::Half, report))?;
         }
@@ -63,8 +64,8 @@ pub(super) fn in_stages(
     Ok(report_of(&passes).with_premise(how.limits, report))
 }
 
-/// Runs one search for each pass. `pass` explores a model for the given properties; `can_judge` says which properties it
-/// supports.
+/// Runs one search for each pass. `pass` explores a model for the given properties; `can_judge`
+/// says which properties it supports.
 pub(super) fn one_by_one(
     models: &[ClusterModel; 2],
     how: &How,
@@ -75,7 +76,8 @@ pub(super) fn one_by_one(
     let asked =
         models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
     let mut decisions = [None, None];
-    // The pass with history goes first, with half of the time: it mostly ends early, and leaves the rest.
+    // Run the history pass first, with half of the time. It usually ends early, and the main pass
+    // gets the rest.
     for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
         let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
         let time = how.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);

@@ -1,5 +1,5 @@
-//! Checks a scenario in each placement of its keys (`placements.rs`), and sums up the reports. A property holds if it
-//! holds in all placements.
+//! Checks a scenario for each placement of its keys on the ring (`placements.rs`), and merges the
+//! reports. A property holds if it holds in all placements.
 
 use super::{CheckError, How, Judgement, Method, Report, Verdict};
 use crate::clock::Instant;
@@ -9,21 +9,21 @@ use crate::placements::Placements;
 use crate::scenario::{Placement, Property, Scenario};
 use crate::world::{Action, ClusterModel};
 
-/// The placements of a report.
+/// The key placements that a report covers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Placed {
     /// The number of placements within the bounds.
     count: usize,
-    /// The number of placements in which no key was found.
+    /// The number of placements that were skipped, because no key was found that hashes to them.
     missed: usize,
-    /// The model of each counterexample that is not from the first placement.
+    /// The model of each counterexample that was found in a placement other than the first.
     refuting: Vec<(Property, ClusterModel)>,
 }
 
-/// Checks one placement. Its last argument says whether that is the only one.
+/// Checks one placement. The last argument is true if there is no other placement.
 type Check<'a> = dyn FnMut(&Scenario, &How, bool) -> Result<Report, CheckError> + 'a;
 
-/// The limits count for all placements together.
+/// Checks every placement. All of them share the limits.
 pub(super) fn in_each(
     scenario: &Scenario,
     how: &How,
@@ -39,7 +39,8 @@ pub(super) fn in_each(
             continue;
         }
         let states = how.limits.states.map(|states| states.saturating_sub(all.unique()));
-        // A search that is saved must get further with each command, so each placement has the whole time.
+        // With checkpoints, each placement gets the full time, so that every resumed run makes
+        // progress.
         let spent = if how.checkpoints.is_some() { Default::default() } else { began.elapsed() };
         let time = how.limits.time.map(|time| time.saturating_sub(spent));
         let how = How { limits: Limits { states, time, ..how.limits }, ..how.clone() };
@@ -53,7 +54,8 @@ impl Report {
         self.judgements.iter().any(|it| it.property == property && it.verdict == Verdict::Holds)
     }
 
-    /// Adds the report on another placement, which was asked only what holds so far.
+    /// Merges in the report of another placement, which checked only the properties that held so
+    /// far.
     fn add(&mut self, other: Report) {
         for judgement @ Judgement { property, verdict, .. } in &other.judgements {
             let method = other.method(*property);
@@ -64,7 +66,8 @@ impl Report {
             if let Verdict::Refuted(_) = verdict {
                 self.placed.refuting.push((*property, other.model.clone()));
             }
-            // The broken premise of `premise.rs` may show only here.
+            // An `only-merges` verdict (see `premise.rs`) may appear for the first time in this
+            // placement.
             if self.judgements.iter().all(|it| it.property != *property) {
                 self.judgements.push(judgement.clone());
             }
@@ -86,7 +89,8 @@ impl Report {
         refuting.map_or(&self.model, |(_, model)| model)
     }
 
-    /// The part of the bounds that counts the placements; empty without zones and weights.
+    /// The phrase on placements in [`Report::bounds`]. Empty if the cluster has no zones or
+    /// weights.
     pub(super) fn placements(&self) -> String {
         let Placed { count, missed, .. } = self.placed;
         let scenario = self.model.scenario();
@@ -100,7 +104,8 @@ impl Report {
     }
 }
 
-/// Counterexamples are not added: they are runs of another model.
+/// Adds the statistics of `other` to `sum`. Counterexamples are not copied: they belong to a
+/// different model.
 fn add_effort(sum: &mut Exploration<Action>, other: Exploration<Action>) {
     if other.hit_limit() {
         sum.stopped = other.stopped;

@@ -1,12 +1,13 @@
-//! The premise that a store only merges. The arguments for leaving out messages rest on it, so every search watches it at
-//! each step, whatever the scenario asks.
+//! Reports violations of `only-merges`. Pruning messages is sound only if stores merge and never
+//! overwrite, so every search checks this at each step, even if the scenario does not ask for it.
 
 use super::{Judgement, Method, Report, Verdict, asking, decide};
 use crate::explore::{Limits, Progress, Space as _};
 use crate::scenario::{Expectation, Property};
 
 impl Report {
-    /// Adds a verdict on `only-merges`, which is expected to hold, if a step has violated it.
+    /// If some step violated `only-merges`, searches for a counterexample and adds the verdict as
+    /// an unexpected one.
     pub(super) fn with_premise(
         mut self,
         limits: Limits,

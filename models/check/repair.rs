@@ -1,4 +1,5 @@
-//! Released items that the checker no longer uses. Its abstraction covers repair in the background, with faults too.
+//! Deprecated items, kept for compatibility. The abstraction now covers background repair, also
+//! under faults.
 
 use crate::scenario::{ReadRepair, Scenario, Versioning};
 use dynamo_protocol::policy::Policy;
@@ -6,8 +7,8 @@ use dynamo_protocol::policy::Policy;
 #[deprecated(note = "see `Strategy::first_states`")]
 pub const WHOLE_STATES: u64 = 250_000;
 
-/// A scenario without faults, without its repair in the background; `None` if it has none, or if repair could bring an owner
-/// something that no put's message brings.
+/// A fault-free scenario with its background repair turned off. `None` if it has no such repair, or
+/// if repair could deliver something that a put's own messages do not.
 #[deprecated(note = "`check` abstracts repair by itself")]
 pub fn without_repair(scenario: &Scenario) -> Option<Scenario> {
     let cluster = &scenario.cluster;

@@ -1,4 +1,4 @@
-//! Shortens a counterexample that no breadth-first search of the whole model has found.
+//! Shortens counterexamples. Only an exhaustive breadth-first search finds shortest ones by itself.
 
 use super::{Decision, Method, Report};
 use crate::clock::Instant;
@@ -18,8 +18,9 @@ impl Report {
     }
 }
 
-/// Removes the actions that a counterexample does not need, one at a time. Faults stay. Ends early if
-/// `goes_on` returns false. A counterexample of `converges` then goes on until it is a lasso.
+/// Removes unnecessary actions from a counterexample, one at a time, but keeps its faults. Stops
+/// early if `goes_on` returns false. A counterexample of `converges` is then extended to a lasso: a
+/// run that ends in a cycle.
 pub(super) fn shortened(
     model: &ClusterModel,
     property: Property,
@@ -29,7 +30,7 @@ pub(super) fn shortened(
     let (mut place, mut length) = (trace.len(), trace.len());
     while goes_on() {
         if place == 0 {
-            // Go through it again: an action may have been needed only by one that is removed now.
+            // Start another round: removing one action can make another one unnecessary.
             if std::mem::replace(&mut length, trace.len()) == trace.len() || trace.is_empty() {
                 break;
             }
@@ -48,8 +49,8 @@ pub(super) fn shortened(
     trace
 }
 
-/// Whether these actions are possible in this order, and lead into a state that violates the property. False if a
-/// search of what can follow takes too many states.
+/// Whether these actions are possible in this order, and end in a state that violates the property.
+/// False if deciding a liveness property from that state takes too many states.
 pub fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bool {
     let mut states: Vec<State> = vec![model.initial()];
     for action in trace {

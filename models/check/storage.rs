@@ -12,7 +12,8 @@ use std::path::Path;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Storage<'a> {
-    /// In memory. When memory ends, the search begins again on disk, in a new folder within this one.
+    /// In memory. If memory runs out and a folder is given, the search restarts on disk in a new
+    /// subfolder.
     Memory(Option<&'a Path>),
     /// In memory, with checkpoints in this folder.
     Kept(&'a Path),
@@ -21,7 +22,7 @@ pub(super) enum Storage<'a> {
 }
 
 impl Storage<'_> {
-    /// Whether a later search of the whole model continues an earlier one.
+    /// Whether an exhaustive search can be resumed later.
     pub(super) fn continues(self) -> bool {
         !matches!(self, Storage::Memory(_))
     }
@@ -55,7 +56,8 @@ impl Storage<'_> {
         }))
     }
 
-    /// A search that no later one continues. If the disk fails, too, the result is that of the search in memory.
+    /// Runs a search that cannot be resumed. If it overflows to disk and the disk fails, the
+    /// partial in-memory result is returned.
     pub(super) fn explore<S: Space>(
         self,
         space: &S,
@@ -86,7 +88,8 @@ impl Storage<'_> {
                     .map_err(|error| error.to_string())
             });
         match on_disk {
-            // It has not even come as far as the search in memory.
+            // The search on disk stopped with fewer states than the one in memory, so report the
+            // latter.
             Ok(more) if more.hit_limit() && more.progress.unique < found.progress.unique => {
                 Exploration { stopped: more.stopped, elapsed: began.elapsed(), ..found }
             }

@@ -1,27 +1,27 @@
-//! What to change to get a promise that a cluster does not keep: found by looking at its neighbours, the
-//! clusters with some settings changed.
+//! Suggests settings that give a cluster a guarantee that it lacks. It tries the cluster's
+//! *neighbours*: the same cluster with some settings made stronger.
 
 use super::{Promise, explored, settled, smallest};
 use crate::explore::{Limits, Progress};
 use crate::scenario::{Cluster, Durability, FaultCounts, Quorum, ReadRepair, Settings, Versioning};
 use dynamo_protocol::settings::Given;
 
-/// Most states of one neighbour.
+/// The state limit for checking one neighbour.
 const MAX_STATES: u64 = 200_000;
 
-/// A change of settings that makes a promise hold, or harder to break.
+/// A change of settings that makes a guarantee hold, or harder to break.
 #[derive(Clone, Debug)]
 pub struct Remedy {
     /// The changed settings: their keys and new values.
     pub changes: Vec<(&'static str, Given)>,
-    /// What still breaks the promise; none if it holds then.
+    /// The sets of faults that still break the guarantee after the change. Empty if it then holds.
     pub broken_by: Vec<FaultCounts>,
     /// Whether other faults may still break it, too.
     pub is_example: bool,
 }
 
 impl Remedy {
-    /// The cost of the changes, in one sentence.
+    /// The drawbacks of the changes, in one sentence.
     pub fn costs(&self) -> String {
         let costs = self.changes.iter().filter_map(|(key, value)| cost(key, value));
         let costs: Vec<&str> = costs.collect();
@@ -29,7 +29,7 @@ impl Remedy {
     }
 }
 
-/// The cost of a stronger setting.
+/// The drawback of making one setting stronger.
 fn cost(key: &str, value: &Given) -> Option<&'static str> {
     Some(match key {
         "r" => "a read fails if fewer than r nodes answer",
@@ -45,9 +45,10 @@ fn cost(key: &str, value: &Given) -> Option<&'static str> {
     })
 }
 
-/// The change that makes the promise hold and lets most nodes be down. After it a change that leaves R and W alone, and after
-/// which it takes at least a fault to break what breaks without one now. Either may be missing. No change is
-/// offered that breaks a promise which the cluster keeps.
+/// Up to two suggested changes. The first makes the guarantee hold, and tolerates the most nodes
+/// being down. The second applies if the guarantee now breaks without any fault: it keeps R and W,
+/// and makes a violation need a fault. No suggestion breaks a guarantee that the cluster already
+/// has.
 pub fn remedies(
     cluster: &Cluster,
     promise: Promise,
@@ -56,7 +57,8 @@ pub fn remedies(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Vec<Remedy> {
     let holds = |cluster: &Cluster, promise| Some(settled(cluster, promise)?.by.is_empty());
-    // Last-writer-wins is offered for a single copy, at the cost of concurrent writes.
+    // One exception: for linearizability, suggest last-writer-wins although it loses concurrent
+    // writes.
     let is_cost = |other| promise == Promise::Linearizable && other == Promise::ConcurrentWrites;
     let kept = Promise::ALL.iter().copied();
     let kept = kept.filter(|other| !is_cost(*other) && holds(cluster, *other) == Some(true));
@@ -85,8 +87,8 @@ pub fn remedies(
     whole.into_iter().chain(partly).map(|(_, remedy)| remedy.clone()).collect()
 }
 
-/// The cluster with every combination of those settings that can matter to the promise, none of them weaker than now. A
-/// weaker one could break a promise that the table of theorems does not know for this cluster.
+/// All combinations of the settings that can affect the guarantee, none weaker than now. A weaker
+/// setting could break another guarantee without the table of theorems showing it.
 fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
     let mut all = vec![*cluster];
     match promise {
@@ -116,7 +118,7 @@ fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
     all
 }
 
-/// Adds each cluster with each other value of a setting.
+/// Extends `all` with a copy of each cluster for each other value of one setting.
 fn vary<T: PartialEq + Copy>(
     all: &mut Vec<Cluster>,
     values: impl IntoIterator<Item = T>,
@@ -132,14 +134,15 @@ fn vary<T: PartialEq + Copy>(
     }
 }
 
-/// The settings in which two clusters differ, as the second has them.
+/// The settings in which `to` differs from `from`, with their values in `to`.
 pub fn changes(from: &Settings, to: &Settings) -> Vec<(&'static str, Given)> {
     let from: Vec<_> = from.entries().map(|(setting, value)| (setting.key, value)).collect();
     let to = to.entries().map(|(setting, value)| (setting.key, value));
     to.filter(|entry| !from.contains(entry)).collect()
 }
 
-/// The faults that break the promise in a neighbour, if they are known or quickly found, and whether others may, too.
+/// The sets of faults that break the guarantee in a neighbour, and whether that list may be
+/// incomplete. `None` if it is neither known nor quickly found.
 fn broken_by(
     other: &Cluster,
     promise: Promise,

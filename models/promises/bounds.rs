@@ -1,9 +1,9 @@
-//! The bounds of the answers about promises, in words.
+//! Describes the bounds within which the answers of `dynamo promises` hold.
 
 use super::LARGEST_SEARCHED;
 use crate::scenario::Fault;
 
-/// The bounds within which the answers hold, if `most` faults may happen.
+/// Describes the bounds of the answers, for runs with at most `most` faults.
 pub fn bounds(most: u8) -> String {
     format!(
         "{} Answers for N above {LARGEST_SEARCHED} follow from rules, and so do those about two writes at the same time, \
@@ -13,7 +13,7 @@ pub fn bounds(most: u8) -> String {
     )
 }
 
-/// The same for answers of [`Answer::searched`].
+/// Like [`bounds`], for the answers of [`Answer::searched`].
 pub fn bounds_of_searches(most: u8) -> String {
     format!(
         "{} Of more than {} nodes, a rule says how many may be down. Anti-entropy is off, except in the question \
@@ -38,7 +38,7 @@ fn explored_within(most: u8) -> String {
     )
 }
 
-/// The cases that the answers do not cover, if `most` faults may happen.
+/// Describes the cases that the answers do not cover, for runs with at most `most` faults.
 pub fn not_covered(most: u8) -> String {
     let more = ["faults", "two faults at once", "three faults at once"][usize::from(most.min(2))];
     let more = format!("{more}, except lost disks that an answer names");

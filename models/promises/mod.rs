@@ -1,13 +1,14 @@
-//! What one cluster promises its clients: for each [`Promise`] all minimal sets of faults that break it.
+//! What a cluster configuration guarantees (`dynamo promises`): for each [`Promise`], all minimal
+//! sets of faults that break it. An answer has one of three sources:
 //!
 //! | source | covers |
 //! |---|---|
-//! | [`table`] | most settings with N up to 3: the table of theorems, which takes minutes to search |
-//! | `rules` | larger N, where a search does not end, and the questions that the table does not ask |
-//! | [`explored`] | all other settings: a search in the standard worlds ([`Promise::scenarios`]), now |
+//! | [`table`] | most settings with N up to 3, precomputed by searches that take minutes |
+//! | `rules` | larger N, where a search does not finish, and the cases that the table lacks |
+//! | [`explored`] | all other settings: a search of the standard scenarios ([`Promise::scenarios`]) |
 //!
-//! The standard worlds also give the runs that show how a promise breaks. A "Yes" has [`Terms`], and [`zones`] answers
-//! for the loss of a zone.
+//! The standard scenarios also provide the counterexamples. A "Yes" comes with [`Terms`], and
+//! [`zones`] covers the loss of a zone.
 
 mod advice;
 mod bounds;
@@ -37,7 +38,7 @@ use crate::world::{ClusterModel, ModelError};
 use dynamo_protocol::named;
 
 named! {
-    /// What a client may want to rely on.
+    /// A guarantee that clients may want to rely on.
     pub enum Promise: "promise" {
         /// An acknowledged write is not lost.
         NoLostWrite = "no-lost-write",
@@ -59,7 +60,7 @@ named! {
 }
 
 impl Promise {
-    /// The property that is judged.
+    /// The property that the checker evaluates for this guarantee.
     pub const fn property(self) -> Property {
         match self {
             Promise::NoLostWrite | Promise::ConcurrentWrites => Property::NoLostWrite,
@@ -72,13 +73,15 @@ impl Promise {
         }
     }
 
-    /// Whether it speaks of what a get returns. Such worlds are larger than those of the others.
+    /// Whether the guarantee constrains what a get returns. Its scenarios then have many more
+    /// states.
     pub const fn is_about_reads(self) -> bool {
         matches!(self.property().subject(), Subject::Answer)
     }
 
-    /// The aim of a search for the faults that break it. To try all takes minutes with two writers, and where fallbacks answer
-    /// reads: there almost any fault breaks it.
+    /// Whether to search for all minimal sets of faults, or for one example. An example must do for
+    /// two writers and for reads from fallbacks: a full search takes minutes there, and almost any
+    /// fault breaks the guarantee.
     pub(crate) fn aim(self, cluster: &Cluster) -> Aim {
         let has_fallbacks = self.is_about_reads() && cluster.quorum == Quorum::Sloppy;
         match has_fallbacks || self == Promise::Linearizable {
@@ -88,20 +91,21 @@ impl Promise {
     }
 }
 
-/// All minimal sets of at most one fault that break the promise, as the table of theorems has them. `None` if
-/// the table does not speak of such a cluster.
+/// All minimal sets of at most one fault that break the guarantee, from the table of theorems.
+/// `None` if the table does not cover this cluster.
 pub fn known(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
     let in_table = in_table(cluster, promise)?;
     (settled(cluster, promise)?.by == in_table).then_some(in_table)
 }
 
-/// The same for one put, whatever the versions are.
+/// The table's entry, which assumes a single put and so ignores the versioning scheme.
 fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
     let property = match promise {
         Promise::ConcurrentWrites => return None,
         // The table is about clusters without anti-entropy, which only adds copies.
         Promise::Converges if cluster.anti_entropy => return None,
-        // Its rows have dotted versions. In the other worlds there is one put, which needs no versions.
+        // The table assumes dotted versions. Only this guarantee's scenarios have two puts, so only
+        // it depends on that.
         Promise::Linearizable if cluster.versioning != Versioning::Dotted => return None,
         _ => promise.property(),
     };
@@ -109,7 +113,8 @@ fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts
     if cluster.durability != Durability::Durable || (has_hints && !cluster.handoff) {
         return None;
     }
-    // With fewer nodes a sloppy read and a write always have a node in common. In the strict rows every node is an owner.
+    // The table covers reads only for its own cluster sizes. With fewer nodes, sloppy read and
+    // write quorums always intersect. In the strict rows, every node is an owner.
     let has_bystanders = !has_hints && cluster.nodes > cluster.n;
     if promise.is_about_reads() && (cluster.nodes < enough_nodes(cluster) || has_bystanders) {
         return None;
@@ -122,16 +127,16 @@ fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts
 pub enum Source {
     /// The table of theorems.
     Table,
-    /// A rule, which was compared with searches.
+    /// A rule, which tests compare with searches.
     Rule,
-    /// An exploration, now.
+    /// A search that was run for this answer.
     Search,
 }
 
 /// An answer that needs no search.
 #[derive(Clone, Debug)]
 pub(crate) struct Settled {
-    /// Sets of faults; none if the promise holds.
+    /// The sets of faults that break the guarantee. Empty if it holds.
     pub by: Vec<FaultCounts>,
     /// Whether other faults may break it, too.
     pub is_example: bool,
@@ -140,7 +145,8 @@ pub(crate) struct Settled {
     pub states: u64,
 }
 
-/// The faults that break the promise, one at most, if the table or a rule speaks of the cluster.
+/// The sets of at most one fault that break the guarantee, if the table or a rule covers the
+/// cluster.
 pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
     let own = settled_for_one_put(cluster, promise)?;
     let ways = |promise| settled_for_one_put(cluster, promise).map(|it| (it.by, it.is_example));
@@ -149,16 +155,17 @@ pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
     Some(if is_own { own } else { Settled { by, is_example, source: Source::Rule, states: 0 } })
 }
 
-/// The same without the ways in which one put replaces another.
+/// Like [`settled`], but ignores violations in which one put replaces another.
 fn settled_for_one_put(cluster: &Cluster, promise: Promise) -> Option<Settled> {
-    // The smallest cluster may lack the room for a node that is no owner, and the rules need to know of one.
+    // Keep the real number of nodes: the rules must know whether a non-owner exists, and `smallest`
+    // may drop it.
     let cluster = &Cluster { nodes: cluster.nodes, ..smallest(*cluster) };
     let row = || {
         let (by, row) = (in_table(cluster, promise)?.to_vec(), table::of(cluster)?);
         let is_example = row.is_example(promise.property());
         Some(Settled { by, is_example, source: Source::Table, states: row.states })
     };
-    // The table does not ask these: their rules are compared with searches.
+    // The table lacks these cases. Rules cover them, and tests compare the rules with searches.
     let is_ruled = matches!(promise, Promise::ConcurrentWrites | Promise::Converges)
         || (promise == Promise::Linearizable && cluster.versioning == Versioning::LastWriterWins)
         || (cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n)
@@ -176,23 +183,23 @@ pub fn is_settled(cluster: &Cluster, promise: Promise, most: u8) -> bool {
     settled(cluster, promise).is_some_and(|known| most <= 1 || !known.by.is_empty())
 }
 
-/// The largest N whose standard worlds are explored in seconds.
+/// The largest N whose standard scenarios can be searched in seconds.
 pub const LARGEST_SEARCHED: u8 = 3;
 
-/// What was found by an exploration of the smallest worlds that can break the promise.
+/// The result of searching the standard scenarios of a guarantee.
 #[derive(Clone, Debug)]
 pub struct Explored {
-    /// All minimal sets of faults that break the promise; only some of them if a limit came first, or if
-    /// [`Self::is_example`]. `None` if none was found by then.
+    /// The minimal sets of faults that break the guarantee. Incomplete if [`Self::is_example`] is
+    /// set. `None` if the search hit a limit before it found any.
     pub broken_by: Option<Vec<FaultCounts>>,
     pub is_example: bool,
     pub states: u64,
 }
 
-/// The same as [`known`] from an exploration now, with `most` faults at most.
+/// Computes the answer by a search, with at most `most` faults in a run.
 ///
 /// # Errors
-/// There is no such cluster.
+/// The cluster's settings are invalid.
 pub fn explored(
     cluster: &Cluster,
     promise: Promise,
@@ -223,12 +230,12 @@ fn minimal(mut ways: Vec<FaultCounts>) -> Vec<FaultCounts> {
     })
 }
 
-/// Whether these minimal sets break a promise, but only with a fault.
+/// Whether these minimal sets show a violation, and every violation needs a fault.
 fn needs_fault(ways: &[FaultCounts]) -> bool {
     ways.first().is_some_and(|way| !way.is_none())
 }
 
-/// The exploration of the promise's own worlds.
+/// Searches only the guarantee's own scenarios, without those of `regular`.
 fn explored_alone(
     cluster: &Cluster,
     promise: Promise,
@@ -245,16 +252,16 @@ fn explored_alone(
     let search = Search::rising(&worlds, &[property], most, how, report)?;
     let ways: Vec<FaultCounts> =
         search.minimal(property).into_iter().map(|way| way.spent).collect();
-    // A run that breaks the promise decides, even if others were not searched for.
+    // One counterexample decides the answer, even if the search then hit a limit.
     let is_open = search.hit_limit && ways.is_empty();
     let is_example = (how.aim == Aim::Example || search.hit_limit) && needs_fault(&ways);
     Ok(Explored { broken_by: (!is_open).then_some(ways), is_example, states: search.unique })
 }
 
-/// Searches a short run in which exactly these faults break the promise.
+/// Searches for a short run in which these faults break the guarantee.
 ///
 /// # Errors
-/// There is no such cluster.
+/// The cluster's settings are invalid.
 pub fn counterexample(
     cluster: &Cluster,
     promise: Promise,
@@ -278,24 +285,25 @@ fn answers_needed(settings: &Settings, requests: Property) -> u8 {
     let Settings { n, r, w, read_repair, .. } = *settings;
     match requests {
         Property::AvailableWrites => w,
-        // The answer waits until N-R+1 owners hold what it returns.
+        // A blocking read waits until N-R+1 owners hold what it returns.
         _ if read_repair == ReadRepair::Blocking => r.max(n - r + 1),
         _ => r,
     }
 }
 
-/// The rule for [`may_be_down`].
+/// Computes [`may_be_down`] by a formula instead of a search.
 pub fn may_be_down_by_rule(cluster: &Cluster, requests: Property) -> u8 {
     // With strict quorums only owners answer, and all nodes that are down may own the key.
     let answering = if cluster.quorum == Quorum::Strict { cluster.n } else { cluster.nodes };
     answering - answers_needed(cluster, requests)
 }
 
-/// How many nodes may be down, whichever they are, while requests of one kind are still answered: puts for
-/// [`Property::AvailableWrites`], gets for [`Property::AvailableReads`]. `None` if a limit came first.
+/// How many arbitrary nodes may be down while requests still succeed: puts for
+/// [`Property::AvailableWrites`], gets for [`Property::AvailableReads`]. `None` if the search hit a
+/// limit.
 ///
 /// # Errors
-/// There is no such cluster.
+/// The cluster's settings are invalid.
 pub fn may_be_down(
     cluster: &Cluster,
     requests: Property,

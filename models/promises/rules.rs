@@ -1,6 +1,6 @@
-//! Rules for the faults that break a promise. They cover clusters that are too large to search, and for all N what the
-//! table does not ask: concurrent writes, anti-entropy, buffered writes, strict quorums with more than N nodes, and versions
-//! other than dotted ones.
+//! Closed-form rules for the faults that break a guarantee. They cover clusters that are too large
+//! to search. For every N they also cover what the table lacks: concurrent writes, anti-entropy,
+//! buffered writes, strict quorums with more than N nodes, and versions other than dotted ones.
 //!
 //! A test compares the rules with every row of the table, and others with searches of some clusters with N up to 3.
 //! `tests/falsifier/` tries to refute each "Yes" in random scenarios.
@@ -10,7 +10,7 @@ use crate::scenario::{
     Cluster, Durability, Fault, FaultCounts, Quorum, ReadRepair, Settings, Versioning,
 };
 
-/// The least that breaks a promise.
+/// The smallest fault that breaks a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Least {
     /// It breaks although nothing fails.
@@ -23,7 +23,7 @@ enum Least {
     More,
 }
 
-/// Sets of faults that break a promise, and whether others do so, too.
+/// The sets of faults that break a guarantee, and whether the list may be incomplete.
 type Ways = (Vec<FaultCounts>, bool);
 
 impl Least {
@@ -38,12 +38,13 @@ impl Least {
     }
 }
 
-/// Sets of faults that break the promise, and whether others do so, too. `None` if no rule speaks of the cluster.
+/// The sets of faults that break the guarantee by rule, and whether the list may be incomplete.
+/// `None` if no rule covers the cluster.
 pub fn broken_by(cluster: &Cluster, promise: Promise) -> Option<(Vec<FaultCounts>, bool)> {
     with_replaced_writes(cluster, promise, &|promise| for_one_put(cluster, promise))
 }
 
-/// Adds the ways in which one put replaces another to the answers of `for_one_put`.
+/// Extends the result of `for_one_put` with the violations in which one put replaces another.
 pub(super) fn with_replaced_writes(
     cluster: &Cluster,
     promise: Promise,
@@ -61,7 +62,7 @@ pub(super) fn with_replaced_writes(
     Some((ways, is_example))
 }
 
-/// The rules without the ways in which one put replaces another.
+/// Applies the rules, ignoring violations in which one put replaces another.
 pub(super) fn for_one_put(cluster: &Cluster, promise: Promise) -> Option<Ways> {
     let has_fallbacks = cluster.quorum == Quorum::Sloppy;
     let is_beyond = cluster.n < 2
@@ -71,21 +72,23 @@ pub(super) fn for_one_put(cluster: &Cluster, promise: Promise) -> Option<Ways> {
     (!is_beyond).then(|| least(cluster, promise).ways())
 }
 
-/// Whether the promise breaks when a put replaces a write that its client did not mean to replace.
+/// Whether the guarantee breaks when a put replaces a write that its client did not mean to
+/// replace.
 fn minds_replaced_writes(promise: Promise) -> bool {
     !matches!(promise, Promise::ConcurrentWrites | Promise::Linearizable | Promise::Converges)
 }
 
-/// Whether the faults that break `regular` break this promise, too. With vector clocks a put replaces all earlier puts of
-/// its coordinator, also one that the client's get has missed.
+/// Whether the faults that break `regular` also break this guarantee. With vector clocks a put
+/// replaces all earlier puts of its coordinator, even one that the client's get missed.
 pub(super) fn needs_fresh_gets(cluster: &Cluster, promise: Promise) -> bool {
     matches!(cluster.versioning, Versioning::VectorClock { .. })
         && minds_replaced_writes(promise)
         && promise != Promise::Regular
 }
 
-/// Whether a late put can break the promise. A forwarded put gets its stamp or counter when it reaches an owner. By then its
-/// client may have given up, and written a newer value. Only dotted versions keep both.
+/// Whether a late put can break the guarantee. A forwarded put gets its timestamp or counter when
+/// it reaches an owner. By then its client may have given up and written a newer value. Only dotted
+/// versions keep both.
 pub(super) fn has_late_puts(cluster: &Cluster, promise: Promise) -> bool {
     cluster.versioning != Versioning::Dotted
         && cluster.nodes > cluster.n
@@ -101,7 +104,7 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
     let lost_disk =
         if forgets { Least::Example(Fault::Crash) } else { Least::Only(Fault::DiskLoss) };
     match promise {
-        // W disks have the write.
+        // An acknowledged write is on W disks.
         Promise::NoLostWrite if w == 1 => lost_disk,
         Promise::NoLostWrite => Least::More,
         Promise::DurableF => match w {
@@ -111,7 +114,7 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
         },
         Promise::ConcurrentWrites if versioning == Versioning::Dotted => Least::More,
         Promise::ConcurrentWrites => Least::Nothing,
-        // The nodes that answer a read and those that stored a write have one in common, unless fallbacks answer.
+        // With R + W > N, read and write quorums intersect, unless fallbacks take part.
         Promise::ReadYourWrites | Promise::Regular => {
             match u16::from(r) + u16::from(w) > u16::from(n) {
                 false => Least::Nothing,
@@ -120,13 +123,14 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
                 true => Least::More,
             }
         }
-        // A write that is under way is seen on one node, and then not on others. To prevent this a read asks all
-        // owners, or waits until N-R+1 owners have what it returns.
+        // One read can see an unfinished write that the next read misses. To prevent this, a read
+        // must ask all owners, or wait until N-R+1 owners have what it returns.
         Promise::MonotonicReads => match waits || r == n {
             false => Least::Nothing,
             true if has_fallbacks => Least::Example(Fault::Timeout),
-            // The coordinator keeps the copy that it returns, if it is an owner. Any other coordinator counts an owner that
-            // loses its disk afterwards, and refills before the others have the write.
+            // An owner that coordinates the read keeps the copy that it returns. A non-owner may
+            // rely on an owner that then loses its disk, and refills before the others have the
+            // write.
             true if waits && r == 1 && cluster.nodes == n && !forgets => Least::More,
             true => lost_disk,
         },

@@ -1,7 +1,8 @@
-//! The terms of a "Yes": the faults that it covers and its conditions, as data.
+//! The terms of a "Yes" as data: the faults that it covers, and its conditions.
 //!
-//! The sentence of an answer is made from them, and so are the random scenarios with which `tests/falsifier/` tries to
-//! refute it. A restriction that is missing here is missing in both, and the falsifier finds that.
+//! Both the printed answer and the random scenarios of `tests/falsifier/` are generated from the
+//! terms. So if a necessary condition is missing from the answer, the falsifier finds a
+//! counterexample.
 
 use super::{Promise, ample_nodes, settled};
 use crate::numbers::counted;
@@ -24,7 +25,7 @@ pub enum Condition {
     FewNodes,
 }
 
-/// The runs that a "Yes" speaks of. Clients may do all that the conditions leave open, at any node.
+/// The runs that a "Yes" covers. Within the conditions, clients may do anything, at any node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Terms {
@@ -35,7 +36,8 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// The terms on which the cluster keeps the promise, if it does. At most `most` faults happen in a run.
+    /// The terms under which the cluster gives the guarantee, if it does, for runs with at most
+    /// `most` faults.
     pub(super) fn of(cluster: &Cluster, promise: Promise, most: u8) -> Terms {
         let mut conditions = of_versions(cluster.versioning, promise, most);
         let coordinators = if cluster.quorum == Quorum::Strict { cluster.n } else { u8::MAX };
@@ -87,7 +89,8 @@ impl Terms {
     }
 }
 
-/// Versions other than dotted ones let a put replace a value that its client has not read.
+/// The conditions that a versioning scheme needs. All schemes except dotted versions let a put
+/// replace a value that its client has not read.
 fn of_versions(versioning: Versioning, promise: Promise, most: u8) -> Vec<Condition> {
     use Condition::{ClocksAgree, GetsFirst, OneWriter, PutsSucceed};
     let mut conditions = match (promise, versioning) {

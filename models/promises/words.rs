@@ -1,5 +1,4 @@
-//! Words the answers about a cluster: which properties it guarantees, in plain sentences. `dynamo promises`
-//! and the page of `dynamo web` show them.
+//! Formats a cluster's guarantees as plain sentences, for `dynamo promises` and `dynamo web`.
 
 pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 
@@ -15,9 +14,9 @@ use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Property, Quorum,
 use crate::world::ModelError;
 use serde_json::{Value, json};
 
-/// The answer for one promise.
+/// Whether a cluster gives one guarantee, and if not, what breaks it.
 pub struct Answer {
-    /// The promise.
+    /// The guarantee.
     pub promise: Promise,
     /// The largest number of faults that happen in one run.
     pub most: u8,
@@ -39,11 +38,11 @@ pub struct Answer {
 pub const MOST_FAULTS: u8 = 2;
 
 impl Answer {
-    /// Finds the answer: in the table of theorems if it has one, else by an exploration. At most `most` faults
-    /// happen in a run.
+    /// Finds the answer for runs with at most `most` faults: from the table or a rule if possible,
+    /// otherwise by a search.
     ///
     /// # Errors
-    /// There is no such cluster.
+    /// The cluster's settings are invalid.
     pub fn find(
         cluster: &Cluster,
         promise: Promise,
@@ -51,7 +50,8 @@ impl Answer {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Answer, ModelError> {
-        // What is settled is about one fault. What breaks a promise with one breaks it with two.
+        // The table and the rules cover one fault. For two faults only their refutations carry
+        // over.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
             Some(super::Settled { by, is_example, source, states }) => {
@@ -69,7 +69,8 @@ impl Answer {
             _ => Vec::new(),
         };
         if most == 0 {
-            // A remedy that takes a fault to break is whole here, so the others add nothing.
+            // With no faults allowed, a remedy that only a fault can break is complete. Drop the
+            // remedies after it.
             remedies.iter_mut().for_each(|remedy| remedy.broken_by.retain(|way| way.is_none()));
             let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
             remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
@@ -77,7 +78,7 @@ impl Answer {
         Ok(Answer { remedies, ..answer })
     }
 
-    /// The answer of a search now, also where the table or a rule has one. It has no remedies.
+    /// Finds the answer by a search, even if the table or a rule has one. Suggests no remedies.
     pub fn searched(
         cluster: &Cluster,
         promise: Promise,
@@ -91,7 +92,8 @@ impl Answer {
 
     fn of(cluster: &Cluster, promise: Promise, most: u8, found: Explored, source: Source) -> Self {
         let Explored { broken_by, is_example, states } = found;
-        // The standard world ends with a read, which can repair what another fault has done.
+        // The list may be incomplete: the standard scenario ends with a read, whose repair can hide
+        // the damage of other faults.
         let is_partial =
             promise == Promise::Converges && broken_by.as_deref().is_some_and(needs_fault);
         let is_example = is_example || is_partial;
@@ -99,7 +101,7 @@ impl Answer {
         Answer { promise, most, broken_by, is_example, source, states, remedies, terms, cluster }
     }
 
-    /// `Some(true)` if the promise holds within the bounds, `None` if a limit ended the search.
+    /// Whether the guarantee holds within the bounds; `None` if the search hit a limit.
     pub fn holds(&self) -> Option<bool> {
         self.broken_by.as_ref().map(Vec::is_empty)
     }
@@ -117,8 +119,8 @@ impl Answer {
         }
     }
 
-    /// A remedy as text, such as `read-repair = blocking`. If some faults still break the promise, the text
-    /// names them.
+    /// A remedy as text, such as `read-repair = blocking`. Names the faults that would still break
+    /// the guarantee.
     pub fn advice(&self, remedy: &Remedy) -> String {
         let changes = remedy.changes.iter().map(|(key, value)| format!("{key} = {value}"));
         let changes = changes.collect::<Vec<_>>().join(", ");
@@ -132,7 +134,7 @@ impl Answer {
             (false, true) => format!("{changes}. Then it takes a fault, for example{still}."),
             (false, false) => format!("{changes}. Then it happens only{still}."),
         };
-        // The terms know only whether a larger cluster keeps the whole promise.
+        // `FewNodes` applies only to a guarantee that holds completely, and this remedy is partial.
         terms.conditions.retain(|condition| *condition != Condition::FewNodes);
         with_conditions(text, &terms)
     }
@@ -179,7 +181,7 @@ fn with_conditions(text: String, terms: &Terms) -> String {
     terms.sentence().iter().fold(text, |text, conditions| format!("{text} {conditions}"))
 }
 
-/// The sentence for a promise that these sets of faults break.
+/// The sentence for a guarantee that these sets of faults break.
 pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
     let broken = match promise {
         Promise::NoLostWrite | Promise::DurableF => "An acknowledged write can be lost",
@@ -200,7 +202,7 @@ pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
     format!("{broken}{}.", conditions(promise, ways))
 }
 
-/// The sentence for a promise that holds under the faults of its terms.
+/// The sentence for a guarantee that holds under the faults of its terms.
 fn kept(promise: Promise, terms: &Terms) -> String {
     let most = terms.faults.left(FaultCounts::default()).iter().map(|(_, times)| times).max();
     let kept = match (promise, most.unwrap_or(0)) {
@@ -239,7 +241,8 @@ fn kept(promise: Promise, terms: &Terms) -> String {
     format!("{kept}{}.", if most.is_none() { ", as long as nothing fails" } else { "" })
 }
 
-/// The end of the sentence for a broken promise, such as ` if a disk is lost or the network splits`.
+/// The end of the sentence for a broken guarantee, such as
+/// ` if a disk is lost or the network splits`.
 fn conditions(promise: Promise, ways: &[FaultCounts]) -> String {
     let disk = |way: &FaultCounts| way[Fault::DiskLoss] == way.total();
     // `durable-f` itself removes one disk, in addition to the faults.
@@ -328,7 +331,8 @@ pub fn notes(cluster: &Cluster) -> Vec<String> {
     notes
 }
 
-/// The cluster's settings in one line. The answers for the smallest cluster with fallbacks hold for any larger one.
+/// The cluster's settings in one line. The smallest size with enough fallbacks is shown as "5+
+/// nodes", because its answers also hold for larger clusters.
 pub fn title(cluster: &Cluster) -> String {
     let is_least = cluster.nodes == enough_nodes(cluster) && cluster.nodes > cluster.n;
     let nodes = match is_least {
@@ -353,7 +357,7 @@ pub fn flags(cluster: &Cluster) -> String {
 /// A sentence that says how many nodes may be down while requests are still answered.
 ///
 /// # Errors
-/// The cluster is impossible.
+/// The cluster's settings are invalid.
 pub fn down(
     cluster: &Cluster,
     limits: Limits,

@@ -1,13 +1,16 @@
-//! The standard worlds: for each promise the smallest clients and clusters that can break it.
+//! The standard scenarios: for each guarantee, the smallest clients and cluster that can break it.
 //!
-//! An answer is read as general, so each world leaves free what could matter:
+//! Users read an answer as general, so a scenario fixes only what cannot matter:
 //!
-//! - **Puts begin at n0.** All owners of a key have the same part in a put, so another coordinator only renames them.
-//! - **Gets ask any node**: the coordinator of the put, another owner, or a node that is no owner.
-//! - **One put is enough for promises of a stored write**, because dotted versions never let a put replace what its client
-//!   has not read. Other versions do: their answers have conditions (`terms.rs`), and worlds with two puts of one client.
-//! - **Two writers tell the replicas from a single copy.** A read returns the later put without the earlier one; or two
-//!   reads, each at the coordinator of a put, see the puts in different orders.
+//! - **Puts begin at n0.** All owners of a key play the same role in a put, so another coordinator
+//!   only renames them.
+//! - **Gets ask any node**: the coordinator of the put, another owner, or a non-owner.
+//! - **One put is enough for guarantees about a stored write**, because dotted versions never let a
+//!   put replace what its client has not read. Other versioning schemes do: their answers have
+//!   conditions (`terms.rs`), and scenarios in which one client puts twice.
+//! - **Two writers are enough to break linearizability.** Either a read returns the later put
+//!   without the earlier one, or two reads, each at the coordinator of a put, see the puts in
+//!   different orders.
 //!
 //! These arguments are not trusted: `tests/falsifier/` checks each "Yes" in random scenarios, and
 //! `models/tests/oracle.rs` compares the answers with a search of its own.
@@ -26,7 +29,7 @@ const OTHER_PUT: (Op, Option<u8>) = (Op::Put, None);
 const GET: (Op, Option<u8>) = (Op::Get, None);
 
 impl Promise {
-    /// The clients of the standard worlds, the smallest world first.
+    /// The client scripts of the standard scenarios, smallest scenario first.
     const fn clients(self) -> &'static [&'static [Script]] {
         match self {
             Promise::NoLostWrite | Promise::DurableF | Promise::Converges => &[&[&[PUT]]],
@@ -42,8 +45,9 @@ impl Promise {
         }
     }
 
-    /// The faults of these worlds: any `most` of them. Two clients at the same time need none, and
-    /// anti-entropy after a lost disk has too many states.
+    /// The fault budget of these scenarios: any `most` faults. Concurrent writes are checked
+    /// without faults. With anti-entropy, `converges` omits lost disks and duplicates, which give
+    /// too many states.
     pub(super) fn faults(self, cluster: &Cluster, most: u8) -> Faults {
         let mut faults = Faults::any(most, cluster);
         if self == Promise::ConcurrentWrites {
@@ -56,10 +60,11 @@ impl Promise {
         faults
     }
 
-    /// The smallest worlds in which the promise can break, with these faults.
+    /// The smallest scenarios in which these faults can break the guarantee.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.searched_worlds(cluster, faults);
-        // This world only shows a run. It decides nothing, because its client also puts after a get that has failed.
+        // This scenario only provides a counterexample. It cannot decide the guarantee, because its
+        // client also puts after a failed get, which the terms forbid.
         if rules::needs_fresh_gets(cluster, self) {
             let (put, get) = (|| Step::at(Op::Put, Some(0)), || Step::at(Op::Get, None));
             let mut clients = vec![vec![put(), get(), put()]];
@@ -72,7 +77,7 @@ impl Promise {
         worlds
     }
 
-    /// The worlds whose search decides the promise.
+    /// The scenarios that are searched to decide the guarantee.
     pub(super) fn searched_worlds(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.worlds_of_one_put(cluster, faults);
         if rules::has_late_puts(cluster, self) && !faults.budgets.is_none() {
@@ -95,7 +100,7 @@ impl Promise {
         worlds
     }
 
-    /// The worlds in which each client puts at most once.
+    /// The scenarios in which each client puts at most once.
     fn worlds_of_one_put(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let step = |&(op, owner): &(Op, Option<u8>)| {
             Step::at(op, owner.map(|owner| owner % cluster.nodes))
@@ -108,13 +113,13 @@ impl Promise {
             // No node is suspected, so no fallback takes part.
             (small.quorum, small.nodes) = (Quorum::Strict, small.nodes.min(small.n));
         } else if !self.is_about_reads() {
-            // Where more nodes could stand in, a put does no more than with one.
+            // For a put, one fallback covers what several could do.
             small.nodes = small.nodes.min(small.least_nodes());
         }
         if self == Promise::Converges && cluster.anti_entropy {
             small.anti_entropy = true;
-            // Spare nodes make a space with anti-entropy ten times as large. They change nothing for replicas
-            // that agree in the end, as long as hints go home.
+            // Fallbacks make the state space ten times larger with anti-entropy. They cannot affect
+            // convergence as long as hints are handed off.
             if cluster.handoff {
                 (small.quorum, small.nodes) = (Quorum::Strict, cluster.n);
             }
@@ -135,8 +140,8 @@ impl Promise {
     }
 }
 
-/// The nodes that requests can act on in one run, and the default size of a cluster. A sloppy read and a write can have no
-/// node in common if there are R + W nodes.
+/// The number of nodes that requests can involve in one run, which is the default cluster size.
+/// With R + W nodes, sloppy read and write quorums can be disjoint.
 pub fn enough_nodes(settings: &Settings) -> u8 {
     match settings.quorum {
         Quorum::Strict => settings.n,
@@ -146,18 +151,19 @@ pub fn enough_nodes(settings: &Settings) -> u8 {
     }
 }
 
-/// The nodes of a cluster that breaks what larger ones break. It has a node that is no owner also with strict quorums: such a
-/// node coordinates gets and forwards puts.
+/// The cluster size beyond which more nodes add no violation. It includes a non-owner even for
+/// strict quorums, because such a node coordinates gets and forwards puts.
 pub(super) fn ample_nodes(settings: &Settings) -> u8 {
     enough_nodes(settings).max(settings.n.saturating_add(1).min(MAX_NODES))
 }
 
-/// The smallest cluster that breaks what this one breaks.
+/// The smallest cluster that has the same violations as this one.
 pub fn smallest(cluster: Cluster) -> Cluster {
     at_most(ample_nodes(&cluster), cluster)
 }
 
-/// The cluster without the nodes that never store the key. It can keep a promise that the whole cluster breaks.
+/// The cluster without the nodes that never store the key. It may give a guarantee that the whole
+/// cluster breaks.
 pub fn without_bystanders(cluster: Cluster) -> Cluster {
     at_most(enough_nodes(&cluster), cluster)
 }

@@ -1,4 +1,4 @@
-//! What the loss of one zone does to a cluster, from the preference lists of its own ring.
+//! Computes what the loss of one zone does to a cluster, from the preference lists of its ring.
 //!
 //! The answers follow from counting the copies in each zone. `tests/falsifier/` compares them with checks of random
 //! clusters.
@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 pub struct ZoneAnswer {
     /// `durable-f`, `available-writes` or `available-reads`.
     pub property: Property,
-    /// The zone whose loss breaks it for the most keys, and their share of the ring. `None` if it holds.
+    /// The zone whose loss breaks the property for the most keys, and the fraction of the ring
+    /// affected. `None` if the property holds.
     pub broken_by: Option<(String, f64)>,
 }
 
@@ -86,12 +87,12 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
     [Property::DurableF, Property::AvailableWrites, Property::AvailableReads].map(answer).into()
 }
 
-/// The members in the order in which a small cluster takes them to stand for the whole one, and how many it needs.
-/// `None` if no member has a zone.
+/// Picks members for a small cluster that represents the whole one. Returns them in order of
+/// priority, and how many of them are needed. `None` if no member has a zone.
 ///
-/// First come the owners of a key with the most copies in one zone, that zone first. Then come the other members, each
-/// from the zone that has the fewest so far. One of them is needed, and with sloppy quorums
-/// more, until the loss of a zone leaves a quorum.
+/// The list starts with the owners of the key that has the most copies in one zone, that zone
+/// first. The other members follow, each from the zone with the fewest so far. One non-owner is
+/// needed; sloppy quorums need enough of them to leave a quorum after the loss of a zone.
 pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Member>, usize)> {
     if !has_zones(layout) {
         return None;

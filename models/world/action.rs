@@ -8,8 +8,8 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
 use std::fmt;
 
-/// One step of the cluster. Trace files contain its text, and a replay compares it: changing a text makes old
-/// trace files invalid.
+/// One step of the cluster. Trace files store its `Display` text and replay compares it, so
+/// changing that text invalidates old trace files.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Action {
     /// A client sends its next request to a node, which handles it in the same step.
@@ -25,21 +25,22 @@ pub enum Action {
     Drop(Sealed<Envelope>),
     /// Fault: a message arrives, and a copy of it stays in flight.
     Duplicate(Sealed<Envelope>),
-    /// A timer fires. It is a fault if it is premature: an answer could still come.
+    /// A timer fires. A `premature` timeout, one that fires while a response could still arrive,
+    /// counts as a fault.
     Fire { node: NodeId, timer: Timer, premature: bool },
     /// Fault: a node crashes and keeps only what is durable on its disk.
     Crash(NodeId),
-    /// A node starts again with its disk, or with an empty one if that was lost.
+    /// A node restarts with its disk, or with an empty one if the disk was lost.
     Recover(NodeId),
     /// Fault: a node crashes and loses its disk.
     LoseDisk(NodeId),
     /// A node's buffered writes reach its disk.
     Flush(NodeId),
-    /// Fault: a partition between the nodes of this set and all others.
+    /// Fault: a partition between the nodes in this bit set and all others.
     Partition(u8),
     /// The partition ends.
     Heal,
-    /// An operator gives an order to a node, which carries it out in the same step.
+    /// An operator sends a membership command to a node, which executes it in the same step.
     Order { operator: usize, node: NodeId, what: String },
     /// A client gives up, because its node has lost the request.
     GiveUp { client: usize, node: NodeId },
@@ -47,25 +48,26 @@ pub enum Action {
     Fill(NodeId),
     /// A full disk has room again.
     MakeRoom(NodeId),
-    /// Fault: the put that a client waits for reaches its node once more.
+    /// Fault: a client's pending put reaches its node a second time.
     Repeat { client: usize, node: NodeId },
-    /// Fault: the messages of this set of nodes do not reach the others.
+    /// Fault: messages from the nodes in this bit set do not reach the other nodes.
     OneWayPartition(u8),
-    /// Fault: a call whose answer will not arrive. The client may go on at any later time.
+    /// Fault: a client sends a request whose answer will be lost. The client may continue at any
+    /// later time.
     LoseAnswer { client: usize, node: NodeId, what: String },
-    /// A node has refused its restored disk and stops. The operator empties the disk, as the node's message asks.
+    /// The operator empties a restored disk on which the node refused to start.
     Wipe(NodeId),
     /// Fault: the failure detector of `node` suspects `peer`.
     Suspect { node: NodeId, peer: NodeId },
 }
 
-/// The names of a set of nodes.
+/// The names of the nodes in a bit set.
 pub(crate) fn names_of(nodes: u8) -> Vec<String> {
     (0..u8::BITS).filter(|node| nodes >> node & 1 == 1).map(|node| format!("n{node}")).collect()
 }
 
 impl Action {
-    /// The variant of a kind that happens to a message.
+    /// The constructor for a kind of action that applies to a message; `None` for other kinds.
     pub(super) fn of_message(kind: Kind) -> Option<fn(Sealed<Envelope>) -> Action> {
         match kind {
             Kind::Deliver => Some(Action::Deliver),
@@ -76,7 +78,8 @@ impl Action {
         }
     }
 
-    /// The node to which something happens that is neither a call nor a message.
+    /// The node that a timer, an operator command, a repeated put or a node fault affects. `None`
+    /// for other actions.
     pub fn befalls(&self) -> Option<NodeId> {
         match self {
             Action::Fire { node, .. }

@@ -11,7 +11,7 @@ use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
 
-/// Why the replicas do not agree. The reasons that tell a reader most come first.
+/// Why the replicas do not agree, ordered from the most to the least informative reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Disagreement {
     Refill,
@@ -78,8 +78,8 @@ impl ClusterModel {
         state.network.iter().all(|envelope| self.is_dead(state, envelope))
     }
 
-    /// The owners must hold equal copies, which cover every acknowledged write that some member holds. A write that no
-    /// member holds any more violates `no-lost-write`.
+    /// Checks that the owners hold equal copies, and that these cover every acknowledged write that
+    /// some member still holds. A write that no member holds is left to `no-lost-write`.
     fn owners_agree(&self, state: &State) -> Result<(), Disagreement> {
         let member = self.one_layout(state).ok_or(Disagreement::Layouts)?;
         let mut held = Puts::default();
@@ -116,7 +116,7 @@ impl ClusterModel {
         members.next().filter(|_| agree)
     }
 
-    /// The record that all owners hold of a key; `None` if they differ.
+    /// The record that all owners hold for a key; `None` if they differ.
     fn agreed_on(&self, state: &State, key: &Key, member: &Node<Disk>) -> Option<Option<Record>> {
         let name = RecordKey::Object(key.clone());
         let primaries = member.ring().preference_list(key).primaries().iter();
@@ -125,7 +125,7 @@ impl ClusterModel {
         copies.all(|copy| copy == first).then_some(first)
     }
 
-    /// Whether an exchange finds a difference, or a change of the layout has leftovers.
+    /// Whether anti-entropy would find a difference, or a layout change still has cleanup to do.
     fn has_work_left(&self, state: &State) -> bool {
         (0..).zip(&state.nodes).any(|(node, host)| {
             host.timers.iter().any(|timer| match timer {

@@ -1,19 +1,19 @@
-//! Judges `available-writes` and `available-reads`: if any nodes of at most f zones are down (without zones:
-//! at most f nodes), a fresh request can still be answered, without recovery and without further faults.
+//! Checks `available-writes` and `available-reads`: with any nodes of at most f zones down (without
+//! zones: at most f nodes), a fresh request can still succeed, without recovery and without further
+//! faults.
 //!
-//! A search decides this for each state and each such set of nodes. It starts from a *configuration*: the
-//! state after these nodes have crashed, with no client that has anything left to ask. Then only three things
-//! can happen: messages arrive, messages of crashed nodes are lost, and timers fire that are not premature.
-//! At any moment one fresh client may send its request to a node that is up. After an error it may ask again,
-//! as often as there are nodes, because a first request may do no more than make its coordinator suspect a
-//! node. A configuration leaves out the disks of crashed nodes and the messages to them, so many states share
-//! one.
+//! A nested search decides this for each state and each such set of nodes. It starts from a
+//! *configuration*: the state after these nodes have crashed, with all client scripts removed. Only
+//! three things can then happen: messages arrive, messages from crashed nodes are lost, and timers
+//! fire that are not premature. At any moment one fresh client may send its request to a running
+//! node. After an error it may retry, once for each node, because a first request may only make its
+//! coordinator suspect a node. A configuration omits the disks of crashed nodes and the messages to
+//! them, so many states share one.
 //!
-//! If a configuration can lead to another one from which the request is answered, it has an answer, too. So
-//! the search first follows one fixed path, messages first, until it meets a configuration that is known to
-//! have an answer, or until nothing can happen any more. Only from there it tries everything. If that finds
-//! an answer, all configurations of the path are remembered. If not, it tries everything from the beginning
-//! of the path.
+//! A configuration is available if it can reach an available one. So the search first follows one
+//! fixed path, delivering messages first, until it meets a configuration that is known to be
+//! available or has no successor. Only from there does it try all actions. If that succeeds, the
+//! whole path is cached as available. Otherwise it tries all actions from the start of the path.
 
 use super::ClusterModel;
 
@@ -35,7 +35,7 @@ use std::collections::HashSet;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unanswered {
     pub property: Property,
-    /// The key, by its place in the plan.
+    /// The key, as an index into [`Plan::keys`](super::Plan::keys).
     pub key: usize,
     pub down: Vec<NodeId>,
 }
@@ -55,8 +55,8 @@ pub(super) struct Question {
 pub(super) const FRESH_SESSION: u8 = u8::MAX / 2;
 
 impl ClusterModel {
-    /// For each `available-*` property in `open`, the first request that cannot be answered from `state`. If
-    /// `known` says that a search was given up, some may be missing.
+    /// For each `available-*` property in `open`, the first request that cannot succeed from
+    /// `state`. The list may be incomplete if `known` reports that a search hit a limit.
     pub fn unanswered(
         &self,
         state: &State,
@@ -88,7 +88,8 @@ impl ClusterModel {
         unanswered
     }
 
-    /// The sets of nodes in at most f zones that contain all nodes that are down already, smallest first.
+    /// The sets of nodes to take down, smallest first. Each spans at most f zones and includes the
+    /// nodes that are already down.
     pub(super) fn sets_down(&self, state: &State) -> Vec<Down> {
         let already = down(state);
         let most = u32::from(self.scenario().f);
@@ -111,7 +112,7 @@ impl ClusterModel {
             false => host.clone(),
         };
         let epoch = |(node, &epoch)| if is_down(NodeId(node)) { 0 } else { epoch };
-        // Of the history only the number of calls matters, because it is the clock.
+        // Keep only the number of puts from the history: the model derives the clock from it.
         let mut ghost = Ghost::new(0, false);
         let called = 0..state.run.ghost.called.len();
         ghost.called = called.fold(Puts::default(), |set, put| set.with(Puts::one(put)));
@@ -119,7 +120,7 @@ impl ClusterModel {
             clients: smallvec![Sealed::new(Client::default()); state.run.clients.len()],
             ghost,
             epochs: (0..).zip(&state.run.epochs).map(epoch).collect(),
-            // No order is left to give: these properties must hold without help from operators.
+            // Disable operator commands: availability must hold without help from operators.
             ordered: smallvec![u8::MAX; state.run.ordered.len()],
         };
         let mut configuration = State {
@@ -127,7 +128,7 @@ impl ClusterModel {
             network: Network::new(),
             run: Sealed::new(run),
             spent: self.faults().budgets,
-            // These properties are about nodes that are down, not about partitions.
+            // Heal any partition: availability is defined for crashed nodes only.
             far_side: 0,
             violated: Violated::default(),
         };
@@ -135,7 +136,7 @@ impl ClusterModel {
         configuration
     }
 
-    /// The messages to nodes that are not down. Those of nodes that are down become orphans.
+    /// The messages to nodes outside `down`. Those sent by a node in `down` are marked as orphans.
     fn arriving(&self, state: &State, down: Down) -> impl Iterator<Item = Sealed<Envelope>> {
         let is_down = move |node: NodeId| down >> node.0 & 1 == 1;
         let arriving = state.network.iter().filter(move |sealed| !is_down(sealed.to));
@@ -145,9 +146,9 @@ impl ClusterModel {
         })
     }
 
-    /// The fingerprint of the configuration that [`Self::with_down`] makes of a state, without making it. It
-    /// covers everything that can change during a search. `reaped` are the tombstones that were reaped since
-    /// the search began.
+    /// The fingerprint of the configuration that [`Self::with_down`] would build, without building
+    /// it. It covers everything that can change during the nested search. `reaped` holds the
+    /// tombstones reaped since that search began.
     fn name(&self, state: &State, down: Down, reaped: Puts) -> u64 {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let left = |node| Some(NodeId(node)).filter(|node| !is_down(*node));
@@ -163,7 +164,7 @@ impl ClusterModel {
         self.name(configuration, down(configuration), configuration.run.ghost.reaped)
     }
 
-    /// The questions that cannot be answered from a configuration.
+    /// The requests that cannot succeed from the configuration `start`.
     fn unanswered_from(
         &self,
         start: State,
@@ -189,8 +190,8 @@ impl ClusterModel {
         Vec::new()
     }
 
-    /// The questions that cannot be answered from `start`. `end` is the end of the path that the search has
-    /// followed from there, and `walked` are the fingerprints on it.
+    /// The requests that cannot succeed from `start`. The search has followed a fixed path from
+    /// `start` to `end`; `walked` holds the fingerprints along it.
     fn ask_at_the_end(
         &self,
         start: State,
@@ -214,8 +215,9 @@ impl ClusterModel {
         open
     }
 
-    /// Whether some continuation answers the question. Also true if the search was given up: then the caller
-    /// must not use the result. The search is depth-first and tries first what is likely to help.
+    /// Whether the request succeeds in some continuation, by a depth-first search that tries
+    /// promising actions first. Also true if the search hit a limit: the caller must then discard
+    /// the result.
     fn can_answer(&self, start: &State, question: Question, known: &Known) -> bool {
         let mut seen = HashSet::new();
         let mut work = vec![start.clone()];
@@ -252,7 +254,7 @@ impl ClusterModel {
         false
     }
 
-    /// All actions in a configuration that are neither faults nor the recovery from one, deliveries first.
+    /// The actions of a configuration that neither cause nor end a fault, deliveries first.
     fn free_actions(&self, configuration: &State) -> Vec<Action> {
         let mut actions = self.arrivals(configuration);
         self.node_actions(configuration, &mut actions);
@@ -272,11 +274,11 @@ impl ClusterModel {
         actions
     }
 
-    /// The configuration after an action. If the fresh request was answered, also whether the answer is a
-    /// success.
+    /// Applies an action to a configuration. If the step answers the fresh request, also returns
+    /// whether the request succeeded.
     fn go_on(&self, before: &State, action: &Action) -> (State, Option<bool>) {
         let mut after = before.clone();
-        // Answers to other requests are not judged here.
+        // Answers to other requests are ignored here.
         match self.event_of(&mut after, action) {
             Some((node, event)) => self.let_handle(after, node, event.later()),
             None => (after, None),
@@ -289,12 +291,12 @@ impl ClusterModel {
         let (key, acknowledged) = (question.key as u8, Puts::default());
         let reader = self.plan().clients();
         let fresh = &mut *after.run.clients[reader];
-        // After an error it goes on in a new session.
+        // Use a new session for each retry.
         fresh.session = FRESH_SESSION + fresh.done;
         fresh.waiting = Some(Waiting { node, key, acknowledged });
         let request = self.fresh_request(self.fresh_id(&after), question);
         let event = Event::Request(request, self.ambient(&after, node));
-        // Its request is later than all other calls.
+        // Advance the clock, so that this request is later than all earlier puts.
         self.let_handle(after, node, event.later())
     }
 
@@ -339,7 +341,7 @@ impl ClusterModel {
     }
 }
 
-/// Whether a property is judged by a search from each state.
+/// Whether checking a property needs a nested search from each state.
 pub(super) fn looks_ahead(property: &Property) -> bool {
     matches!(property, Property::AvailableWrites | Property::AvailableReads)
 }

@@ -19,7 +19,7 @@ use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use smallvec::SmallVec;
 
 pub(super) struct Answered {
-    /// The key, by its place in the plan.
+    /// The key, as an index into `Plan::keys`.
     pub(super) key: usize,
     /// The puts that a get returned; `None` for puts, and for gets that failed.
     pub(super) returned: Option<Puts>,
@@ -27,9 +27,9 @@ pub(super) struct Answered {
     pub(super) acknowledged: Puts,
     /// The client's own acknowledged puts of the key in this session.
     pub(super) own: Puts,
-    /// The puts that its previous get of the key in this session returned.
+    /// The puts that the client's previous get of the key returned in this session.
     pub(super) previous: Puts,
-    /// Whether the request failed. A refusal by a node that is no member is no failure.
+    /// Whether the request failed. A refusal by a non-member does not count as a failure.
     pub(super) failed: bool,
 }
 
@@ -54,8 +54,8 @@ impl ClusterModel {
         self.final_reads(state, actions);
     }
 
-    /// Adds the calls that a client can make: its next step, at the node that the step names, or at any node
-    /// if it names none.
+    /// Adds the actions for a client's next request: one for the node that the script names, or one
+    /// for each node if it names none.
     fn calls(&self, state: &State, client: usize, actions: &mut Vec<Action>) {
         let script = &state.run.clients[client];
         let step = usize::from(script.done);
@@ -74,9 +74,8 @@ impl ClusterModel {
         }
     }
 
-    /// Adds the final read: when all scripts have ended and the network is empty, one read of any key through
-    /// any node. Not after a setup: such scenarios are meant to stay small, and their scripts read what
-    /// matters.
+    /// Adds the final read: one get of any key through any node, once all scripts have ended and
+    /// the network is empty. Scenarios with a setup have no final read, to keep them small.
     fn final_reads(&self, state: &State, actions: &mut Vec<Action>) {
         let reader = &state.run.clients[self.plan().clients()];
         let unused = reader.done == 0 && reader.waiting.is_none();
@@ -95,7 +94,7 @@ impl ClusterModel {
         clients.all(|client| self.has_finished(state, client)) && state.network.is_empty()
     }
 
-    /// Whether the node that a client waits for has lost its request, or the timer that ends it.
+    /// Whether the node that a client waits for has lost the request or its timeout timer.
     fn is_lost(&self, state: &State, client: usize) -> bool {
         let script = &state.run.clients[client];
         let id = request_id(client, script.session, usize::from(script.done));
@@ -179,7 +178,7 @@ impl ClusterModel {
         replies.into_iter().filter_map(|(id, answer)| self.answer(state, id, answer)).collect()
     }
 
-    /// Gives an answer to its client. `None` if the client does not wait for it any more.
+    /// Delivers an answer to its client. `None` if the client no longer waits for it.
     pub(super) fn answer(
         &self,
         state: &mut State,
@@ -239,7 +238,7 @@ impl ClusterModel {
         Some(answered)
     }
 
-    /// Whether an effect of a step is an answer that its client does not wait for, in a run that has lost one.
+    /// Whether `effect` is an answer that its client never receives because of a lost-answer fault.
     pub(crate) fn is_lost_answer(&self, before: &State, action: &Action, effect: &Effect) -> bool {
         let Effect::Reply { id, .. } = effect else { return false };
         let is_awaited = before.client_index(id.client).is_some_and(|client| {
@@ -250,7 +249,7 @@ impl ClusterModel {
             || (before.spent[Fault::LostAnswer] > 0 && !is_awaited)
     }
 
-    /// Ends a client's open request without an answer. The client goes on in a new session.
+    /// Abandons a client's pending request. The client continues in a new session.
     pub(super) fn give_up(&self, state: &mut State, client: usize) {
         let script = &mut *state.run.clients[client];
         script.waiting = None;
@@ -258,7 +257,7 @@ impl ClusterModel {
         new_session(script);
     }
 
-    /// The puts whose values or tombstones an answer to a get contains; none for other answers.
+    /// The puts whose values or tombstones a get returned. Empty for other answers.
     pub fn returned(&self, answer: &Answer) -> Puts {
         match answer {
             Answer::Found { siblings, .. } => self.puts(siblings.iter().map(|written| written.by)),
@@ -272,8 +271,8 @@ impl ClusterModel {
             .fold(Puts::default(), |set, put| set.with(Puts::one(put)))
     }
 
-    /// Removes from a client's memory of `key` what no step from `next` on and no later judgement needs.
-    /// Whatever stays without need multiplies the states. True if nothing is left.
+    /// Drops what a client remembers about `key` if no step from `next` on, and no property, needs
+    /// it. Unneeded memory would multiply the states. Returns true if nothing is left.
     fn forget(&self, client: usize, next: usize, key: u8, memory: &mut Memory) -> bool {
         let key = usize::from(key);
         let reads = self.plan().reads_later(client, next, key);

@@ -1,5 +1,5 @@
-//! Prints states as text: first which properties are false, then what each node holds. Also gives requests the names
-//! that people read.
+//! Prints states as text: first which properties are false, then what each node holds. Also gives
+//! requests readable names.
 
 use super::state::{Client, Host, ONE_WAY, Process, State};
 use super::{ClusterModel, Disk, client_of, names_of};
@@ -10,8 +10,8 @@ use dynamo_protocol::store::{Record, RecordKey, Store};
 use std::fmt;
 
 impl ClusterModel {
-    /// A state as text: each property asked and whether it is true *at this state*, then nodes,
-    /// messages, clients, faults spent and acknowledged puts.
+    /// A state as text: the truth of each checked property *in this state*, then nodes, messages,
+    /// clients, faults spent and acknowledged puts.
     pub fn describe(&self, state: &State) -> String {
         let truth = |property: Property| match state.violated.has(property) {
             true => format!("{property}: FALSE\n"),
@@ -24,10 +24,11 @@ impl ClusterModel {
         self.readable(&format!("{truths}{}", Summary(state)))
     }
 
-    /// Names each request in `text` by its client and its number in the client's script: `c32.3` becomes `c0.3`.
+    /// Rewrites each request id in `text` to use the client's index instead of its session id:
+    /// `c32.3` becomes `c0.3`.
     ///
-    /// A client continues in a new session after a timeout, and the protocol sees a session as another client. Trace
-    /// files keep the protocol's names, so only texts for people pass through here.
+    /// A client starts a new session after a timeout, and the protocol sees each session as a
+    /// different client. Trace files keep the session ids; only text for people is rewritten.
     pub(crate) fn readable(&self, text: &str) -> String {
         let is_in_word = |c: char| c.is_alphanumeric() || c == '.';
         let is_key = |word: &str| self.plan().keys().iter().any(|key| key.0 == word.as_bytes());
@@ -44,14 +45,14 @@ impl ClusterModel {
     }
 }
 
-/// The request that a word such as `c32.3` names.
+/// Parses a request id such as `c32.3`.
 fn request(word: &str) -> Option<RequestId> {
     let (session, sequence) = word.strip_prefix('c')?.split_once('.')?;
     Some(RequestId { client: ClientId(session.parse().ok()?), sequence: sequence.parse().ok()? })
 }
 
-/// Prints the properties that are false, then the same summary as [`ClusterModel::describe`]. A state does
-/// not know which other properties were asked.
+/// Prints the violated properties, then the same summary as [`ClusterModel::describe`]. A state
+/// does not know which other properties are checked.
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for &property in Property::ALL.iter().filter(|property| self.violated.has(**property)) {

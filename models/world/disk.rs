@@ -11,20 +11,21 @@ use std::ops::Bound;
 pub struct Disk {
     visible: Records,
     durable: Option<Records>,
-    /// Whether a crash restores an earlier state of the disk, like a backup. Then all writes are buffered
-    /// until a flush. Not part of the hash: all disks of a scenario are alike in this.
+    /// Whether a crash rolls the disk back to its last flush, like restoring a backup. Not hashed:
+    /// it is the same for all disks of a scenario.
     goes_back: bool,
-    /// Whether a crash took it back and a write was lost. The first write after that ends it.
+    /// Whether a crash rolled the disk back and lost a write. The next write clears this flag.
     is_older: bool,
     pub(crate) is_full: bool,
-    /// Whether a leaf of a Merkle tree holds one key. Not part of the hash either.
+    /// Whether each Merkle leaf holds only one key. Not hashed: it is the same for all disks of a
+    /// scenario.
     has_small_leaves: bool,
 }
 
 type Records = im::OrdMap<RecordKey, Record>;
 
-/// `im` does not hash the length of a map. Without the length, records could move from one layer to the other
-/// and leave the hash unchanged.
+/// Hashes the length of each map too, which `im` does not. Otherwise moving records from one layer
+/// to the other could leave the hash unchanged.
 impl Hash for Disk {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         for records in std::iter::once(&self.visible).chain(&self.durable) {
@@ -67,7 +68,7 @@ impl Disk {
         Disk { durable: None, ..self.clone() }
     }
 
-    /// The same disk, as one that a crash takes back to an earlier state.
+    /// A copy of this disk that a crash rolls back to its last flush, like restoring a backup.
     #[must_use]
     pub fn that_goes_back(&self) -> Disk {
         Disk { goes_back: true, ..self.clone() }
@@ -82,8 +83,7 @@ impl Disk {
         self.goes_back
     }
 
-    /// Whether the last crash took it back to an earlier state. If it lost nothing, it was not: a node then finds
-    /// all that it has answered for.
+    /// Whether the last crash rolled the disk back and lost a write.
     pub fn is_older(&self) -> bool {
         self.is_older
     }
@@ -97,8 +97,8 @@ impl Disk {
             (Durability::Buffered, Some(_)) | (Durability::Durable, None) => {}
         }
         write(&mut self.visible);
-        // Keep one layer if both are equal. Otherwise disks that behave the same would differ, and the space
-        // would grow.
+        // Drop the durable layer if it equals the visible one. Otherwise equivalent disks would
+        // compare unequal, and the state space would grow.
         if self.durable.as_ref() == Some(&self.visible) {
             self.durable = None;
         }

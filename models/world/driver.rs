@@ -13,9 +13,9 @@ pub(crate) trait Hosts {
 }
 
 pub(super) struct Driver<'a> {
-    /// `None` for the cache.
+    /// The external nodes; `None` to run nodes through the model's cache.
     pub(super) hosts: Option<&'a mut dyn Hosts>,
-    /// Gets the effects of each node that takes part in the step.
+    /// Receives the effects of each node that takes part in the step.
     pub(super) watch: &'a mut dyn FnMut(NodeId, &Effects),
 }
 

@@ -46,7 +46,7 @@ impl ClusterModel {
             }
             Action::Fire { node, timer, .. } => Some(of_timer(*node, *timer)),
             Action::Flush(_) => None,
-            // A core that refuses every disk would repeat these two.
+            // Restart and wipe can form a cycle, if a faulty core refuses every disk.
             Action::Recover(_) | Action::Wipe(_) if Kind::Wipe.is_allowed(self.scenario()) => {
                 Some(Duty::Recurring(fingerprint(action)))
             }
@@ -56,7 +56,8 @@ impl ClusterModel {
     }
 }
 
-/// The timers that are set, and that wait for messages in flight.
+/// The fairness duties of timers that are set but cannot fire until some message in flight has
+/// arrived.
 pub(super) fn held_back<'a>(
     hosts: impl Iterator<Item = &'a Host>,
     network: impl Iterator<Item = &'a Envelope> + Clone,
@@ -74,7 +75,8 @@ pub(super) fn held_back<'a>(
     duties
 }
 
-/// A message that a reaper or a crash has marked is another one than its repetition: each has to arrive.
+/// The duty to deliver a message. A copy that a reaper or a crash has flagged differs from a
+/// retransmission, so each has its own duty.
 pub(super) fn of_message(envelope: &Envelope) -> Duty {
     Duty::Recurring(fingerprint(envelope))
 }
@@ -83,7 +85,7 @@ fn of_timer(node: NodeId, timer: Timer) -> Duty {
     Duty::Recurring(fingerprint(&(node, timer)))
 }
 
-/// Whether a message is a question of this reaper, or an answer to one.
+/// Whether a message is a `ReapAsk` from this reaper or a `ReapYes` to it.
 fn is_of_round(envelope: &Envelope, reaper: NodeId) -> bool {
     match envelope.message {
         Message::SameLayout(SameLayout::ReapAsk { .. }) => envelope.from == reaper,

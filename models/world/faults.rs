@@ -1,5 +1,5 @@
-//! What happens to nodes without a message: timers, crashes, lost disks and partitions, and the recovery from
-//! them. `packed/reads.rs` lists what these rules read of hosts and messages.
+//! Actions on nodes that involve no message: timers, crashes, lost disks, partitions, and recovery.
+//! `packed/reads.rs` must list everything that these rules read of hosts and messages.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -91,8 +91,8 @@ impl ClusterModel {
             Timer::Straggler(id) if self.plan().put_of_request(id).is_some() => id,
             _ => return false,
         };
-        // A request that was refused for its view begins again after gossip, so gossip in flight may still
-        // lead to an answer.
+        // A request that was refused for a layout mismatch is retried after gossip, so gossip in
+        // flight may still lead to an answer.
         let is_news =
             |e: &Envelope| network::is_gossip(&e.message) && (e.from == node || e.to == node);
         let belongs = |e: &Envelope| e.message.request() == Some(id) || is_news(e);
@@ -100,14 +100,14 @@ impl ClusterModel {
         let worked_on = |host: &Sealed<Host>| {
             host.up().is_some_and(|other| other.id() != node && other.is_pending(id))
         };
-        // A coordinator hears only from replicas, whose messages are in flight. After a forward, another node's
-        // work can still bring an answer.
+        // A coordinator waits only for messages in flight. A node that forwarded the request also
+        // waits for the node that now coordinates it.
         let forwards = state.up(node).is_some_and(|node| node.is_forwarded(id));
         in_flight || (forwards && state.nodes.iter().any(worked_on))
     }
 
-    /// Whether a timer is offered now. One that would only send a message that is lost or changes nothing is not: it can
-    /// fire later as well.
+    /// Whether a timer may fire now. A timer is postponed if it would only send a message that is
+    /// lost or changes nothing.
     pub(super) fn can_matter(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         let is_free = !state.network.iter().any(|envelope| is_held_back(node, timer, envelope));
         match (timer, peer_of(timer)) {
@@ -118,7 +118,7 @@ impl ClusterModel {
         }
     }
 
-    /// A node crashes, or loses its disk as well.
+    /// Applies a crash or a disk loss, and marks the node's messages in flight as orphans.
     pub(super) fn go_down(
         &self,
         state: &mut State,
@@ -133,7 +133,8 @@ impl ClusterModel {
     pub(super) fn recover(&self, state: &mut State, node: NodeId, driver: &mut Driver<'_>) {
         let start = self.next_start(state, node);
         let verify = self.verify(state);
-        // Unlike `handle`, this lets a reaper's first timer fire before older messages have arrived. That allows more runs.
+        // Unlike `handle`, this does not make the first reap timer wait for older messages. That
+        // only adds runs, so it is sound.
         if let Some(handled) = driver.run(self, state, node, &Event::Start(node, start)) {
             (driver.watch)(node, &handled.effects);
             state.nodes[node.0 as usize] = handled.host.clone();
@@ -144,23 +145,26 @@ impl ClusterModel {
         }
     }
 
-    /// What a node is told after its start if its disk may be old.
+    /// The event that makes a restarted node verify its disk, if the scenario allows unnoticed
+    /// rollbacks.
     pub(super) fn verify(&self, state: &State) -> Option<Event> {
         self.faults().unnoticed.then(|| Event::Verify(next_life(state), latest_session(state)))
     }
 
-    /// Whether a neighbour has still to hear that the last backup of this node is old. A backup that is younger than a
-    /// message under way would not be noticed, so the node does not crash then.
+    /// Whether the node's new rollback counter is still on its way to a neighbour. The model
+    /// forbids a crash then, because the protocol cannot detect a rollback to such a recent backup.
     fn tells_mark(&self, state: &State, node: NodeId) -> bool {
         let tells = |e: &Sealed<Envelope>| e.from == node && is_marked(&e.message);
         self.faults().unnoticed && state.network.iter().any(tells)
     }
 
-    /// How a node that is down starts again. It begins a new life if its disk is empty or was restored.
+    /// The start input for a node that is down. The node gets a new incarnation if its disk is
+    /// empty or was restored.
     pub(super) fn next_start(&self, state: &State, node: NodeId) -> Start {
         let latest = latest_session(state);
         let disk = state.host(node).disk();
-        // No two lives of a node may have the same number. A disk that can go back may begin one at any crash.
+        // Incarnations of a node must be unique. With restorable disks, any crash can start a new
+        // one.
         let restored = if disk.goes_back() { state.spent[Fault::Crash] } else { 0 };
         let incarnation = match self.faults().unnoticed {
             true => next_life(state),
@@ -175,7 +179,7 @@ impl ClusterModel {
         }
     }
 
-    /// An event of the machine, which has no effects.
+    /// Applies a machine event, such as a crash or a flush. Such events produce no effects.
     pub(super) fn befall(
         &self,
         state: &mut State,
@@ -189,7 +193,8 @@ impl ClusterModel {
     }
 }
 
-/// Whether a timer has to wait until a message has arrived. These are bounds of the model.
+/// Whether a timer must wait until `envelope` has arrived. These rules restrict the runs that the
+/// model covers.
 pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> bool {
     let Envelope { from, to, ref message, .. } = *envelope;
     match timer {
@@ -199,7 +204,8 @@ pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> b
         }
         // The cluster runs one gossip at a time.
         Timer::Gossip(_) => network::is_gossip(message),
-        // The reaper's delay is longer than the life of any message that was in flight when it began.
+        // The model assumes that the reap delay outlasts every message that was in flight when it
+        // began.
         Timer::Reap => envelope.dies_for(node),
         _ => false,
     }
@@ -215,12 +221,12 @@ pub(super) fn is_mark(message: &Message) -> bool {
     matches!(message, AskMark { .. } | KnownMark { .. } | Marked { .. })
 }
 
-/// The number of a life that begins now, where each start may begin one.
+/// An unused incarnation, for scenarios in which any restart may need one.
 fn next_life(state: &State) -> Incarnation {
     Incarnation(u64::from(state.spent.total()))
 }
 
-/// The highest id of a session in which a request was sent.
+/// The highest session id that has sent a request.
 fn latest_session(state: &State) -> ClientId {
     let latest = |(client, script): (usize, &Sealed<Client>)| {
         let has_asked = script.waiting.is_some() || script.done > script.session;

@@ -1,5 +1,5 @@
-//! The founding of a cluster, and its past. Each copy of the past arrives in a message, so that the protocol itself stores
-//! it.
+//! Builds the founded cluster, including the scenario's `past` writes. Each past copy is delivered
+//! as a message, so that the real protocol stores it.
 
 use super::action::Action;
 use super::disk::Disk;
@@ -21,7 +21,7 @@ use dynamo_protocol::versions::{
 use smallvec::smallvec;
 use std::collections::BTreeSet;
 
-/// A write of the past, as its replicas know it.
+/// A past write, with the object that its replicas store.
 struct Stored<'a> {
     write: &'a PastWrite,
     client: usize,
@@ -63,7 +63,8 @@ impl ClusterModel {
         state
     }
 
-    /// Makes a backup of a disk, and lets the neighbours know its next mark.
+    /// Takes a backup of a node's disk, and delivers the node's new rollback counter to its
+    /// neighbours.
     fn back_up(&self, state: &mut State, node: NodeId) {
         *state = self.step(state, &Action::Flush(node));
         while let Some(sent) = state.network.first().cloned() {
@@ -71,7 +72,7 @@ impl ClusterModel {
         }
     }
 
-    /// The state that these nodes and messages make up before any client has asked.
+    /// A state with these nodes and messages, in which no client has sent a request yet.
     pub(super) fn blank(&self, nodes: Nodes, network: Network) -> State {
         let run = Run {
             clients: smallvec![Sealed::new(Client::default()); self.plan.clients() + 1],
@@ -89,8 +90,8 @@ impl ClusterModel {
         }
     }
 
-    /// The inputs that found the cluster, in order: each node starts, then the copies of the past arrive. What the
-    /// nodes send meanwhile is lost.
+    /// The inputs that found the cluster, in order: each node starts, then the copies of past
+    /// writes arrive. Messages that the nodes send meanwhile are discarded.
     pub fn founding(&self) -> Vec<(NodeId, Input)> {
         let nodes = (0..u64::from(self.scenario.cluster.nodes)).map(NodeId);
         let start = Start::Bootstrap { incarnation: Incarnation(0) };
@@ -150,7 +151,7 @@ impl ClusterModel {
         own.chain(hints).map(input).collect()
     }
 
-    /// Marks the writes of the past as done, for the clients and for the judgement. Each client goes on in a new session.
+    /// Records the past writes in the history and advances their clients, each to a new session.
     fn remember(&self, run: &mut Run) {
         for Stored { write, client, step, coordinator, .. } in self.past() {
             let (put, operation) = (write.put(), self.plan.operation(client, step));

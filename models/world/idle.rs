@@ -1,9 +1,11 @@
-//! Leaves out timers and messages that change nothing. Each rule names candidates, and then runs them on the core: a step
-//! that changes its node, answers a client or causes further work is never left out.
+//! A reduction that prunes timers and messages that change nothing. Each rule picks candidates and
+//! then runs them on the real core. A step that changes its node, answers a client or causes
+//! further work is never pruned.
 //!
-//! Two things are assumed. A message that changes nothing now, or whose receiver is down, does nothing new if it arrives
-//! later. And a node that lets a timer lapse sets it again when there is work. `--reductions off` and every fourth
-//! generated scenario (`families.rs`) keep these messages and fire these timers, and so check both on the core.
+//! The reduction makes two assumptions. First, a message that changes nothing now, or whose
+//! receiver is down, does nothing new if it arrives later. Second, a node that lets a timer lapse
+//! sets it again when there is work. `--reductions off` and every fourth generated scenario
+//! (`families.rs`) prune nothing, and so test both assumptions.
 
 use super::ClusterModel;
 use super::memo::{Event, Handled};
@@ -17,19 +19,22 @@ use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::policy::Wrong;
 use std::sync::Arc;
 
-/// The most messages that may follow one another between two nodes that they do not change.
+/// The longest chain of replies between two nodes that still counts as idle if it changes neither
+/// node.
 const LONGEST_CHAT: u8 = 3;
 
 impl ClusterModel {
-    /// Leaves nothing out: idle exchanges run, and messages that can have no effect any more stay in the network until they
-    /// arrive or are lost. Verdicts are the same. But the final read waits for an empty network, so it comes later.
+    /// Turns pruning off: idle anti-entropy rounds run, and messages that can no longer have an
+    /// effect stay in flight until they arrive or are lost. Verdicts are the same. The final read
+    /// waits for an empty network, so it comes later.
     #[must_use]
     pub fn with_the_dead(mut self) -> ClusterModel {
         self.keeps_the_dead = true;
         self
     }
 
-    /// Buries every candidate of [`Self::is_dead`] without running it, as earlier versions did. Only for their trace files.
+    /// Prunes every candidate of [`Self::is_dead`] without running it on the core. Only for
+    /// replaying trace files of earlier versions, which did that.
     #[must_use]
     pub(crate) fn burying_unseen(mut self) -> ClusterModel {
         self.buries_unseen = true;
@@ -40,8 +45,8 @@ impl ClusterModel {
         !self.keeps_the_dead && !self.may_begin_again()
     }
 
-    /// Whether a finished put may be coordinated again by the same node. This takes a repeated message, and a
-    /// policy of the museum under which a node with an empty disk does not refuse old sessions.
+    /// Whether a node can coordinate a finished put a second time. That needs a repeated message,
+    /// and a museum bug under which a node with an empty disk accepts old sessions.
     fn may_begin_again(&self) -> bool {
         let policy = self.config().policy();
         self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
@@ -57,7 +62,7 @@ impl ClusterModel {
         }
     }
 
-    /// Whether a message can have no effect any more. The candidates:
+    /// Whether a message is *dead*: it can no longer have an effect. The candidates are:
     ///
     /// - answers to a finished request, and reads whose answer would be one. A finished request stays finished: a client
     ///   sends a get only once, and a repeated put is recognised by its session, or refused by a node whose disk may have
@@ -72,12 +77,13 @@ impl ClusterModel {
             || (self.buries_unseen && (is_of_finished_request(state, envelope) || is_outdated()))
     }
 
-    /// Whether a change of the layout can make a message useless.
+    /// Whether a layout change can make this message obsolete.
     pub(super) fn has_view(&self, Envelope { message, .. }: &Envelope) -> bool {
         self.scenario().membership.is_some() && (message.is_bound() || is_gossip(message))
     }
 
-    /// Whether the receiver of a message would do nothing but answer its request.
+    /// Whether delivering a message would only make the receiver reply to it, without changing
+    /// state.
     pub(super) fn is_only_answered(&self, state: &State, envelope: &Sealed<Envelope>) -> bool {
         self.sends_only(state, envelope, |sent| {
             sent.message.is_answer()
@@ -85,15 +91,17 @@ impl ClusterModel {
         })
     }
 
-    /// Whether a message would change neither node, and cause at most `replies` messages in a row between them.
+    /// Whether a message would change neither node, and cause a chain of at most `replies` further
+    /// messages between the two.
     fn is_idle(&self, state: &State, envelope: &Sealed<Envelope>, replies: u8) -> bool {
         self.sends_only(state, envelope, |sent| {
             replies > 0 && sent.to == envelope.from && self.is_idle(state, sent, replies - 1)
         })
     }
 
-    /// Whether a message would leave its receiver as it is, and cause only messages that are `allowed`. It may end the
-    /// suspicion of its sender, because the timer that retries a suspect can do that at any time.
+    /// Whether a message would leave its receiver unchanged, and cause only `allowed` messages.
+    /// Ending the suspicion of its sender does not count as a change, because the retry timer can
+    /// do that at any time.
     fn sends_only(
         &self,
         state: &State,
@@ -114,8 +122,8 @@ impl ClusterModel {
         self.handled(host, &Event::Timer(timer))
     }
 
-    /// Whether a timer does nothing but send to `peer`. If these messages cannot arrive or have to wait, the timer may as
-    /// well fire later.
+    /// Whether a timer only sends messages to `peer`. Such a timer can be postponed while those
+    /// messages could not arrive.
     pub(super) fn only_asks(&self, host: &Sealed<Host>, timer: Timer, peer: NodeId) -> bool {
         self.fired(host, timer).is_none_or(|after| {
             self.is_same(host, timer, &after)
@@ -124,8 +132,9 @@ impl ClusterModel {
         })
     }
 
-    /// Whether a timer has left its node as it was, or has only lapsed. A node that verifies its disk ignores timers
-    /// that do have work, so there a lapse counts.
+    /// Whether firing a timer left the node unchanged, except perhaps that the timer is no longer
+    /// set. The exception does not apply while the node verifies its disk, because it then ignores
+    /// timers that do have work.
     fn is_same(&self, host: &Sealed<Host>, timer: Timer, after: &Handled) -> bool {
         let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {
@@ -155,7 +164,7 @@ impl ClusterModel {
         self.causes(state, node, Timer::Exchange(peer), 0)
     }
 
-    /// Whether a timer sends a message to its peer that is not idle.
+    /// Whether firing the timer sends its peer a message that is not idle (see [`Self::is_idle`]).
     fn causes(&self, state: &State, node: NodeId, timer: Timer, replies: u8) -> bool {
         let is_busy = |sent: &Sealed<Envelope>| {
             peer_of(timer) == Some(sent.to) && !self.is_idle(state, sent, replies)
@@ -179,7 +188,7 @@ pub(super) fn peer_of(timer: Timer) -> Option<NodeId> {
     }
 }
 
-/// The coordinator that waits for a read or an answer; `None` for other messages.
+/// For a replica read or a response, the coordinator of its request. `None` for other messages.
 pub(super) fn coordinator_of(envelope: &Envelope) -> Option<NodeId> {
     match &envelope.message {
         Message::SameLayout(SameLayout::Read { .. }) => Some(envelope.from),

@@ -22,7 +22,7 @@ impl ClusterModel {
         events.into_iter().flat_map(inputs).collect()
     }
 
-    /// [`ClusterModel::tell`], with the cache and without a watcher.
+    /// Calls [`ClusterModel::tell`] with the cached driver, and ignores the effects.
     pub(super) fn event_of(&self, after: &mut State, action: &Action) -> Option<(NodeId, Event)> {
         self.tell(after, action, &mut Driver::cached(&mut |_, _| {}))
     }

@@ -1,5 +1,6 @@
-//! Judges the states and steps of the model. `dynamo_judge` defines what each property means. This file
-//! decides which parts of a state a property is judged by, and after which steps it must be judged again.
+//! Evaluates properties on the states and steps of the model. `dynamo_judge` defines what each
+//! property means. This file decides which parts of a state a property reads, and after which steps
+//! it must be evaluated again.
 
 use super::client::{Answered, Answers};
 use super::disk::Disk;
@@ -20,7 +21,7 @@ impl ClusterModel {
         self.scenario().cluster.versioning == Versioning::LastWriterWins
     }
 
-    /// Judges the answers that a step gave.
+    /// Checks the answers that a step gave to clients.
     pub(super) fn judge_answers(&self, state: &mut State, answers: &Answers) {
         const ANSWER: Violated = Violated::all_of(Subject::Answer);
         state.violated = state.violated.without(ANSWER);
@@ -29,7 +30,7 @@ impl ClusterModel {
         }
     }
 
-    /// Judges the values that a step brought back.
+    /// Checks `no-resurrection` for the step from `before` to `after`.
     pub(super) fn judge_resurrection(&self, before: &State, after: &mut State) {
         if self.asked().any(|property| property == Property::NoResurrection)
             && may_lose(before, after)
@@ -45,8 +46,9 @@ impl ClusterModel {
             || changed(before, after).all(|(old, new)| self.has_only_merged(old, new))
     }
 
-    /// Whether each copy of `old` is within the same copy of `new`. A hint may go, a copy of a key that the node does not own
-    /// any more, and a reaped tombstone. Whether they went too early, `no-lost-write` and `no-resurrection` tell.
+    /// Whether each copy in `new` includes the corresponding copy in `old`. Three things may be
+    /// removed: a hint, a copy of a key that the node no longer owns, and a reaped tombstone.
+    /// `no-lost-write` and `no-resurrection` catch a removal that comes too early.
     pub(super) fn has_only_merged(&self, old: &Host, new: &Host) -> bool {
         let is_kept = |(name, record): (&RecordKey, &Record)| {
             let Record::Object(object) = record else { return true };
@@ -65,8 +67,8 @@ impl ClusterModel {
         old.disk().untouched_since(new.disk()) || old.disk().records().all(is_kept)
     }
 
-    /// Judges a request that its node has lost. To the client this is a failure, which is wrong if no fault
-    /// has happened.
+    /// Checks `no-false-failure` for a request that its node has lost. The client sees a failure,
+    /// which is allowed only after a fault.
     pub(super) fn judge_lost_request(&self, after: &mut State) {
         if self.asked().any(|property| property == Property::NoFalseFailure) {
             after.violated.judge(Property::NoFalseFailure, self.has_met_a_fault(after));
@@ -79,18 +81,18 @@ impl ClusterModel {
         usize::from(state.spent.total()) > before
     }
 
-    /// Judges the properties of stores at `after`, as far as the step from `before` can have changed them. If
-    /// a property is in the wrong arm below, its violations are found late or never.
+    /// Re-evaluates the store invariants that the step from `before` to `after` can have changed.
+    /// If a property is in the wrong arm below, its violations are found late or never.
     pub(super) fn judge_stores(&self, before: &State, after: &mut State) {
         let (wrote, may_lose) = (has_written(before, after), may_lose(before, after));
         let may_have_changed = |property: &Property| match property {
             Property::NoLostWrite | Property::DurableF => may_lose,
-            // If a message leaves the network, this property can only become true again.
+            // Removing a message cannot violate this invariant, only restore it.
             Property::UniqueDots => {
                 wrote || has_sent_objects(before, after) || before.violated.has(*property)
             }
             Property::NoFalseConcurrency | Property::BoundedSiblings => wrote,
-            // Properties of answers, steps and continuations are judged elsewhere.
+            // Properties of answers, steps and continuations are checked elsewhere.
             _ => may_lose && property.subject() == Subject::Stores,
         };
         let changed: SmallVec<[Property; 8]> = self.asked().filter(may_have_changed).collect();
@@ -99,8 +101,8 @@ impl ClusterModel {
         }
     }
 
-    /// Judges the stores of the founded cluster, which can be wrong only because of its past. Without this a promise that
-    /// was broken before the first step would be found broken late or never.
+    /// Checks the store invariants in the founded cluster, whose past writes may already violate
+    /// them. Later checks are incremental, and would find such a violation late or never.
     pub(super) fn judge_past(&self, state: &mut State) {
         let asked = |property: &Property| self.asked().any(|asked| asked == *property);
         if asked(&Property::NoResurrection) {
@@ -197,8 +199,8 @@ impl ClusterModel {
             .is_linearizable()
     }
 
-    /// The properties that are false because of the disks and the history alone: all properties of stores
-    /// except `unique-dots`. The result is cached.
+    /// The violated store invariants, except `unique-dots`. They depend only on the disks and the
+    /// history, so the result is cached.
     fn false_of_stores(&self, state: &State, disks: &Disks) -> Violated {
         let ghost = &state.run.ghost;
         self.stores(disks, ghost, || {
@@ -214,8 +216,9 @@ impl ClusterModel {
         })
     }
 
-    /// The acknowledged puts that are lost if the disks in `removed` are. A put is not lost if the merge of
-    /// the owners' copies and the hints on all other disks holds it, or if it is covered by a put in that merge or by a reaped tombstone.
+    /// The acknowledged puts that would be lost if the disks in the bit set `removed` were lost. A
+    /// put survives if it is in the merge of the remaining owner copies and hints, or if a put in
+    /// that merge or a reaped tombstone covers it.
     pub fn lost(&self, state: &State, removed: u32) -> Puts {
         self.lost_by(&self.disks(state), &state.run.ghost, removed)
     }
@@ -224,12 +227,13 @@ impl ClusterModel {
         ghost.lost(self.held_by(disks, removed))
     }
 
-    /// The puts that the merge of all disks holds, of all keys, hints included.
+    /// The puts in the merge of all disks, for all keys and including hints.
     pub fn held(&self, state: &State) -> Puts {
         self.held_by(&self.disks(state), 0)
     }
 
-    /// Whether nothing has come back that was gone before the step. Then records what is gone now.
+    /// Whether no value has reappeared that was gone before this step. Also records which values
+    /// are gone now.
     pub(super) fn no_resurrection(&self, after: &mut State) -> bool {
         let (held, before) = (self.held(after), after.run.ghost.gone);
         let gone = after.run.ghost.gone_from(held);

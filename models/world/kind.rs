@@ -25,7 +25,8 @@ named! {
         Reap = "reap",
         Gossip = "gossip",
         Settle = "settle",
-        /// A node has started and goes on without neighbours that do not say whether its disk is old.
+        /// A restarted node stops waiting for its neighbours to confirm that its disk was not
+        /// rolled back.
         Verify = "verify",
         Crash = "crash",
         Recover = "recover",
@@ -100,7 +101,8 @@ impl Kind {
         }
     }
 
-    /// Whether the budgets and settings of a scenario allow actions of this kind. There may still be none.
+    /// Whether the scenario's budgets and settings allow this kind of action. It may still never
+    /// occur.
     pub fn is_allowed(self, scenario: &Scenario) -> bool {
         let (cluster, changes) = (&scenario.cluster, scenario.membership.is_some());
         let faults = match scenario.faults.total {
@@ -125,7 +127,7 @@ impl Kind {
             Kind::Duplicate => may(Fault::Duplicate),
             Kind::RequestTimeout | Kind::Retry => cluster.nodes > 1 && suspects,
             Kind::PrematureTimeout => cluster.nodes > 1 && may(Fault::Timeout),
-            // An old owner keeps a hint for a new one that is declared down.
+            // An old owner keeps a hint for a new owner that is declared down.
             Kind::Handoff => {
                 let gives_hints = scenario.asks_sloppily() || scenario.declares_down();
                 // Past writes may have left hints.

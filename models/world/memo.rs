@@ -30,9 +30,9 @@ pub(crate) enum Event {
     Verify(Incarnation, ClientId),
     Mark,
     Suspect(NodeId),
-    /// The commands of one order of an operator.
+    /// The protocol commands that make up one operator order.
     Commands(Vec<Command>),
-    /// The node merges an object. Only the abstraction gives this event.
+    /// The node merges an object. Only the abstraction uses this event.
     Import(Key, Object),
     /// The node crashes and keeps what is durable on its disk.
     Crash,
@@ -45,7 +45,7 @@ pub(crate) enum Event {
 pub(crate) struct Handled {
     pub(super) host: Sealed<Host>,
     pub(super) effects: Effects,
-    /// The messages among the effects, sealed, in the same order.
+    /// The messages in `effects`, in the same order, with their hashes computed.
     pub(super) sent: Vec<Sealed<Envelope>>,
 }
 
@@ -66,7 +66,8 @@ pub(super) struct Memo {
     orphans: Table<Sealed<Envelope>, Sealed<Envelope>>,
 }
 
-/// Bytes of an entry, on average, with its host and messages. Used to estimate memory.
+/// The average size of a cache entry in bytes, including its host and messages. Used to estimate
+/// memory.
 const STEP_BYTES: u64 = 4096;
 
 impl Memo {
@@ -200,7 +201,8 @@ impl Event {
         }]
     }
 
-    /// A hash for the cache. Messages are frequent and have their hash already.
+    /// The hash for the cache. Message events are frequent, so they reuse the message's cached
+    /// hash.
     fn hash(&self) -> u64 {
         match self {
             Event::Message(envelope, Ambient { stamp, epoch }) => {
@@ -210,7 +212,7 @@ impl Event {
         }
     }
 
-    /// The request that the event is about, if the node may begin to coordinate it now.
+    /// The request that the node may start to coordinate because of this event, if any.
     pub(super) fn request(&self) -> Option<RequestId> {
         match self {
             Event::Request(request, _) => Some(request.id),

@@ -32,7 +32,8 @@ impl ClusterModel {
     }
 }
 
-/// Offers what can happen to a message that can arrive now, or cannot.
+/// Calls `offer` with each action that can happen to a message. `arrives` says whether it can reach
+/// its receiver now.
 #[inline(always)]
 pub(super) fn fates(
     arrives: bool,
@@ -98,8 +99,8 @@ pub(super) fn sent(effects: &Effects, from: NodeId) -> impl Iterator<Item = Seal
     })
 }
 
-/// Applies effects outside the node, and returns the answers to clients. `sent` are the messages of these
-/// effects, already sealed.
+/// Applies a node's effects to the network, and returns its answers to clients. `sent` holds the
+/// messages of these effects, already hashed.
 pub(super) fn release<'a>(
     effects: &'a Effects,
     sent: &[Sealed<Envelope>],

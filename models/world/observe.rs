@@ -1,10 +1,10 @@
-//! Judges a cluster by the answers that its clients got, without the global order of their operations. The
-//! Stateright actors need this: no actor knows that order.
+//! Checks a cluster using only the answers that each client saw, without the global order of
+//! operations. The Stateright actors need this, because no actor knows that order.
 //!
-//! The answers are replayed through the code that records them in the cluster model, each get after the puts
-//! that it returned. So every property that needs only the order within each client and the order between
-//! puts and reads of them is judged as in the model. `regular` and `linearizable` need the order in real
-//! time, and are not judged here.
+//! The answers are replayed through the cluster model's own bookkeeping, each get after the puts
+//! that it returned. This is exact for every property that needs only each client's own order and
+//! the reads-from relation. `regular` and `linearizable` need real-time order, and are not checked
+//! here.
 
 use super::client::Answered;
 use super::state::{Network, Nodes, State, Violated};
@@ -16,12 +16,13 @@ use dynamo_protocol::message::{Answer, Request};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
     pub answers: Vec<Answer>,
-    /// Whether a node may already have handled its next step.
+    /// Whether the client has sent its next request, so that a node may already have handled it.
     pub has_called: bool,
 }
 
 impl ClusterModel {
-    /// Whether `property` can be judged at a state without the global order of the clients' operations.
+    /// Whether `property` can be evaluated in one state, without the global order of client
+    /// operations.
     pub fn is_observable(property: Property) -> bool {
         let needs_history = matches!(
             property,
@@ -30,8 +31,8 @@ impl ClusterModel {
         !needs_history && !property.is_about_continuations()
     }
 
-    /// The state that these nodes, messages and clients make up, with a judgement of every observable
-    /// property asked. One wrong answer in the past is enough to violate a property.
+    /// Builds the model state for these nodes, messages and clients, and evaluates every observable
+    /// property in it. A wrong answer at any earlier time counts as a violation.
     pub fn observed(&self, nodes: Nodes, mut network: Network, clients: &[Seen]) -> State {
         network.sort();
         let mut state = self.blank(nodes, network);

@@ -1,5 +1,6 @@
-//! Operators: each gives its orders one after the other, as soon as its contact accepts the next. Staging and
-//! committing a change is one step of the model, because a staged plan has no effect before its commit.
+//! Operators change the membership. Each issues its orders in sequence, as soon as its contact node
+//! accepts the next one. Staging and committing a change are one step of the model, because a
+//! staged plan has no effect before its commit.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -67,7 +68,8 @@ impl ClusterModel {
         digest(mine) != digest(theirs) || hears(mine, theirs) || hears(theirs, mine)
     }
 
-    /// Whether a message that is gossip, or that is bound to a view, can still have an effect.
+    /// Whether a gossip message, or a message that is valid only under its sender's view of the
+    /// layout, can still have an effect.
     ///
     /// A node's view never goes back, unless its disk is lost or restored. So gossip has no effect once sender and
     /// receiver know the same layouts. A request of a view that both have left is never served.
@@ -81,7 +83,8 @@ impl ClusterModel {
         if envelope.message.is_bound() {
             return !envelope.view.is_before(&to.view()) || from.view().is_before(&to.view());
         }
-        // Either node may learn more and tell the other: by this message, or by a gossip that begins later.
+        // Keep the message unless it is gossip between nodes that know the same layouts and can
+        // gossip again later.
         let may_begin =
             self.begins_gossips(from.id(), to.id()) || self.begins_gossips(to.id(), from.id());
         if !network::is_gossip(&envelope.message) || !may_begin || digest(from) != digest(to) {
@@ -108,12 +111,13 @@ fn digest(node: &Node<Disk>) -> Option<LayoutHash> {
     node.membership().map(|membership| membership.digest())
 }
 
-/// Whether one node waits to hear that the other has finished the present stage of a change, and it has.
+/// Whether `of` has finished the current stage of a layout change, and `hearer` still waits to
+/// learn that.
 fn hears(hearer: &Node<Disk>, of: &Node<Disk>) -> bool {
     hearer.awaited().contains(&of.id()) && of.has_done()
 }
 
-/// Lets a node carry out an order; `None` if it refuses. `tell` gives it one command.
+/// Executes an order on a node, passing each command to `tell`. `None` if the node refuses.
 fn obey(
     node: &mut Node<Disk>,
     order: &Order,

@@ -1,5 +1,5 @@
-//! The clients' scripts, prepared for the exploration: every operation and every put has a number, and it is
-//! known what a client must remember between its steps.
+//! The clients' scripts, indexed for the search: numbers for all operations and puts, and what each
+//! client must remember between steps.
 
 use crate::scenario::{Op, Scenario, Step};
 use dynamo_judge::small::Puts;
@@ -12,7 +12,7 @@ pub struct Plan {
     keys: Vec<Key>,
     /// (client, step) of each put, in script order.
     puts: Vec<(usize, usize)>,
-    /// The number of each client's first operation; at the end, the number of all operations.
+    /// The index of each client's first operation, followed by the total number of operations.
     first_operation: Vec<usize>,
 }
 
@@ -37,7 +37,8 @@ impl Plan {
         self.first_operation[self.clients()] + 1
     }
 
-    /// The number of a client's operation. The final read belongs to the client after the last one.
+    /// The global index of a client's operation. The final read belongs to an extra client after
+    /// the last one.
     pub fn operation(&self, client: usize, step: usize) -> usize {
         self.first_operation[client] + step
     }
@@ -114,8 +115,9 @@ impl Plan {
         last.map_or(0, |step| step as u8 + 1)
     }
 
-    /// Whether the client, before its step `next`, must keep what it last read of `key`: a later put
-    /// may use it as context. A get in between does not end the need, because it can fail.
+    /// Whether the client must still remember its last read of `key` before step `next`, because a
+    /// later put may use it as context. A get in between does not replace it for certain, because
+    /// the get can fail.
     pub fn needs_context(&self, client: usize, next: usize, key: usize) -> bool {
         let mut later = self.scripts.get(client).into_iter().flatten().skip(next);
         later.any(|step| self.key(step) == key && matches!(step.op, Op::Put | Op::Delete))

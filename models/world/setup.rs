@@ -1,7 +1,7 @@
-//! Follows a scenario's setup to find the initial state of the exploration.
+//! Runs a scenario's `setup` to compute the initial state of the search.
 //!
-//! A setup consists of ordinary steps of the model, and every trace begins with them. So the protocol can
-//! reach the initial state. But the exploration does not cover what other ways to this point would lead to.
+//! A setup consists of ordinary steps of the model, and every trace begins with them, so the
+//! initial state is reachable. But the search covers only this one interleaving of the setup.
 
 use super::action::Action;
 use super::kind::Kind;
@@ -13,7 +13,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::Message;
 
-/// The most actions of a setup. One that needs more does not reach its goal, and is refused.
+/// The action limit of a setup. A setup that needs more is rejected.
 const MAX_ACTIONS: usize = 1000;
 
 struct Way<'a> {
@@ -65,8 +65,8 @@ impl Way<'_> {
         (self.actions.len() < MAX_ACTIONS).then_some(())
     }
 
-    /// All timers that are set, as actions. Timeouts that would be premature are left out, because they are
-    /// faults. So is a reaper's timer while a message is in flight that its delay must outlive.
+    /// The timers that can fire now, as actions. Premature timeouts are left out, because they are
+    /// faults. So is a reap timer that must still wait for a message.
     fn timers(&self) -> Vec<Action> {
         let nodes = (0..).map(NodeId).zip(&self.state.nodes);
         let set =
@@ -79,8 +79,8 @@ impl Way<'_> {
         set.filter(may_fire).map(fire).collect()
     }
 
-    /// Delivers all messages except those to the nodes in `late`. Lets requests time out that no node can answer
-    /// any more. Ends early if `is_enough` holds.
+    /// Runs until the cluster is quiet: delivers all messages except those to the nodes in `late`,
+    /// and times out requests that cannot be answered. Stops early if `is_enough` holds.
     fn calm(&mut self, late: &[u8], is_enough: &dyn Fn(&State) -> bool) -> Option<()> {
         while !is_enough(&self.state) {
             let Some(next) = self.arrival(late).or_else(|| self.timeout()) else { break };
@@ -135,7 +135,7 @@ impl Way<'_> {
     }
 }
 
-/// A message without the marks that it got after it was sent.
+/// A message without its `orphan` and `dying` flags, which can change while it is in flight.
 fn content(sent: &Envelope) -> (NodeId, NodeId, Message) {
     (sent.from, sent.to, sent.message.clone())
 }

@@ -1,4 +1,4 @@
-//! Extracts from disks and messages what properties are judged by, and caches it.
+//! Extracts and caches the parts of disks and messages that properties read.
 
 use super::ClusterModel;
 use super::disk::Disk;
@@ -12,7 +12,7 @@ use dynamo_protocol::versions::Object;
 use smallvec::SmallVec;
 use std::sync::{Mutex, PoisonError};
 
-/// The part of a disk by which properties are judged.
+/// The part of a disk that properties read.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct Shown {
     pub(super) copies: Vec<Copy>,
@@ -24,18 +24,19 @@ pub(super) struct Shown {
 
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct Copy {
-    /// The key, by its place in the plan.
+    /// The key, as an index into `Plan::keys`.
     pub(super) key: usize,
     /// The puts whose values or tombstones are held.
     pub(super) held: Puts,
     /// The number of versions. Larger than the number of puts if a put was coordinated twice.
     pub(super) siblings: usize,
-    /// The owner that it is kept for, if it is a hint.
+    /// For a hint, the owner that it is kept for.
     home: Option<NodeId>,
     object: Object,
 }
 
-/// The judged part of each disk, n0 first. Equal values are stored once, so few are compared in full.
+/// The summary of each disk, n0 first. Equal summaries are interned, so most comparisons are by
+/// pointer.
 pub(super) type Disks = SmallVec<[Sealed<Shown>; 4]>;
 
 pub(super) type Dot = usize;
@@ -47,8 +48,8 @@ pub(super) struct Views {
     shown: Table<Sealed<Shown>, Sealed<Shown>>,
     held: Table<(Disks, u32), Puts>,
     stores: Table<(Disks, Ghost), Violated>,
-    /// The key and the name of each dot, by its number. Never cleared: a number must keep its meaning, and there
-    /// are few.
+    /// The key and the text of each interned dot. Never cleared: the numbers must stay stable, and
+    /// there are few dots.
     dots: Mutex<Vec<(usize, String)>>,
 }
 
@@ -106,7 +107,8 @@ impl ClusterModel {
         )
     }
 
-    /// Judges the stores with `judge`, or returns the cached result for the same disks and the same history.
+    /// Evaluates the store invariants with `judge`, or returns the cached result for the same disks
+    /// and history.
     pub(super) fn stores(
         &self,
         disks: &Disks,
@@ -134,14 +136,15 @@ impl ClusterModel {
         )
     }
 
-    /// Whether a copy is an owner's own, or a hint for an owner. No get or handoff finds any other. While the layout can
-    /// change, every copy may be on its way to the owners; `converges` demands that it arrives.
+    /// Whether a copy is on an owner, or is a hint for an owner. No get or handoff would find any
+    /// other copy. If the layout can change, every copy counts: it may still move to the owners,
+    /// and `converges` checks that it does.
     fn is_in_place(&self, node: NodeId, copy: &Copy) -> bool {
         let owners = self.config().ring().preference_list(&self.plan().keys()[copy.key]);
         self.scenario().membership.is_some() || owners.contains_primary(copy.home.unwrap_or(node))
     }
 
-    /// The puts that the merge of some copies of members holds.
+    /// The puts in the merge of those copies on member nodes that `counts` accepts.
     pub(super) fn merge_of(&self, disks: &Disks, counts: impl Fn(NodeId, &Copy) -> bool) -> Puts {
         let members = (0..).map(NodeId).zip(disks).filter(|(_, disk)| !disk.is_outside);
         let all = members.flat_map(|(node, disk)| disk.copies.iter().map(move |it| (node, it)));
@@ -169,8 +172,7 @@ impl ClusterModel {
         self.puts(object.siblings().map(|written| written.by))
     }
 
-    /// The dots in objects, each with the put that it names. A dot's text does not contain the life of the
-    /// disk. It need not: in the model a node never gets the same epoch twice, whichever life it is in.
+    /// The dots in these objects, each with the put that it identifies.
     pub(super) fn dots<'a>(
         &self,
         objects: impl Iterator<Item = (&'a Key, &'a Object)>,
@@ -178,7 +180,7 @@ impl ClusterModel {
         let mut dots = Vec::new();
         for (key, object) in objects {
             let key = self.plan().keys().iter().position(|k| k == key).unwrap_or(0);
-            // The text of a dot leaves out the life of the disk.
+            // Use `Debug`, because `Display` omits the dot's incarnation.
             let named = object.dots().map(|(dot, by)| (format!("{dot:?}"), by));
             let others =
                 object.versions().into_iter().map(|(version, written)| (version, written.by));
@@ -196,7 +198,7 @@ fn hashes(disks: &Disks) -> impl Iterator<Item = u64> {
     disks.iter().map(Sealed::short_hash)
 }
 
-/// Whether a node runs, but is no member of the cluster any more. Then its copies cannot be read.
+/// Whether a node runs but has left the cluster. Its copies can then no longer be read.
 pub(super) fn is_outside(host: &Host) -> bool {
     host.up().is_some_and(|node| !node.is_member())
 }

@@ -16,7 +16,8 @@ use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::store::{Record, Store as _};
 
-/// The mark of a step that violates `only-merges`. Every search watches it, whether the property is asked or not.
+/// The mark for a step that violates `only-merges`. Every search sets it, whether or not the
+/// property is checked.
 const COPY_SHRANK: u32 = u32::BITS - 1;
 const _: () = assert!(Mechanism::ALL.len() <= COPY_SHRANK as usize);
 
@@ -65,14 +66,15 @@ impl Space for ClusterModel {
 
     fn wanted(&self) -> Marks {
         let mut wanted = Marks::default();
-        // Only the first pass looks for the mechanisms that the scenario demands.
+        // Only the main pass looks for the mechanisms that the scenario lists in `reaches`.
         if !self.has_history() {
             self.scenario().reaches.iter().for_each(|&it| wanted.add(it as u32));
         }
         wanted
     }
 
-    /// A bug of the museum may take versions from a copy, and a scenario may ask for that.
+    /// Whether `only-merges` was violated unexpectedly. A violation is expected if the scenario
+    /// enables a museum bug or checks that property itself.
     fn is_broken(&self, marks: Marks) -> bool {
         let scenario = self.scenario();
         marks.has(COPY_SHRANK)
@@ -111,13 +113,14 @@ impl Space for ClusterModel {
 }
 
 impl ClusterModel {
-    /// Whether messages are left out by an argument that steps with these marks have broken.
+    /// Whether this model prunes messages although `marks` show that the premise for pruning is
+    /// violated.
     #[cfg(feature = "stateright")]
     pub(crate) fn is_reduced_wrongly(&self, marks: Marks) -> bool {
         self.buries() && self.is_broken(marks)
     }
 
-    /// A step in which `hosts` run the nodes. `watch` gets their effects.
+    /// Takes a step in which the external `hosts` run the nodes. `watch` receives their effects.
     #[cfg(feature = "stateright")]
     pub(crate) fn step_on(
         &self,
@@ -134,7 +137,7 @@ impl ClusterModel {
         after
     }
 
-    /// [`ClusterModel::act`], which also adds the mechanisms that it reaches to `marks`.
+    /// Like [`ClusterModel::act`], and adds the mechanisms that the step exercises to `marks`.
     pub(super) fn act_and_mark(
         &self,
         after: &mut State,
@@ -166,8 +169,8 @@ impl ClusterModel {
         if reconciles(state, action, after) {
             marks.add(Mechanism::Reconciled as u32);
         }
-        // The node's note names the node whose copies are merged. Whether the refill is complete shows only
-        // in the state.
+        // `Note::Refilled` is sent for each peer, so only the state shows that the whole refill is
+        // complete.
         if let Action::Deliver(envelope) = action
             && let Message::SameLayout(SameLayout::RefillPage { .. }) = envelope.message
             && is_whole(after, envelope.to)
@@ -199,7 +202,7 @@ fn is_whole(state: &State, node: NodeId) -> bool {
     state.up(node).is_some_and(|node| !node.is_refilling())
 }
 
-/// The mechanism that an effect shows to be reached, if any.
+/// The mechanism that an effect is evidence of, if any.
 pub(crate) fn reached(effect: &Effect) -> Option<Mechanism> {
     match effect {
         Effect::Send { message: Message::AnyLayout(AnyLayout::Forward(_)), .. } => {

@@ -18,12 +18,12 @@ use std::hash::{Hash, Hasher};
 
 /// One state of the cluster model.
 ///
-/// Every part is canonical: states that behave and are judged the same should be equal, or the space grows.
-/// But a difference that can matter must be in the state, or two different states are taken for one and
-/// verdicts are wrong.
+/// Every part is canonical: states that behave the same and satisfy the same properties should be
+/// equal, or the state space grows. But every difference that can matter must be in the state, or
+/// distinct states are merged and verdicts become wrong.
 ///
-/// States share their parts. Most states that a step makes were visited before, so a copy must cost almost
-/// nothing.
+/// States share their parts. Most steps lead to a state that was already visited, so cloning must
+/// be cheap.
 #[derive(PartialEq, Eq, Hash)]
 pub struct State {
     /// The nodes, n0 first.
@@ -33,8 +33,8 @@ pub struct State {
     /// Clients, history, epochs and operators. Most steps leave them unchanged.
     pub run: Sealed<Run>,
     pub spent: FaultCounts,
-    /// The nodes that a partition cuts off from n0, as a set of bits. 0 if there is no partition. With the highest bit, the
-    /// nodes whose messages a one-way partition cuts off from the others.
+    /// The nodes that a partition separates from n0, as a bit set; 0 without a partition. If the
+    /// highest bit is set, the partition is one-way: these nodes cannot send to the others.
     pub far_side: u8,
     /// The properties that are false at this state. A property of answers is false only if the step into this
     /// state gave a wrong answer.
@@ -47,7 +47,7 @@ pub struct State {
 pub struct Run {
     /// The clients with scripts, then the client of the final read.
     pub clients: SmallVec<[Sealed<Client>; 4]>,
-    /// The history by which properties are judged. The nodes do not see it.
+    /// The history that properties are checked against. It is ghost state: the nodes cannot see it.
     pub ghost: Ghost,
     /// How many epochs each node has taken. The next epoch gets this number.
     pub epochs: SmallVec<[u8; 8]>,
@@ -77,13 +77,14 @@ pub enum Process {
 pub struct Envelope {
     pub from: NodeId,
     pub to: NodeId,
-    /// The layouts that the sender acted on.
+    /// The sender's view of the layout when it sent the message.
     pub view: View,
     pub message: Message,
     /// Whether the sender has crashed since. Then the message may be lost without spending a fault.
     pub orphan: bool,
-    /// The reapers whose delay began after the message was sent, as a set of bits. Their timers do not fire
-    /// before the message has arrived or is lost: no message outlives that delay.
+    /// The nodes whose reap delay began while this message was in flight, as a bit set. Their reap
+    /// timers wait until the message arrives or is lost: the model assumes that no message outlives
+    /// that delay.
     pub dying: u8,
 }
 
@@ -91,17 +92,18 @@ pub struct Envelope {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Client {
     pub done: u8,
-    /// The step at which its session began. After a timeout the client goes on in a new session.
+    /// The step at which the client's current session began. A timeout starts a new session.
     pub session: u8,
     pub waiting: Option<Waiting>,
-    /// What the client remembers, by the key's place in the plan. Only what a later step or judgement needs.
+    /// What the client remembers for each key index. Holds only what a later step or property
+    /// needs.
     pub memory: BTreeMap<u8, Memory>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Waiting {
     pub node: NodeId,
-    /// The key, by its place in the plan.
+    /// The key, as an index into [`Plan::keys`](super::Plan::keys).
     pub key: u8,
     /// For a get: the puts of the key that were acknowledged before it began.
     pub acknowledged: Puts,
@@ -109,19 +111,19 @@ pub struct Waiting {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Memory {
-    /// The context of its last get, as long as a later put needs it.
+    /// The context of the client's last get, kept while a later put needs it.
     pub context: Option<Context>,
-    /// The puts that this get returned, as long as a later put or get needs them.
+    /// The puts that the last get returned, kept while a later put or get needs them.
     pub read: Puts,
-    /// Its own acknowledged puts, as long as a later get must cover them.
+    /// The client's own acknowledged puts, kept while a later get must cover them.
     pub own: Puts,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Violated(pub u16);
 
-/// Properties of stores follow from the other parts of a state, so they are left out. They must be: the
-/// engine takes the fingerprint of a state before it judges them.
+/// Leaves out the store invariants, which follow from the rest of the state. The engine
+/// fingerprints a state before it evaluates them, so they must not affect the hash.
 impl Hash for Violated {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         const STORES: Violated = Violated::all_of(Subject::Stores);
@@ -208,7 +210,7 @@ impl State {
         is_cut_off(self.far_side, from, to)
     }
 
-    /// A reaper's delay begins. It is longer than the life of any message that is in flight now.
+    /// Starts the reap delay of `reaper`: its timer now waits for every message that is in flight.
     pub fn let_die(&mut self, reaper: NodeId) {
         let lives_on = |envelope: &Envelope| !envelope.dies_for(reaper);
         self.relabel(lives_on, |envelope| envelope.dying |= 1 << reaper.0);
@@ -241,7 +243,7 @@ impl State {
         self.put_in_flight(Sealed::new(envelope));
     }
 
-    /// Puts a sealed message in flight; one already in flight is not added twice.
+    /// Like [`State::send`], for a message that is already hashed.
     pub(super) fn put_in_flight(&mut self, sealed: Sealed<Envelope>) {
         if let Err(place) = self.network.binary_search(&sealed) {
             self.network.insert(place, sealed);
@@ -259,7 +261,7 @@ impl State {
     }
 }
 
-/// The bit of [`State::far_side`] that no node has.
+/// The flag in [`State::far_side`] for a one-way partition. No node uses this bit.
 pub(super) const ONE_WAY: u8 = 1 << MAX_NODES;
 
 pub(super) fn is_cut_off(far_side: u8, from: NodeId, to: NodeId) -> bool {
@@ -268,7 +270,7 @@ pub(super) fn is_cut_off(far_side: u8, from: NodeId, to: NodeId) -> bool {
 }
 
 impl Envelope {
-    /// Whether `reaper`'s present delay outlives this message.
+    /// Whether the reap timer of `reaper` must wait for this message.
     pub fn dies_for(&self, reaper: NodeId) -> bool {
         self.dying >> reaper.0 & 1 == 1
     }

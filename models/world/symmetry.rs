@@ -1,8 +1,8 @@
-//! Symmetry reduction: clients that differ only in their names begin in the order of the scenario.
+//! Symmetry reduction: interchangeable clients start in the order in which the scenario lists them.
 //!
-//! Two clients are alike if they have the same script, or if one script becomes the other by an exchange of
-//! keys that the same nodes store in the same order. Then no verdict depends on which client is which. So a
-//! client that is like an earlier one waits until that one has sent its first request.
+//! Two clients are interchangeable (*alike*) if they have the same script, or if the scripts differ
+//! only by swapping keys that have the same preference list. No verdict then depends on which
+//! client is which. So the later client waits until the earlier one has sent its first request.
 //!
 //! The reduction changes and merges no states. Of all runs that differ only in which client is which, it
 //! explores one. That is also a run of the whole space, and as long as the others. So the reduction is sound
@@ -26,7 +26,7 @@ use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Ring;
 use std::collections::BTreeMap;
 
-/// An exchange of keys. It is its own inverse.
+/// A swap of keys: a permutation that is its own inverse.
 type Exchange<'a> = BTreeMap<&'a str, &'a str>;
 
 impl ClusterModel {
@@ -75,7 +75,7 @@ impl ClusterModel {
     }
 }
 
-/// The exchange of keys that turns each of two scripts into the other, if there is one.
+/// The swap of keys that turns each of two scripts into the other, if there is one.
 fn exchange<'a>(one: &'a [Step], other: &'a [Step]) -> Option<Exchange<'a>> {
     let mut exchange = Exchange::new();
     for (mine, theirs) in one.iter().zip(other) {

@@ -6,8 +6,8 @@ use std::fmt;
 use std::hash::Hash;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Questions and their answers. A question is found by its hash and then compared in full, so a hash
-/// collision costs time, but never gives a wrong answer.
+/// A concurrent cache from keys `Q` to values `A`. A key is found by its hash and then compared in
+/// full, so a collision costs time but never gives a wrong value.
 pub(super) struct Table<Q, A> {
     shards: [Mutex<Shard<Q, A>>; SHARDS],
 }
@@ -21,9 +21,9 @@ const SHARDS: usize = 32;
 const SHARD_ANSWERS: usize = 4096;
 
 impl<Q, A: Clone> Table<Q, A> {
-    /// The answer to the question with this hash; `same` recognises the question. If the answer is not in the
-    /// table, `work_out` computes it, and returns the question as well. Two threads may compute the same
-    /// answer at the same time.
+    /// The value for the key with this hash; `same` tests a stored key for equality. On a miss,
+    /// `work_out` computes the key and the value. Two threads may compute the same entry at the
+    /// same time.
     pub(super) fn answer(
         &self,
         hash: u64,
@@ -33,7 +33,7 @@ impl<Q, A: Clone> Table<Q, A> {
         self.read(hash, same, work_out, A::clone)
     }
 
-    /// Like [`Table::answer`], but `read` takes only what is needed from the answer, which is not cloned.
+    /// Like [`Table::answer`], but applies `read` to the value instead of cloning it.
     pub(super) fn read<R>(
         &self,
         hash: u64,
@@ -68,7 +68,7 @@ impl<Q, A: Clone> Table<Q, A> {
     }
 }
 
-/// Returns the stored value that is equal to `sealed`, so that equal values share memory and are compared by
+/// Interns a value: returns the stored equal one, so that equal values share memory and compare by
 /// pointer.
 pub(super) fn shared<T: Hash + Eq>(
     table: &Table<Sealed<T>, Sealed<T>>,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 type Handle = dyn Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync;
 
-/// The protocol as it is shipped (the default), or a variant of it.
+/// The real protocol (the default), or a user's variant of it.
 #[derive(Clone, Default)]
 pub(crate) struct Variant(Option<Arc<Handle>>);
 

@@ -1,11 +1,11 @@
-//! The properties that a cluster is judged by, with their names and headings.
+//! The properties that the checker and the simulator evaluate, with their names and table headings.
 
 use dynamo_protocol::named;
 
 named! {
-    /// A promise that a cluster keeps or breaks. Each variant's documentation says what is true while it
-    /// holds. A write *replaced* another one if its client had truly read the other, directly or through
-    /// other writes.
+    /// A property that a cluster satisfies or violates. Each variant's documentation says what is
+    /// true while it holds. A write *replaced* another one if its client had really read the other,
+    /// directly or through other writes.
     pub enum Property: "property" {
         /// No acknowledged write is lost: a replica or a hint holds it, or a write that replaced it.
         NoLostWrite = "no-lost-write",
@@ -42,16 +42,17 @@ named! {
     }
 }
 
-/// What a property depends on. This decides when it is judged.
+/// What a property depends on. This decides when it is evaluated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// The stores, hints and messages, and the history. The last step does not matter.
+    /// An invariant over the stores, hints, messages and history of one state.
     Stores,
     /// The answer that the last step gave to a client, if any.
     Answer,
-    /// The difference that the last step made.
+    /// The change that the last step made.
     Step,
-    /// The states that can follow. Such a property cannot be refuted by looking at one state.
+    /// The states that can follow (liveness and availability). One state alone cannot refute such a
+    /// property.
     Continuations,
 }
 
@@ -91,8 +92,8 @@ impl Property {
         }
     }
 
-    /// Whether a scenario without expectations asks for it. `converges` implies `can-converge`, and the checker watches
-    /// `only-merges` in every search.
+    /// Whether a scenario that lists no properties checks this one. Two are left out: `converges`
+    /// implies `can-converge`, and every search checks `only-merges` anyway.
     pub const fn is_usual(self) -> bool {
         !matches!(self, Property::CanConverge | Property::OnlyMerges)
     }

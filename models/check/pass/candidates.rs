@@ -1,4 +1,5 @@
-//! The stages between the two searches of the whole model: the abstraction, and the searches for real runs.
+//! The middle stages of a pass: searching the abstraction, and finding real runs for its
+//! counterexamples (*candidates*).
 
 use super::{Pass, Report};
 use crate::check::Method;
@@ -15,7 +16,8 @@ enum Search {
     Walks,
 }
 
-/// The searches for a real run, in order: how, with which orders of steps, and whether clients ask as in the candidate.
+/// The attempts to find a real counterexample, in order: the kind of search, the interleavings it
+/// tries, and whether clients contact the same nodes as in the candidate.
 const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::Prompt, true),
     (Search::Walks, Orders::Prompt, false),
@@ -25,10 +27,10 @@ const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::All, true),
 ];
 
-/// The most states of one narrowed search.
+/// The state limit of one narrowed search.
 const NARROWED_STATES: u64 = 200_000;
 
-/// The steps of all walks of one attempt.
+/// The total number of steps of the random walks in one attempt.
 const WALKED_STEPS: u64 = 2_000_000;
 
 impl Pass<'_> {
@@ -37,7 +39,7 @@ impl Pass<'_> {
         let (open, storage, every_way) = (self.open.clone(), self.storage, self.strategy.every_way);
         abstraction.judge_only(&open);
         let mut limits = self.limits(states);
-        // The rest of the time is for the candidates, or for a search that the next command continues.
+        // Leave some time for confirming candidates, or for the resumable exhaustive search.
         limits.time =
             limits.time.map(|time| time - time / if storage.continues() { 2 } else { 10 });
         let asked = BTreeSet::from_iter(open.iter().copied().map(Abstraction::stand_in));
@@ -60,7 +62,8 @@ impl Pass<'_> {
         self.conclude(&abstraction, &doubtful);
     }
 
-    /// Closes the open properties whose candidates all have real runs, if the core meets the premises.
+    /// Decides the open properties that have no unconfirmed candidate, provided that the core meets
+    /// the abstraction's premises.
     fn conclude(&mut self, abstraction: &Abstraction, doubtful: &[Property]) {
         let sure: Vec<Property> =
             self.open.iter().copied().filter(|it| !doubtful.contains(it)).collect();
@@ -82,7 +85,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Searches a real run with a candidate's faults, at first with its clients' contacts. Says whether one is known.
+    /// Searches for a real counterexample within a candidate's faults. Returns whether one is known
+    /// afterwards.
     fn realise(
         &mut self,
         abstraction: &Abstraction,
@@ -90,7 +94,8 @@ impl Pass<'_> {
         (outline, faults): (Vec<Action>, FaultCounts),
         report: Report<'_>,
     ) -> bool {
-        // To find every way, the whole model must be searched anyway once a candidate has no real run.
+        // Skip hopeless attempts. With `every_way`, one unconfirmed candidate already forces an
+        // exhaustive search.
         let is_vain = |it: &(Property, FaultCounts)| {
             it.0 == property && (self.strategy.every_way || it.1 == faults)
         };

@@ -1,4 +1,5 @@
-//! Runs the stages of `decide.rs` on one model, and keeps their verdicts, their effort and what is left of the limits.
+//! Runs the stages of `decide.rs` on one model, and tracks verdicts, statistics and the remaining
+//! limits.
 
 mod candidates;
 
@@ -13,15 +14,16 @@ use crate::world::{Abstraction, Action, ClusterModel};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     First,
-    /// With its most states.
+    /// Searches the abstraction, up to this many states.
     Abstraction(Option<u64>),
     Narrowed,
-    /// The last stage with half of the time that is left, where another pass needs the rest.
+    /// Like `Last`, but with half of the remaining time, because the other pass needs the rest.
     Half,
     Last,
 }
 
-/// The brief search of the abstraction finds most candidates. Without their properties, the long one has fewer states.
+/// The stages in order. The brief search of the abstraction finds most violations. The long one
+/// skips the refuted properties, and so needs fewer states.
 pub(super) const STAGES: &[Stage] = &[
     Stage::First,
     Stage::Abstraction(Some(30_000)),
@@ -30,7 +32,8 @@ pub(super) const STAGES: &[Stage] = &[
     Stage::Last,
 ];
 
-/// Where there is no abstraction, the first stage has this many times the states, because the last one repeats it.
+/// Multiplies the state limit of the first stage if no abstraction applies. Stopping early would
+/// then only waste work, because the last stage starts over.
 const WITHOUT_ABSTRACTION: u64 = 8;
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
@@ -42,23 +45,24 @@ pub(super) struct Pass<'a> {
     strategy: Strategy,
     storage: Storage<'a>,
     began: Instant,
-    /// `None` when it has done its work, or cannot.
+    /// `None` once the abstraction has been searched, or if it does not apply.
     abstraction: Option<Abstraction>,
     no_abstraction: Option<String>,
-    /// The properties that further searches could tell more about.
+    /// The properties that still need searching.
     open: Vec<Property>,
-    /// The candidates for which no real run was found, by their property and their faults.
+    /// The property and faults of each abstract counterexample for which no real run was found.
     unreal: Vec<(Property, FaultCounts)>,
     found: Exploration<Action>,
     methods: Vec<(Property, Method)>,
-    /// The part of `found` that a search of the whole model has counted. The next one visits those states again.
+    /// The share of `found.progress` from the last exhaustive search. The next one revisits those
+    /// states, so this is subtracted first.
     exhausted: Progress,
-    /// Whether a limit of the caller was met, so that no further stage may run.
+    /// Whether one of the caller's limits was hit. No further stage runs then.
     has_ended: bool,
 }
 
 impl<'a> Pass<'a> {
-    /// The limit of time counts from `began`.
+    /// Prepares a pass. Its time limit counts from `began`.
     pub(super) fn new(
         model: &'a ClusterModel,
         asked: &'a [Property],
@@ -100,7 +104,7 @@ impl<'a> Pass<'a> {
             return Ok(());
         }
         let (began, before) = (Instant::now(), self.found.elapsed);
-        // Only the whole model can show that a mechanism is out of reach.
+        // Only an exhaustive search can show that a mechanism in `reaches` is unreachable.
         let has_marks = self.found.marks.include(self.model.wanted());
         match stage {
             Stage::First => return self.first(report),
@@ -133,7 +137,8 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// The limits of the next search: at most `states`, and what is left of the caller's.
+    /// The limits for the next search: what remains of the caller's limits, and at most `states`
+    /// states.
     fn limits(&self, states: Option<u64>) -> Limits {
         let all = self.strategy.limits;
         let left = all.states.map(|all| all.saturating_sub(self.found.progress.unique));
@@ -141,14 +146,16 @@ impl<'a> Pass<'a> {
         Limits { states: left.into_iter().chain(states).min(), time, ..all }
     }
 
-    /// Tells whether time is left and nobody has interrupted, for work that is not a search.
+    /// A closure that returns false once time is up or the user interrupts. For long work outside a
+    /// search.
     fn goes_on(&self) -> impl Fn() -> bool + Sync + use<> {
         let (Limits { time, stop, .. }, began) = (self.strategy.limits, self.began);
         let limits = Limits { time, stop, ..Limits::default() };
         move || limits.met(&Progress::default(), 0, began.elapsed()).is_none()
     }
 
-    /// Runs a search and counts it. Notes whether it has met a limit of the caller.
+    /// Runs a search, adds its statistics to the total, and records whether it hit one of the
+    /// caller's limits.
     fn count<A, E>(
         &mut self,
         report: Report<'_>,
@@ -183,14 +190,16 @@ impl<'a> Pass<'a> {
         self.found.progress.generated -= self.exhausted.generated;
         limits.states = limits.states.map(|states| states + self.exhausted.unique);
         let (model, storage, every_way) = (self.model, self.storage, self.strategy.every_way);
-        // A search that is continued must be asked the same each time.
+        // The properties are part of the checkpoint key, so a resumable search always checks all of
+        // them.
         let asked = if storage.continues() || self.open.is_empty() {
             self.asked.to_vec()
         } else {
             self.open.clone()
         };
         if storage.continues() {
-            // Each command must get further, however long the other stages take.
+            // Reserve a quarter of the time, so that each resumed run makes progress however long
+            // the earlier stages took.
             limits.time =
                 self.strategy.limits.time.map(|all| limits.time.unwrap_or(all).max(all / 4));
         }
@@ -217,7 +226,7 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Whether a counterexample with these faults would be no news.
+    /// Whether a known counterexample makes one with these faults redundant.
     fn is_covered(&self, property: Property, faults: FaultCounts) -> bool {
         let mut known = self.found.refuted.iter().filter(|(refuted, _)| *refuted == property);
         known.any(|(_, trace)| !self.strategy.every_way || self.spent(trace).is_within(faults))

@@ -48,7 +48,8 @@ impl Packed {
         caches.actions.copy(list, actions);
     }
 
-    /// Clients read the scene, which nodes are up, those that they wait for, and whether the network is empty.
+    /// Adds the clients' actions. Their cache key is the scene, the nodes that are up, the outlines
+    /// of the nodes that clients wait for, and whether the network is empty.
     pub(super) fn client_actions(
         &self,
         caches: &mut Caches,
@@ -64,7 +65,8 @@ impl Packed {
         caches.actions.copy(list, actions);
     }
 
-    /// The sum of the outlines of a set of nodes. In an empty set, the lowest bit is no node.
+    /// The sum of the outline hashes of the nodes in a bit set. The loop ends because
+    /// `trailing_zeros` of an empty set is out of range.
     #[inline(always)]
     fn outlines(&self, state: &PackedState, mut nodes: u8) -> u128 {
         let mut sum = 0_u128;
@@ -75,7 +77,8 @@ impl Packed {
         sum
     }
 
-    /// An order reads the operator's place in its script, and the contact.
+    /// Adds the operators' actions. Their cache key is the operator's position in its script, and
+    /// the host of its contact node.
     fn orders(
         &self,
         caches: &mut Caches,
@@ -111,7 +114,8 @@ impl Packed {
         sum
     }
 
-    /// Asks a rule of the model for its actions.
+    /// Evaluates a rule of the model on the unpacked state, and stores the resulting actions in
+    /// `lists`.
     fn ask(
         &self,
         lists: &mut Lists<PackedAction>,

@@ -1,4 +1,5 @@
-//! The cached answers of the model. Each thread has its own, so that none waits for another.
+//! Caches for the results of the model's rules. Each thread has its own, so threads never wait for
+//! each other.
 
 use super::parts::Letter;
 use super::steps::Change;
@@ -7,27 +8,28 @@ use crate::world::Violated;
 use std::cell::Cell;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
-/// A question as 128 bits: up to four numbers of parts, or a sum of their hashes.
+/// A cache key: up to four part numbers, or a sum of part hashes.
 pub(super) type Key = u128;
 
 pub(super) fn key(numbers: [u32; 4]) -> Key {
     numbers.into_iter().fold(0, |key, number| key << 32 | u128::from(number))
 }
 
-/// A number as a term of a sum of hashes. The factor is odd, so different numbers give different terms.
+/// Scrambles a number so that it can be added to a sum of hashes. The factor is odd, so the mapping
+/// is injective.
 pub(super) fn spread(number: u128) -> u128 {
     number.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645)
 }
 
-/// A hash table with linear probing. A search waits mostly for memory, and this table reads one place where a Swiss table
-/// reads two, one after the other.
+/// A hash table with linear probing. The search is bound by memory latency, and a lookup here needs
+/// one memory access where a Swiss table needs two.
 pub(super) struct Cache<A> {
-    /// Their number is a power of two, and at least half of them are empty.
+    /// The length is a power of two, and at least half of the slots are empty.
     slots: Vec<Option<([u64; 2], A)>>,
     answers: usize,
 }
 
-/// A full cache is cleared.
+/// The most entries in a cache. A full cache is cleared.
 const MOST_ANSWERS: usize = 1 << 22;
 
 impl<A: Copy> Cache<A> {
@@ -45,7 +47,7 @@ impl<A: Copy> Cache<A> {
         self.slots[self.place(halves(key))].map(|(_, answer)| answer)
     }
 
-    /// Lets the processor fetch the place of a key, while it goes on with other work.
+    /// Prefetches the slot of a key into the CPU cache.
     #[inline(always)]
     pub(super) fn prefetch(&self, key: Key) {
         std::hint::black_box(self.slots[self.first_place(halves(key))].map(|(key, _)| key[0]));
@@ -101,7 +103,7 @@ impl<A: Copy> Default for Cache<A> {
     }
 }
 
-/// The place of a list in [`Lists`].
+/// The start and end of one list in [`Lists`].
 #[derive(Clone, Copy)]
 pub(super) struct List(u32, u32);
 
@@ -115,7 +117,7 @@ impl<T: Copy> Lists<T> {
         List(start, self.0.len() as u32)
     }
 
-    /// Most lists are empty or short, so this calls no `memcpy`.
+    /// Appends a list to `to`, item by item: most lists are too short for `memcpy` to pay off.
     #[inline(always)]
     pub(super) fn copy(&self, list: List, to: &mut Vec<T>) {
         self.get(list).iter().for_each(|item| to.push(*item));
@@ -132,7 +134,7 @@ impl<T> Default for Lists<T> {
     }
 }
 
-/// Aligned, so that two threads share no cache line.
+/// All caches of one thread. Aligned so that two threads never share a CPU cache line.
 #[derive(Default)]
 #[repr(align(128))]
 pub(super) struct Caches {
@@ -142,9 +144,9 @@ pub(super) struct Caches {
     pub(super) partitions: Cache<List>,
     pub(super) actions: Lists<PackedAction>,
     pub(super) has_work: Cache<bool>,
-    /// `None` if the change reads the scene, and stands in `changes_in_scene`.
+    /// Step results that depend on one host only. `None` means: look in `changes_in_scene`.
     pub(super) changes: Cache<Option<Change>>,
-    /// `None` if the change is not cached at all.
+    /// Step results that also depend on the scene. `None` means that the step cannot be cached.
     pub(super) changes_in_scene: Cache<Option<Change>>,
     pub(super) sent: Lists<Letter>,
     pub(super) orphans: Cache<Letter>,
@@ -154,20 +156,20 @@ pub(super) struct Caches {
     pub(super) resurrections: Cache<(u32, bool)>,
     pub(super) stores: Cache<Violated>,
     pub(super) abstraction: super::abstraction::Cached,
-    /// Buffers that are used again.
+    /// Reusable buffers, to avoid allocations.
     pub(super) scratch: (Vec<PackedAction>, PackedState),
 }
 
 /// Threads beyond this number share their caches.
 const SHARDS: usize = 64;
 
-/// The caches of a thread begin anew when their lists have so many items.
+/// A thread's caches are cleared when their lists reach this many items.
 const MOST_ITEMS: usize = 1 << 26;
 
 pub(super) struct Shards([LazyLock<Box<Mutex<Caches>>>; SHARDS]);
 
 impl Shards {
-    /// Caches that no other thread uses now; if possible those that this thread had last.
+    /// Locks a free set of caches, preferably the one that this thread used last.
     #[inline]
     pub(super) fn mine(&self) -> MutexGuard<'_, Caches> {
         thread_local!(static LAST: Cell<usize> = const { Cell::new(0) });

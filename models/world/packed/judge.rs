@@ -1,4 +1,5 @@
-//! Judges the stores of a packed state. Their properties read what the disks show, and the history.
+//! Checks the store invariants of a packed state. They depend on the contents of the disks and on
+//! the history.
 
 use super::cache::Caches;
 use super::{Packed, PackedState};
@@ -30,7 +31,7 @@ impl Packed {
         all.reduce(|all, dots| all.with(dots)).is_some_and(|all| all.may_clash())
     }
 
-    /// Judges `no-resurrection` after a step, and records what is gone now.
+    /// Checks `no-resurrection` after a step, and records which values are gone now.
     pub(super) fn judge_resurrection(&self, caches: &mut Caches, state: &mut PackedState) {
         let old = self.parts.scenes[state.scene].hash;
         let (scene, holds) =

@@ -1,13 +1,14 @@
-//! The cluster model with states of a few numbers, for searches. It has the same states, the same actions in the same
-//! order, and the same verdicts as [`ClusterModel`].
+//! A compact encoding of the cluster model for fast searches. It has the same states, the same
+//! actions in the same order, and the same verdicts as [`ClusterModel`].
 //!
-//! A million states consist of a few thousand different hosts, messages and *scenes* (clients, history, faults spent).
-//! Each such part gets a number (`parts.rs`), and a state is a row of numbers. Most rules of the model read only one or
-//! two parts. So the model is asked once, and its answer is cached under these parts (LTSmin calls this transition
-//! caching).
+//! A million states are built from a few thousand distinct hosts, messages and *scenes* (clients,
+//! history, faults spent). Each such part is interned as a number (`parts.rs`), and a state is a
+//! row of numbers. Most rules of the model read only one or two parts. So each rule is evaluated
+//! once for these parts, and its result is cached (LTSmin calls this transition caching).
 //!
-//! The rules stay in the model. This folder only knows *what each rule reads* (`reads.rs`). If a rule begins to read
-//! more, a cached answer is wrong: `models/tests/reductions/packed.rs` compares both models state by state.
+//! The rules stay in the model. This folder only knows *what each rule reads* (`reads.rs`). If a
+//! rule starts to read more, cached results become wrong. `models/tests/reductions/packed.rs`
+//! catches that by comparing both models state by state.
 
 mod abstraction;
 mod actions;
@@ -41,24 +42,28 @@ pub struct Packed {
     asks_unique_dots: bool,
 }
 
-/// A state as the numbers of its parts. They mean something only to the [`Packed`] that made it.
+/// A state as the interned numbers of its parts. They are valid only for the [`Packed`] that
+/// created the state.
 #[derive(Clone, Debug, Default)]
 pub struct PackedState {
-    /// The sum of the hashes of all parts. Unlike their numbers, it is the same in every process.
+    /// The sum of the hashes of all parts. Unlike the part numbers, it is the same in every
+    /// process.
     sum: u128,
     hosts: [u32; MAX_NODES as usize],
     scene: u32,
-    /// Without the properties of stores: they follow from the parts.
+    /// The violated properties, except store invariants, which are computed from the parts on
+    /// demand.
     violated: Violated,
-    /// In the order of the model.
+    /// The messages in flight, sorted as in the unpacked state.
     network: Vec<Letter>,
 }
 
-/// An action as a number: that of its message if it has one, otherwise its own.
+/// An action in compact form. `number` is the interned message if the action has one, and otherwise
+/// the interned action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PackedAction {
     pub(crate) kind: Kind,
-    /// The node whose host it can change.
+    /// The only node that the action can change.
     pub(crate) node: u8,
     number: u32,
 }
@@ -113,7 +118,8 @@ impl ClusterModel {
 }
 
 impl Packed {
-    /// The hash of the message of an action that has one. Unlike its number, it is the same in every process.
+    /// The hash of the action's message; the action must have one. Unlike the message's number, the
+    /// hash is the same in every process.
     pub(crate) fn hash_of_message(&self, action: PackedAction) -> u64 {
         self.envelope(action.number).short_hash()
     }
@@ -122,14 +128,14 @@ impl Packed {
         state.network.iter().map(|letter| &**self.envelope(letter.number))
     }
 
-    /// An exploration of this space, with the actions of the model in its counterexamples.
+    /// Converts the counterexamples of a packed search to ordinary actions.
     pub fn unpacked(&self, found: Exploration<PackedAction>) -> Exploration<Action> {
         found.map(|action| self.unpack_action(action))
     }
 }
 
 impl PackedState {
-    /// The same hosts and scene, for rules that do not read the sum of hashes.
+    /// A copy with an empty network. Its `sum` is not updated, so it must not be fingerprinted.
     fn without_network(&self) -> PackedState {
         PackedState { network: Vec::new(), ..*self }
     }
@@ -250,7 +256,8 @@ impl Space for Packed {
     }
 
     fn agreement(&self, state: &PackedState) -> Agreement {
-        // Replicas never agree while a live message is in flight, and most states have one. They need not be unpacked.
+        // Replicas never agree while a live message is in flight. Most states have one, and need
+        // not be unpacked.
         match state.network.is_empty() || !self.model.buries() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,

@@ -1,5 +1,6 @@
-//! A part of the cluster model in which a counterexample is found early. It only leaves out actions, so each of its runs is
-//! a run of the whole model. It can refute a property, and never show that one holds.
+//! An under-approximation of the cluster model, for finding counterexamples fast. It only omits
+//! actions, so each of its runs is a real run. It can refute a property, but never show that one
+//! holds.
 
 use super::cache::Caches;
 use super::{Packed, PackedAction, PackedState};
@@ -10,10 +11,11 @@ use crate::world::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 
-/// The most states of a search for agreement. `can-converge` is not refuted where the search needs more.
+/// The state limit of the nested search for agreement. `can-converge` is not refuted from a state
+/// that needs more.
 pub(crate) const MOST_STATES_AHEAD: usize = 20_000;
 
-/// The orders of steps that are tried, the fewest first.
+/// Which interleavings to explore, from the fewest to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Orders {
     /// No anti-entropy. Answers arrive at once, and messages that cannot arrive are lost at once.
@@ -25,9 +27,9 @@ pub(crate) enum Orders {
 pub(crate) struct Narrowed<'a> {
     pub(crate) whole: &'a Packed,
     pub(crate) orders: Orders,
-    /// If there are some, clients ask only where they do in these actions.
+    /// If set, clients contact the same nodes as in these actions.
     pub(crate) calls: Option<&'a [Action]>,
-    /// The most faults, within those of the scenario.
+    /// The fault budget. It must not exceed the scenario's.
     pub(crate) faults: FaultCounts,
 }
 
@@ -118,7 +120,8 @@ impl Space for Narrowed<'_> {
         self.whole.violated(state)
     }
 
-    /// What can follow a state is asked of the whole model. Convergence is asked only where all scripts have ended.
+    /// Evaluates liveness on the whole model, not on the narrowed one. Convergence is evaluated
+    /// only once all scripts have ended.
     fn violated_ahead(
         &self,
         state: &PackedState,
@@ -138,7 +141,8 @@ impl Space for Narrowed<'_> {
         violated
     }
 
-    /// The graph of these steps says nothing about convergence, so the engine must find nothing in it.
+    /// Reports every state as agreed. The narrowed graph lacks actions, so the engine must not find
+    /// convergence violations in it.
     fn agreement(&self, _: &PackedState) -> Agreement {
         Agreement::OnNothing
     }

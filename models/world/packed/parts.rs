@@ -1,4 +1,4 @@
-//! Gives numbers to the parts of states, and keeps with each part what is often asked about it.
+//! Interns the parts of states as numbers, and stores frequently needed facts with each part.
 
 use super::reads::{self, Topic, Watch};
 use super::{Packed, PackedAction, PackedState};
@@ -23,18 +23,18 @@ pub(super) struct Parts {
     topics: Pool<()>,
 }
 
-/// A host at its place in the cluster.
+/// An interned host of one particular node.
 pub(super) struct HostPart {
     pub(super) hash: u128,
     /// The hash of [`reads::outline`].
     pub(super) outline: u128,
-    /// The hash of what properties are judged by.
+    /// The hash of the disk contents that properties read.
     pub(super) shown: u128,
     pub(super) dots: Dots,
     pub(super) is_up: bool,
-    /// The topics that its timers ask about, as a set of bits.
+    /// The message topics that affect this host's actions, as a bit set.
     pub(super) interests: u128,
-    /// The set of nodes whose outlines its actions depend on.
+    /// The nodes whose outlines affect this host's actions, as a bit set.
     pub(super) looks_at: u8,
     /// The timers that fire only if there is work, each with its hash and the peer that the work depends on.
     pub(super) chores: Vec<(Timer, u128, NodeId)>,
@@ -43,14 +43,14 @@ pub(super) struct HostPart {
 
 pub(super) struct EnvelopePart {
     pub(super) hash: u128,
-    /// The numbers of its [`reads::topics`], as a set of bits.
+    /// The message's [`reads::topics`], as a bit set.
     pub(super) topics: u128,
     pub(super) dots: Dots,
     pub(super) duty: Duty,
     pub(super) envelope: Sealed<Envelope>,
 }
 
-/// Topics that have no bit of their own share this one.
+/// The bit shared by all topics beyond the first 127.
 pub(super) const OTHER_TOPICS: u32 = u128::BITS - 1;
 
 /// A message in a packed state.
@@ -58,7 +58,7 @@ pub(super) const OTHER_TOPICS: u32 = u128::BITS - 1;
 pub(super) struct Letter {
     pub(super) number: u32,
     pub(super) watches: Watch,
-    /// Sender and receiver, four bits each. The order of messages begins with them.
+    /// Sender and receiver, four bits each. Messages sort by this field first.
     pub(super) ends: u8,
     pub(super) is_orphan: bool,
 }
@@ -80,7 +80,7 @@ pub(super) struct Scene {
     pub(super) faults: u128,
     /// The hash of the history.
     pub(super) ghost: u128,
-    /// For each node, its time and its fresh epoch as one number.
+    /// For each node, its clock (high 16 bits) and its fresh epoch (low 16 bits).
     pub(super) ambients: [u32; MAX_NODES as usize],
     /// The set of nodes that clients wait for.
     pub(super) awaited: u8,
@@ -90,7 +90,9 @@ pub(super) struct Scene {
     pub(super) far_side: u8,
 }
 
-/// A filter for `unique-dots`. Each dot has five bits in both numbers: the number of its put, and the complement.
+/// A fast filter for `unique-dots`. Each dot has five bits in both words: the number of its put in
+/// the first, and the complement in the second. Two different puts for one dot make the words
+/// overlap.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Dots([u128; 2]);
 
@@ -106,13 +108,13 @@ impl Dots {
         Dots([self.0[0] | other.0[0], self.0[1] | other.0[1]])
     }
 
-    /// If false, no dot names two puts. If true, perhaps two dots only share their bits.
+    /// Whether two puts may share a dot. False is certain; true can be a false positive.
     pub(super) fn may_clash(self) -> bool {
         self.0[0] & self.0[1] != 0
     }
 }
 
-/// Values by their numbers. It only grows, and is read without a lock.
+/// An append-only interning table. Reading a value by its number takes no lock.
 pub(super) struct Pool<T> {
     values: boxcar::Vec<T>,
     numbers: Mutex<HashTable<(u128, u32)>>,
@@ -143,7 +145,7 @@ impl<T> Default for Pool<T> {
 }
 
 impl Parts {
-    /// An estimate, by average sizes.
+    /// Estimates the memory in use from average part sizes.
     pub(super) fn bytes(&self) -> u64 {
         let others = self.envelopes.values.count() + self.scenes.values.count();
         (2048 * self.hosts.values.count() + 512 * others) as u64
@@ -169,7 +171,7 @@ impl Packed {
         packed
     }
 
-    /// The state of the model. Its properties of stores are not judged.
+    /// Expands a packed state. Its store invariants are not evaluated.
     pub fn unpack(&self, state: &PackedState) -> State {
         let network = state.network.iter().map(|letter| self.envelope(letter.number).clone());
         State { network: network.collect(), ..self.unpack_without_network(state) }

@@ -1,5 +1,6 @@
-//! Lists the parts of a host, a message or an action that the rules of the model read. Their answers are cached under exactly this, so
-//! whatever is missing here makes the packed model wrong. What is here without need only makes it slower.
+//! Declares which parts of a host, a message or an action the model's rules read. Rule results are
+//! cached under exactly these parts. Omitting one makes the packed model wrong; listing an
+//! unnecessary one only makes it slower.
 
 use crate::scenario::MAX_NODES;
 use crate::seal::Sealed;
@@ -11,7 +12,8 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use std::hash::Hash;
 
-/// The outline of a host: the parts that `client_actions` and `actions_of` read, except through `has_work`.
+/// The *outline* of a host: the parts that `client_actions` and `actions_of` read, except through
+/// `has_work`.
 pub(super) fn outline(model: &ClusterModel, host: &Sealed<Host>) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
@@ -23,12 +25,14 @@ pub(super) fn outline(model: &ClusterModel, host: &Sealed<Host>) -> impl Hash {
     (requests, timers, disk.has_buffered(), disk.is_full, disk.records().next().is_some())
 }
 
-/// Whether `actions_of` a host reads the outlines of other hosts, and not only whether they are up.
+/// Whether `actions_of` reads the outlines of other hosts for this host, and not only whether they
+/// are up.
 pub(super) fn looks_at_all(host: &Host) -> bool {
     host.up().is_some_and(|node| node.pending().any(|id| node.is_forwarded(id)))
 }
 
-/// `actions_of` asks of the network only whether some message has a topic.
+/// A class of messages. All that `actions_of` reads of the network is which topics have a message
+/// in flight.
 #[derive(Hash)]
 pub(super) enum Topic {
     Request(RequestId),
@@ -55,7 +59,7 @@ pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
     topics
 }
 
-/// The topics that `actions_of` a host asks about, in a cluster of so many nodes.
+/// The topics that `actions_of` reads for this host, in a cluster of `nodes` nodes.
 pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     let of_timer = |timer: &Timer| match *timer {
         Timer::Request(id) | Timer::Straggler(id) => vec![Topic::Request(id), Topic::Gossip(node)],
@@ -68,7 +72,8 @@ pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     host.timers.iter().flat_map(of_timer).chain([Topic::MarkedBy(node)]).collect()
 }
 
-/// `has_work` reads the timer's host, and this peer, each with its time. `None` for a timer that always has work.
+/// The peer whose host and clock `has_work` reads for this timer, besides those of the timer's own
+/// node. `None` for a timer that always has work.
 pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     match timer {
         Timer::Exchange(peer) | Timer::Gossip(peer) => Some(peer),
@@ -77,8 +82,8 @@ pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     }
 }
 
-/// A set of outlines and of whole hosts, by their nodes: bit `n` is the outline of node `n`, bit `8 + n` its host, with the
-/// time and the epoch that it is given.
+/// A bit set of dependencies. Bit `n` is the outline of node `n`; bit `8 + n` is its whole host,
+/// with its clock and fresh epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Watch(pub(super) u16);
 

@@ -20,7 +20,8 @@ pub(super) struct Change {
     scene: u32,
     /// The difference that host and scene make in the sum of hashes.
     sum: [u64; 2],
-    /// The outlines and hosts that have changed. A message that watches one of them may die.
+    /// The outlines and hosts that changed. Messages that depend on them must be tested with
+    /// `is_dead` again.
     stirs: Watch,
     has_new_disk: bool,
     sent: List,
@@ -31,19 +32,20 @@ pub(super) struct Change {
 /// The parts of a state that a [`Change`] depends on.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Reads {
-    /// The host of the action's node, and its time.
+    /// Only the host and the clock of the action's node.
     Host,
     HostAndScene,
     /// The network, too.
     All,
 }
 
-/// The properties that each step decides by itself.
+/// The properties that are evaluated afresh on each step, and not inherited from the previous
+/// state.
 const ANSWERS: Violated =
     Violated(Violated::all_of(Subject::Answer).0 | 1 << Property::OnlyMerges as u16);
 
 impl Packed {
-    /// The same as a step of the model.
+    /// Takes one step, with the same result as the unpacked model.
     #[inline]
     pub(super) fn go(
         &self,
@@ -53,7 +55,8 @@ impl Packed {
         action: PackedAction,
         marks: &mut Marks,
     ) {
-        // A change buries only the messages that it concerns. In the initial state, none may have been buried yet.
+        // A cached change prunes only the messages that it affects. The initial state is not pruned
+        // yet, so it takes the slow path.
         let change = self.change(caches, state, action).filter(|_| state.sum != self.initial.sum);
         let Some(change) = change else { return self.go_unpacked(after, state, action, marks) };
         let node = usize::from(action.node);
@@ -74,8 +77,8 @@ impl Packed {
         }
     }
 
-    /// What an action does, apart from the network: the messages that it sends, the next scene, the wrong answers, and the
-    /// next host. The action must not start a reaper's delay.
+    /// The result of an action, ignoring the network: (messages sent, next scene, violated
+    /// properties, next host). The action must not set a reap timer.
     pub(super) fn effect(
         &self,
         caches: &mut Caches,
@@ -103,7 +106,8 @@ impl Packed {
         *after = self.pack(&next);
     }
 
-    /// Keeps the messages of `state` that are neither taken nor dead in `after`.
+    /// Copies the network of `state` to `after`, without the message that the action consumes and
+    /// without dead messages.
     #[inline(always)]
     fn carry_over(
         &self,
@@ -142,7 +146,7 @@ impl Packed {
         }
     }
 
-    /// Puts a message at its place in the network, unless it is there or dead.
+    /// Inserts a message into the sorted network, unless it is already there or dead.
     fn send(
         &self,
         is_dead: &mut Cache<bool>,
@@ -167,7 +171,9 @@ impl Packed {
         state.sum = state.sum.wrapping_add(self.parts.envelopes[letter.number].hash);
     }
 
-    /// Whether a message can have no effect any more. It must watch something. The lowest bit of its [`Watch`] is a node only if that is an outline.
+    /// Whether a message can no longer have an effect. Its [`Watch`] must not be empty. If that
+    /// contains an outline, its lowest bit is the coordinator; otherwise the lowest bit is out of
+    /// range for `hosts`.
     #[inline(always)]
     pub(super) fn is_dead(
         &self,
@@ -192,7 +198,8 @@ impl Packed {
             })
     }
 
-    /// `None` if the action reads the network.
+    /// The cached result of an action; `None` if it depends on the network, and so cannot be
+    /// cached.
     #[inline(always)]
     fn change(
         &self,
@@ -218,7 +225,8 @@ impl Packed {
         }
     }
 
-    /// The keys of a change: for [`Reads::Host`], if that can be enough, and for [`Reads::HostAndScene`].
+    /// The cache keys of an action: one for [`Reads::Host`] if that may suffice, and one for
+    /// [`Reads::HostAndScene`].
     #[inline(always)]
     fn keys(&self, state: &PackedState, action: PackedAction) -> (Option<Key>, Key) {
         let PackedAction { kind, node, number } = action;
@@ -229,7 +237,8 @@ impl Packed {
         ((!reads_scene(kind)).then(|| read(ambient)), read(state.scene))
     }
 
-    /// Lets the model take the step, with an empty network.
+    /// Computes a change on a cache miss, by running the step in the unpacked model with an empty
+    /// network.
     fn work_out(
         &self,
         sent: &mut Lists<Letter>,
@@ -239,7 +248,7 @@ impl Packed {
         let before = self.unpack_without_network(state);
         let (mut after, mut marks, mut reads) = (before.clone(), Marks::default(), Reads::Host);
         let mut watch = |effect: &Effect| match effect {
-            // It marks every message in flight.
+            // Setting the reap timer flags every message in flight.
             Effect::SetTimer { timer: Timer::Reap, .. } => reads = Reads::All,
             Effect::Reply { .. } | Effect::Note(Note::Reaped) if reads == Reads::Host => {
                 reads = Reads::HostAndScene;

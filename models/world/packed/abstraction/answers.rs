@@ -1,10 +1,11 @@
-//! An answer arrives with its question.
+//! Fuses a request to a replica and its response into one step.
 //!
-//! In a real run the answer of a replica counts, or it comes too late or never. An answer that counts can arrive right after
-//! its question instead: it commutes with the coordinator's other steps (a premise), and a client that is answered earlier only
-//! makes the properties stricter. If the answer does not count, the question might as well be still in flight, provided that it
-//! did no more to the replica than a silent merge. Each condition of this argument is tested at the step. Where one fails, the
-//! answer stays in flight.
+//! In a real run a replica's response either counts for the quorum, or comes too late or never. A
+//! response that counts can instead arrive right after its request: it commutes with the
+//! coordinator's other steps (a premise), and answering a client earlier only makes the properties
+//! stricter. If the response does not count, the request might as well still be in flight, provided
+//! that it did no more to the replica than a silent merge. Each condition of this argument is
+//! tested at the step. If one fails, the response stays in flight.
 
 use super::letters::Role;
 use super::steps::Meet;
@@ -44,10 +45,14 @@ impl Abstraction {
         });
     }
 
-    /// A blocking get also counts a copy that comes after its quorum, as a confirmation. Here that copy is read when it
-    /// arrives, so the replica must still hold it: no disk is lost, and it is not a hint. And the get writes at its quorum,
-    /// so the coordinator's disk must not fill up in between. And a copy and an equal confirmation are one message in the
-    /// model's network, so one drop can lose both.
+    /// Whether it is sound to ignore that this response might arrive after the quorum. A blocking
+    /// get counts such a late copy as a confirmation, so it needs three conditions:
+    ///
+    /// - The abstraction reads the copy when it arrives, so the replica must still hold it: no disk
+    ///   is lost, and the copy is not a hint.
+    /// - The get writes when it reaches its quorum, so the coordinator's disk must not fill up.
+    /// - No drop is left: a copy and an equal confirmation are one message in the model's network,
+    ///   so one drop could lose both.
     fn may_skip_late_copy(&self, state: &AbstractState, answer: Letter) -> bool {
         let (model, envelope) = (self.model(), self.real.envelope(answer.number));
         let is_of_put = |id| model.plan().put_of_request(id).is_some();
@@ -59,7 +64,8 @@ impl Abstraction {
                 && model.plan().keys().iter().all(owns))
     }
 
-    /// The state after an answer has arrived at once; `None` if a later arrival could differ, or if that state is not allowed.
+    /// Delivers a response immediately. `None` if a later delivery could have a different result,
+    /// or if `is_allowed` rejects the new state.
     pub(super) fn hurried(
         &self,
         caches: &mut Caches,
@@ -75,7 +81,8 @@ impl Abstraction {
         }
         let after = self.go(caches, state, action);
         let acknowledged = |it: &AbstractState| parts.scenes[it.real.scene].run.ghost.acknowledged;
-        // Under last-writer-wins a put may replace what was acknowledged before it, so an early answer excuses a loss.
+        // Under last-writer-wins a put may replace writes acknowledged before it, so an early
+        // acknowledgement could hide a lost write.
         let excuses = self.model().is_register() && acknowledged(state) != acknowledged(&after);
         let writes = parts.hosts[host].shown != parts.hosts[after.real.hosts[node]].shown;
         if excuses || writes || !is_allowed(&after) {
@@ -85,15 +92,17 @@ impl Abstraction {
         Some(after)
     }
 
-    /// Whether an answer cannot be repeated, cannot be overtaken by a timeout, and ends no suspicion.
+    /// Whether a response may be delivered early: it cannot be duplicated or overtaken by a
+    /// timeout, and it ends no suspicion.
     fn may_hurry(&self, state: &AbstractState, answer: Letter) -> bool {
         self.left(state)[Fault::Duplicate] == 0
             && !(self.has_fallbacks && self.in_all(state, Fault::Timeout) > 0)
             && !self.ends_suspicion(state, answer)
     }
 
-    /// Takes the steps that need no order of their own: answers arrive that no fault can stop any more, and owed objects
-    /// leave the network if they may be lost or change nothing.
+    /// Takes the steps whose order does not matter. Delivers responses to puts that no fault can
+    /// stop any more. Removes owed objects (see `is_owed`) that may be lost or would change
+    /// nothing.
     pub(super) fn tidied(&self, caches: &mut Caches, mut state: AbstractState) -> AbstractState {
         let mut place = 0;
         while let Some(&letter) = state.real.network.get(place) {

@@ -1,10 +1,11 @@
-//! Decides `available-writes` and `available-reads` for an abstract state, by a *witness*: a run of the real nodes in which
-//! a fresh request succeeds, while all other messages wait.
+//! Decides `available-writes` and `available-reads` for an abstract state by finding a *witness*: a
+//! run of the real nodes in which a fresh request succeeds while all other messages wait.
 //!
-//! The witness takes no message and no timer but those of the fresh request, and the retries of suspects. So it is possible
-//! whatever is in flight, and depends only on the few hosts that it touches. It is run on each combination of their silent
-//! merges, and cached by these hosts. If there is no witness, the property may still hold after other work has finished:
-//! that is a candidate.
+//! A witness uses only the messages and timers of the fresh request, and the retry timers of
+//! suspects. So it is possible whatever else is in flight, and depends only on the few hosts that
+//! it touches. It is run on each combination of their silent merges, and cached by these hosts.
+//! Without a witness the property may still hold once other work has finished, so the state is only
+//! a candidate violation.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::scenario::{MAX_NODES, Property};
@@ -17,14 +18,14 @@ use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::RequestId;
 use smallvec::SmallVec;
 
-/// The most steps of a witness. A longer one counts as none.
+/// The step limit of a witness. A longer run counts as a failure.
 const MOST_STEPS: usize = 256;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::world::packed) enum Witness {
     Succeeds,
     Fails,
-    /// It depends on this node, too.
+    /// The result also depends on this node.
     Needs(u8),
 }
 
@@ -64,7 +65,8 @@ impl Abstraction {
         })
     }
 
-    /// Whether a fresh request at `coordinator` succeeds. The cache is a tree: each answer names the next host to look at.
+    /// Whether a fresh request at `coordinator` succeeds. The cache is a decision tree: each entry
+    /// gives the result, or the next host that it depends on.
     fn succeeds(
         &self,
         caches: &mut Caches,
@@ -105,7 +107,8 @@ impl Abstraction {
         witness == Witness::Succeeds
     }
 
-    /// Lets a node handle an event, and goes on. A node that takes its first step is tried in each of its states.
+    /// Lets a node handle an event, and continues the witness. On a node's first step, tries every
+    /// state that its silent merges can lead to.
     fn at_each_copy(
         &self,
         caches: &mut Caches,
@@ -143,7 +146,8 @@ impl Abstraction {
         }
         let mut run = Run { steps: run.steps + 1, ..run.clone() };
         run.hosts[usize::from(node)] = Some(handled.host.clone());
-        // The newest message arrives first, so that an answer comes before the next node is looked at.
+        // Deliver the newest message first, so that a response arrives before another node gets
+        // involved.
         let sent = handled.sent.iter().rev();
         run.network.extend(sent.filter(|it| it.message.request() == Some(attempt.id)).cloned());
         while let Some(envelope) = run.network.pop() {
@@ -156,7 +160,8 @@ impl Abstraction {
                 return self.at_each_copy(caches, attempt, &run, to, &event.later());
             }
         }
-        // Nothing can answer any more. A node that was forwarded the request times out before the one that waits for it.
+        // No response can arrive any more, so a timeout fires: first at a node to which the request
+        // was forwarded, last at the original node.
         let timer = Timer::Request(attempt.id);
         let waits = |node: &u8| {
             run.hosts[usize::from(*node)].as_ref().is_some_and(|it| it.timers.contains(&timer))

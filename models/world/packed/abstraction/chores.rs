@@ -1,12 +1,15 @@
-//! Handoffs and refills in fewer steps. Both begin with a timer. If that timer only sends, it may as well fire at the moment
-//! at which its message arrives. [`Abstraction::only_sends`] tests this at each step.
+//! Models hinted handoffs and refills in fewer steps. Both begin with a timer. If that timer only
+//! sends, it may as well fire at the moment when its message arrives. [`Abstraction::only_sends`]
+//! tests this at each step.
 //!
-//! **A hint goes home in one step**, at the time of its release. The earlier merge at its home is a silent one. This needs a
-//! home that keeps what it has merged, so no full disk, and no disk that can still be lost.
+//! **A handoff is one step**, taken when the hint is released. The earlier merge at the hint's home
+//! is a silent step. This requires that the home keeps what it has merged: no disk may be full, and
+//! none may still be lost.
 //!
-//! **The question of a refill arrives when it is asked.** To ask again after a loss is the same as to ask late. A second lost
-//! disk can make a question outdated, and a duplicate can repeat it: with these faults it stays in flight. Its page arrives at
-//! once, too, if it brings nothing and the node goes on refilling: only the time of the last page matters.
+//! **A refill request arrives as soon as it is sent.** Resending it after a loss is the same as
+//! sending it late. It stays in flight only if a second lost disk could make it outdated, or a
+//! duplicate could repeat it. The page in response also arrives at once if it brings nothing and
+//! the refill continues: only the timing of the last page matters.
 
 use super::letters::Role;
 use super::steps::{Letters, Meet};
@@ -19,8 +22,8 @@ use crate::world::packed::cache::Caches;
 use crate::world::packed::parts::Letter;
 
 impl Abstraction {
-    /// Whether a timer leaves its node as it is, whichever silent steps came before. Only then may it fire at the moment at
-    /// which its message arrives.
+    /// Whether a timer leaves its node unchanged, whichever silent steps came before. Only then can
+    /// it be postponed until its message arrives.
     pub(super) fn only_sends(
         &self,
         caches: &mut Caches,
@@ -45,7 +48,8 @@ impl Abstraction {
     ) {
         let (sent, ..) = self.real.effect(caches, &state.real, action);
         if sent.iter().all(|letter| self.facts(caches, *letter).role == Role::Repair) {
-            // The peer's copies are merged already. The premises cover the timer.
+            // The refill from this peer is finished, so this is ordinary anti-entropy, which silent
+            // merges cover.
             return;
         }
         let pair = [action.node, peer];
@@ -80,7 +84,8 @@ impl Abstraction {
         });
     }
 
-    /// The state after the page that answers `question` has arrived; `None` if it brings something, or ends the refill.
+    /// Delivers the refill page that responds to `question`. `None` if the page brings new data or
+    /// ends the refill.
     fn with_idle_page(
         &self,
         caches: &mut Caches,
@@ -125,8 +130,9 @@ impl Abstraction {
         });
     }
 
-    /// A home merges a hint, and the fallback gets the confirmation. The home goes on suspecting the fallback, because
-    /// the hint may have arrived before the suspicion.
+    /// Completes a handoff: the home merges the hint, and the fallback gets the confirmation. The
+    /// home keeps suspecting the fallback if it did, because in a real run the hint may have
+    /// arrived before the suspicion.
     fn go_home(
         &self,
         caches: &mut Caches,

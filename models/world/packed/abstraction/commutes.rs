@@ -1,5 +1,6 @@
-//! The premise that steps commute. The search lets answers arrive early, and ends answered gets at once. Each step that it has
-//! taken next at such a node is run here in the other order, and must give the same messages, answers and node.
+//! Checks the premise that reordered steps commute. The abstraction delivers responses early, and
+//! ends answered gets at once. This file reruns each following step of such a node in the opposite
+//! order, and demands the same messages, answers and node state.
 
 use super::Abstraction;
 use super::letters::Role;
@@ -47,7 +48,7 @@ impl Abstraction {
         Ok(())
     }
 
-    /// Whether an answer may as well arrive before an event. `early` is what the answer makes of `before`.
+    /// Checks that `answer` and `event` commute. `early` is `before` after handling `answer`.
     fn answer_commutes(
         &self,
         (before, early): (&Outcome, &Outcome),
@@ -55,8 +56,8 @@ impl Abstraction {
         event: &Event,
     ) -> Checked {
         let first = self.then(before, event);
-        // Within one request, only the order of answers from different replicas before the quorum is changed. A timeout of
-        // the request cannot come while the answer is in flight.
+        // Within one request, the abstraction reorders only responses from different replicas
+        // before the quorum. The request cannot time out while a response is in flight.
         if request_of(event) == request_of(answer) {
             let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
                 return Ok(());
@@ -84,7 +85,7 @@ impl Abstraction {
             .filter(|letter| self.role(letter) != Role::Repair)
             .map(|letter| letter.short_hash());
         let answers = effects.0.iter().filter_map(|effect| match effect {
-            // No client reads how many replicas had answered.
+            // Ignore the number of replicas that responded: no client reads it.
             Effect::Reply { id, answer: Answer::QuorumUnavailable { .. } } => Some(fingerprint(id)),
             Effect::Reply { id, answer } => Some(fingerprint(&(id, answer))),
             _ => None,
@@ -94,7 +95,8 @@ impl Abstraction {
         Outcome { host: self.without_stragglers(&host).unwrap_or(host), said }
     }
 
-    /// A late answer ends a suspicion that an early one does not. A retry does the same.
+    /// Fires all retry timers, which ends all suspicions. This hides a harmless difference: a late
+    /// response can end a suspicion, and an early one cannot.
     fn trusting_all(&self, outcome: Outcome) -> Outcome {
         let retries = outcome.host.timers.iter().filter(|timer| matches!(timer, Timer::Retry(_)));
         let retries: Vec<Event> = retries.copied().map(Event::Timer).collect();

@@ -1,17 +1,19 @@
-//! Judges the stores of an abstract state, and decides `converges`.
+//! Checks the store invariants and `converges` on abstract states.
 //!
-//! A state stands for every combination of its nodes' closures, so each combination is judged.
+//! An abstract state represents every combination of its nodes' closures (`silent.rs`), so each
+//! combination is checked.
 //!
-//! `converges` has three parts.
+//! The argument for `converges` has three parts:
 //!
-//! 1. Every state can *come to rest* without luck: all scripts end, and the network empties. The engine decides that on the
-//!    graph of steps. A real node may have merged more than the abstract one, and then leave that path for another abstract
-//!    state; this happens finitely often, because copies only grow.
-//! 2. Wherever a run comes to rest, the real nodes reach agreement by their own timers and messages, from each combination
-//!    of copies.
-//! 3. No node returns to an earlier state (`progress.rs`). So on every run the nodes stop changing. From then on the order
-//!    of steps makes no difference, and a fair run takes the steps of the first two parts, too. These would change a node,
-//!    unless the replicas agree.
+//! 1. Every state can *come to rest* without faults, losses or silent steps: all scripts end, and
+//!    the network empties. The engine decides this on the state graph. A real node may have merged
+//!    more than the abstract one, and then leave that path for another abstract state. This happens
+//!    only finitely often, because copies only grow.
+//! 2. From each state at rest, and each combination of copies, the real nodes reach agreement by
+//!    their own timers and messages.
+//! 3. No node returns to an earlier state (`progress.rs`), so in every run the nodes eventually
+//!    stop changing. From then on the order of steps makes no difference, and a fair run also takes
+//!    the steps of parts 1 and 2. These would change a node, unless the replicas agree.
 
 use super::steps::Meet;
 use super::{AbstractState, Abstraction, cached};
@@ -21,11 +23,13 @@ use crate::world::packed::PackedState;
 use crate::world::packed::cache::Caches;
 use crate::world::{Kind, Violated};
 
-/// The most steps of the real nodes on their way from rest to agreement. A longer way counts as none.
+/// The step limit for the real nodes to get from rest to agreement. A longer run counts as a
+/// failure.
 const MOST_STEPS: usize = 4096;
 
 impl Abstraction {
-    /// Whether `test` holds for each combination of silent merges. No node suspects another in them.
+    /// Whether `test` holds for every combination of silent merges, after all suspicions have
+    /// ended.
     pub(super) fn in_all_combinations(
         &self,
         caches: &mut Caches,
@@ -48,7 +52,7 @@ impl Abstraction {
         })
     }
 
-    /// The states in the closure of a host after all retries.
+    /// The states in a host's closure in which all retry timers have fired, ending its suspicions.
     pub(super) fn trusting(
         &self,
         caches: &mut Caches,
@@ -65,8 +69,8 @@ impl Abstraction {
         closure
     }
 
-    /// The properties of stores that are false in some combination, and whether a merge can change what the cluster as a
-    /// whole holds.
+    /// The store invariants that some combination of silent merges violates, and whether such a
+    /// merge can change the set of values that the cluster holds.
     pub(super) fn false_of_stores(
         &self,
         caches: &mut Caches,
@@ -92,11 +96,12 @@ impl Abstraction {
         let terms = [self.real.shown(&state.real), ghost, self.pools[state.pool].hash];
         let read = terms.into_iter().fold(self.real.up(&state.real).into(), u128::wrapping_add);
         let (violated, is_visible) = cached(caches, |answers| &mut answers.stores, read, ask);
-        // Messages can hold objects that no disk has held.
+        // Also check the real state, whose messages can carry objects that no disk has held.
         (violated.with(self.real.false_of_stores(caches, &state.real)), is_visible)
     }
 
-    /// `no-resurrection` speaks of steps. So a merge that brings the cluster something back is a step of its own.
+    /// Emits silent merges as explicit steps if they change which values the cluster holds.
+    /// `no-resurrection` is checked on steps, and would otherwise miss them.
     pub(super) fn visible_merges(
         &self,
         caches: &mut Caches,
@@ -127,7 +132,7 @@ impl Abstraction {
             && letters.all(|&letter| self.is_owed(state, letter, self.facts(caches, letter)))
     }
 
-    /// The ways to empty the network once all scripts have ended.
+    /// The states in which the network has been emptied. Empty if some script has not ended.
     fn rests(&self, caches: &mut Caches, state: &AbstractState) -> Vec<AbstractState> {
         let mut cleared = Vec::new();
         if self.have_finished(state) {
@@ -136,7 +141,8 @@ impl Abstraction {
         cleared.into_iter().map(|(state, _)| state).collect()
     }
 
-    /// A way to rest that spends a fault is a step, so that a candidate names all its faults.
+    /// Emits an explicit step for each way to empty the network that needs a fault, so that a
+    /// candidate counterexample lists all its faults.
     pub(super) fn rests_by_faults(
         &self,
         caches: &mut Caches,
@@ -151,7 +157,8 @@ impl Abstraction {
         }
     }
 
-    /// Whether the real nodes reach agreement after each way to rest that spends no fault.
+    /// Whether the real nodes reach agreement from every state at rest that is reachable without a
+    /// fault.
     pub(super) fn converges_at_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
         let mut rests = self.rests(caches, state);
         rests.retain(|rest| self.spent(rest) == self.spent(state));
@@ -170,7 +177,8 @@ impl Abstraction {
         })
     }
 
-    /// All that the way to agreement depends on: the hosts, the history, and the scene if a node has yet to start.
+    /// A cache key for everything that convergence depends on: the hosts and the history, plus the
+    /// whole scene if some node is down.
     fn hosts_hash(&self, real: &PackedState) -> u128 {
         let scene = &self.real.parts.scenes[real.scene];
         match self.real.hosts(real).all(|host| host.is_up) {

@@ -1,4 +1,4 @@
-//! The part that each message has in the abstraction.
+//! Classifies messages by how the abstraction treats them.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::world::network::{compares_trees, is_exchange};
@@ -11,15 +11,16 @@ use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Anti-entropy or read repair. Silent merges stand for it, so it is never in flight.
+    /// Anti-entropy or read repair. Silent merges replace these messages, so they are never in
+    /// flight.
     Repair,
-    /// A hint on its way home.
+    /// A hint that is being handed off to its home.
     Hint,
-    /// The object of a put or of a blocking get, for an owner.
+    /// An object that a put or a blocking get sends to an owner.
     Object,
-    /// Another question of a coordinator to a replica.
+    /// Any other request from a coordinator to a replica.
     Question,
-    /// The answer to a coordinator, or to a node that has forwarded a put.
+    /// A response to a coordinator, or to a node that forwarded a put.
     Answer,
     Other,
 }
@@ -60,8 +61,9 @@ impl Abstraction {
         cached(caches, |answers| &mut answers.roles, letter.number.into(), ask)
     }
 
-    /// Whether a message is an object for an owner whose coordinator no longer waits for an answer. Its delivery is a silent
-    /// merge, so it only arrives when a step needs it out of the way.
+    /// Whether a message is an *owed object*: a copy for an owner, whose coordinator no longer
+    /// waits for the response. Delivering it equals a silent merge, so it is delivered only when it
+    /// blocks another step.
     pub(super) fn is_owed(&self, state: &AbstractState, letter: Letter, facts: Facts) -> bool {
         let sender = self.host(state, letter.from()).up();
         let waits = |id| sender.is_some_and(|sender| sender.is_pending(id));

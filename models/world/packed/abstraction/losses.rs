@@ -1,13 +1,14 @@
 //! Lost messages, and the faults that explain them.
 //!
-//! A message that never arrives differs from a lost one only in that it holds back a timeout, the next question of a
-//! refill, or the final read. So a message is lost only together with such a step, and a fault is spent only if no
-//! earlier one explains the loss.
+//! A message that never arrives differs from a lost one only in that it blocks a timeout, the next
+//! refill request, or the final read. So the abstraction loses a message only together with such a
+//! step. It spends a fault only if no earlier fault explains the loss.
 //!
-//! The abstraction does not keep when a fault ends. A node that has crashed, lost its disk or had a full one may miss any
-//! message from then on, except the answers to its new requests. After a partition any message between the two sides may
-//! be lost. Messages may also arrive during that time. A one-way partition counts for both directions, because the loss of
-//! a question stands for that of its answer, too (`answers.rs`).
+//! The abstraction does not track when a fault ends. After a crash, a lost disk or a full disk, the
+//! node may miss any message, except responses to its new requests. After a partition, any message
+//! between the two sides may be lost. These messages may also still arrive. A one-way partition
+//! counts for both directions, because losing a request also represents losing its response
+//! (`answers.rs`).
 
 use super::letters::Role;
 use super::{AbstractState, Abstraction, cached};
@@ -16,7 +17,7 @@ use crate::world::Kind;
 use crate::world::packed::cache::{Caches, key};
 use crate::world::packed::parts::Letter;
 
-/// The messages that faults have made free to lose.
+/// The messages that may be lost without spending a further fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Lossy {
     /// The nodes that may miss messages, as a set of bits.
@@ -69,8 +70,8 @@ impl Abstraction {
         after
     }
 
-    /// Adds to `cleared` each way to get `letters` out of the network without a step of their own, and whether it loses
-    /// one. An owed object arrives or is lost; any other message is lost.
+    /// Adds to `cleared` each way to remove `letters` from the network, with a flag that says
+    /// whether a message was lost. An owed object is delivered or lost; any other message is lost.
     pub(super) fn clear(
         &self,
         caches: &mut Caches,
@@ -102,8 +103,9 @@ impl Abstraction {
         }
     }
 
-    /// The faults that are left and can lose a message, each with the losses that are free after it. A crash here changes
-    /// no node: one that does is a step of its own.
+    /// The faults still in the budget that can explain the loss of this message, each with the
+    /// further losses that it allows. A crash here does not change its node; `steps.rs` handles
+    /// crashes that do.
     fn explanations(
         &self,
         state: &AbstractState,

@@ -1,4 +1,5 @@
-//! What a search of the abstraction has met, for the check of its premises. Each thread notes a thing once.
+//! Records what a search of the abstraction has encountered, so that the premises can be checked on
+//! it afterwards.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::world::Kind;
@@ -9,34 +10,37 @@ use crate::world::packed::{PackedAction, PackedState};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{MutexGuard, PoisonError};
 
-/// Hosts, messages and pools are their numbers.
+/// The record of a search. Hosts, messages and pools are identified by their interned numbers.
 #[derive(Default)]
 pub(super) struct Met {
     pub(super) pools: BTreeMap<u32, InPool>,
     /// The events that each host was given.
     pub(super) events: BTreeMap<u32, HashSet<Event>>,
-    /// Answers that arrived at once: the host before, the answer, and the host after it.
+    /// Responses that were delivered early, as (host before, response, host after).
     pub(super) hurried: HashSet<(u32, Event, u32)>,
-    /// Hosts that started again at once, each with its node.
+    /// Crashed hosts that were restarted immediately, as (node, host).
     pub(super) crashed: BTreeSet<(u8, u32)>,
-    /// Each host with the other ones that it becomes by a message, a timer or a silent step.
+    /// The transitions (old host, new host) caused by a message, a timer or a silent step.
     pub(super) changes: BTreeSet<(u32, u32)>,
-    /// Whether a pool or a closure was cut short.
+    /// Whether a pool or a closure hit its size limit.
     pub(super) is_incomplete: bool,
 }
 
-/// What was met together with one pool.
+/// The hosts and messages that the search encountered together with one pool of objects.
 #[derive(Default)]
 pub(super) struct InPool {
-    /// Each with its node.
+    /// The hosts, as (node, host).
     pub(super) hosts: BTreeSet<(u8, u32)>,
-    /// A node, its host with an answered get, and the same without the get.
+    /// Gets that were answered but still wait to repair, as (node, host with the get, host without
+    /// it).
     pub(super) stragglers: BTreeSet<(u8, u32, u32)>,
-    /// Messages whose arrival, at any later time, is taken for a silent step.
+    /// Messages that were dropped on the assumption that a silent step covers their delivery at any
+    /// later time.
     pub(super) letters: BTreeSet<u32>,
 }
 
-/// The first number in the key of a note. The kinds of action follow.
+/// Tags for the cache keys that deduplicate the records. `Event` must be last: the kind of action
+/// is added to it.
 enum Noted {
     Letter,
     Crashed,
@@ -56,7 +60,8 @@ impl Abstraction {
         });
     }
 
-    /// Takes a message out of the network, because silent steps stand for it.
+    /// Removes a message that silent steps cover from the network, and records it for the premise
+    /// check.
     pub(super) fn set_aside(
         &self,
         caches: &mut Caches,
@@ -74,7 +79,8 @@ impl Abstraction {
         });
     }
 
-    /// Notes what an action has made of a host, unless the action is a request, a fault or the end of one.
+    /// Records a host transition, unless it is caused by a client request, a fault or the end of a
+    /// fault.
     pub(super) fn note_change(&self, caches: &mut Caches, kind: Kind, old: u32, new: u32) {
         let is_once = matches!(kind, Kind::Call | Kind::FinalRead | Kind::Recover | Kind::MakeRoom);
         if old != new && !is_once && kind.fault().is_none() {
@@ -99,7 +105,8 @@ impl Abstraction {
         });
     }
 
-    /// Notes that `host`, in the place of the action's node, was given the action's event.
+    /// Records that the action's event was handled by `host`, one possible state of the action's
+    /// node.
     pub(super) fn note_event(
         &self,
         caches: &mut Caches,

@@ -1,5 +1,6 @@
-//! An abstraction of the cluster model with far fewer states. It allows more than the real cluster can do, so a property
-//! that holds here holds there. A violation here is only a *candidate*: the caller must find a real run for it.
+//! An over-approximation of the cluster model with far fewer states. It allows every real run and
+//! more, so a property that holds here also holds in the real model. A violation here is only a
+//! *candidate*: the caller must find a real run for it.
 //!
 //! Every step is still a call of the real core. The abstraction only changes when steps are taken, and what is kept:
 //!
@@ -11,8 +12,9 @@
 //! | `losses.rs` | nodes stay down, partitions begin and heal, messages get lost | a message is lost, and a fault is spent for it, when a timeout needs the loss |
 //! | `judge.rs`, `available.rs` | properties are judged at each state | and at each combination of the merges that were put off |
 //!
-//! The arguments at the head of these files rest on premises about the core. `premises.rs` checks them on the node states
-//! that the search has met. **No `holds` of the abstraction counts before [`Abstraction::check_premises`] has passed.**
+//! The arguments at the head of these files rely on premises about the core. `premises.rs` checks
+//! them on the node states that the search has encountered. **A `holds` of the abstraction is valid
+//! only after [`Abstraction::check_premises`] has passed.**
 
 mod answers;
 mod available;
@@ -49,17 +51,19 @@ pub struct Abstraction {
     /// The sets of nodes that `available-*` takes down.
     sets_down: Vec<u32>,
     asks_convergence: bool,
-    /// Whether a request that times out can turn to fallbacks, and still take the late answers.
+    /// Whether a request that times out can turn to fallbacks while still accepting late responses
+    /// from owners.
     has_fallbacks: bool,
-    /// Whether the final read is made after faults, too.
+    /// Whether the final read also happens in runs with faults.
     reads_after_faults: bool,
 }
 
-/// It stands for all real states that differ from `real` by silent steps and by messages of repair.
+/// An abstract state. It represents all real states that differ from `real` only by silent steps
+/// and repair messages.
 #[derive(Clone, Debug)]
 pub struct AbstractState {
     real: PackedState,
-    /// The number of the set of objects that owners may merge.
+    /// The index of the pool: the set of objects that owners may merge silently.
     pool: u32,
     lossy: Lossy,
     hash: u128,
@@ -68,15 +72,16 @@ pub struct AbstractState {
 /// A step of the abstraction: one or more real steps.
 #[derive(Clone, Copy, Debug)]
 pub struct AbstractStep {
-    /// Its place among the steps of its state.
+    /// The index of this step among the successors of its state.
     place: usize,
-    /// The real step that it is built around; none if it only merges or loses.
+    /// The main real action of this step. `None` if the step only merges objects or loses messages.
     lead: Option<PackedAction>,
-    /// Whether it needs a fault, a loss or a silent step. Then the real cluster may be unable to take it.
+    /// Whether the step needs a fault, a loss or a silent step. The real cluster may be unable to
+    /// take such a step.
     needs_luck: bool,
 }
 
-/// The cached answers of one thread.
+/// One thread's caches for the abstraction.
 #[derive(Default)]
 pub(in crate::world::packed) struct Cached {
     hosts: Lists<u32>,
@@ -94,7 +99,8 @@ pub(in crate::world::packed) struct Cached {
     noted: Cache<()>,
 }
 
-/// An answer from a cache. In contrast to [`Cache::answer`], `ask` may use all caches.
+/// Looks up `key`, and calls `ask` on a miss. Unlike with [`Cache::answer`], `ask` may itself use
+/// all caches.
 #[inline(always)]
 fn cached<A: Copy>(
     caches: &mut Caches,
@@ -109,7 +115,7 @@ fn cached<A: Copy>(
 }
 
 impl Abstraction {
-    /// Why the arguments of this folder do not cover a scenario; `None` if they do.
+    /// Why the abstraction is not sound for a scenario; `None` if it applies.
     pub fn refusal(scenario: &Scenario) -> Option<&'static str> {
         let reasons = [
             (scenario.membership.is_some(), "the layout changes"),
@@ -123,8 +129,10 @@ impl Abstraction {
         reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
     }
 
+    /// Builds the abstraction of a model.
+    ///
     /// # Errors
-    /// The reason of [`Abstraction::refusal`].
+    /// Returns the reason if the abstraction does not apply, see [`Abstraction::refusal`].
     pub fn of(model: &ClusterModel) -> Result<Abstraction, &'static str> {
         let scenario = model.scenario();
         if let Some(reason) = Abstraction::refusal(scenario) {
@@ -148,22 +156,23 @@ impl Abstraction {
         })
     }
 
-    /// The property to ask of this space for one of the model. With the premises, `can-converge` here gives `converges`
-    /// there (`judge.rs`).
+    /// The property to check on the abstraction in place of `property`. Given the premises,
+    /// `can-converge` here implies `converges` in the real model (`judge.rs`).
     pub fn stand_in(property: Property) -> Property {
         if property == Property::Converges { Property::CanConverge } else { property }
     }
 
-    /// Prepares the next search, which judges only `open`. After a fault, only `regular` and `linearizable` judge the answer
-    /// of the final read. Without read repair it writes nothing, so it can be left out there.
+    /// Prepares the next search, which checks only `open`. Skips the final read after faults where
+    /// possible: only `regular` and `linearizable` check its answer, and without read repair it
+    /// writes nothing.
     pub fn judge_only(&mut self, open: &[Property]) {
         self.reads_after_faults = open.contains(&Property::Regular)
             || open.contains(&Property::Linearizable)
             || self.model().scenario().cluster.read_repair != ReadRepair::Off;
     }
 
-    /// The real actions around which the steps of a candidate are built, and the faults that it spends. The actions are no
-    /// run of the model, but tell where to look for one.
+    /// The main real actions of a candidate counterexample, and the faults that it spends. The
+    /// actions are not a run of the model, but they guide the search for one.
     pub fn outline(&self, candidate: &[AbstractStep]) -> (Vec<Action>, FaultCounts) {
         let step = |state, step| self.step(&state, step, &mut Marks::default());
         let last = candidate.iter().fold(self.initial(), step);
@@ -171,13 +180,13 @@ impl Abstraction {
         (leads.map(|action| self.real.unpack_action(action)).collect(), self.spent(&last))
     }
 
-    /// The packed model whose steps the abstraction takes. Its caches know most steps of a candidate's real run.
+    /// The underlying packed model. Its caches already hold most steps of a candidate's real run.
     pub(crate) fn real(&self) -> &Packed {
         &self.real
     }
 
-    /// The real states that a state stands for, without their messages: one for each combination of silent merges. For the
-    /// comparison with the whole model.
+    /// The real states that an abstract state represents, without their messages: one for each
+    /// combination of silent merges. Tests compare them with the whole model.
     pub fn combinations(&self, state: &AbstractState) -> Vec<State> {
         let mut all = Vec::new();
         self.in_all_combinations(&mut self.real.caches.mine(), state, &mut |_, real| {
@@ -199,12 +208,12 @@ impl Abstraction {
         self.real.parts.scenes[state.real.scene].left
     }
 
-    /// How often a fault has happened in this run, or still may.
+    /// How many faults of this kind the run has spent or may still spend.
     fn in_all(&self, state: &AbstractState, fault: Fault) -> u8 {
         self.spent(state)[fault] + self.left(state)[fault]
     }
 
-    /// Whether every disk keeps what it has from now on, and takes more.
+    /// Whether no disk can still be lost, and no disk can be full in this run.
     fn disks_are_sound(&self, state: &AbstractState) -> bool {
         self.left(state)[Fault::DiskLoss] + self.in_all(state, Fault::FullDisk) == 0
     }
@@ -253,7 +262,8 @@ impl Space for Abstraction {
         found.unwrap_or_else(|| unreachable!("a state has the same steps each time"))
     }
 
-    /// Adds no marks: a mechanism that is reached here may be out of reach in the real cluster.
+    /// Reports no reached mechanisms: one that is reached here may be unreachable in the real
+    /// cluster.
     fn successors(
         &self,
         state: &AbstractState,

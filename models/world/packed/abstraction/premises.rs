@@ -1,12 +1,13 @@
-//! Checks on the core under test what the abstraction assumes of it. The check runs after a search, on all that the search
-//! has met (`met.rs`).
+//! Checks that the core meets the assumptions (*premises*) of the abstraction. The check runs after
+//! a search, on everything that the search has encountered (`met.rs`).
 //!
-//! 1. **Repair only merges.** Each message that silent steps stand for is given to each state of its receiver, and so is
-//!    each timer of anti-entropy and each message that follows. The receiver must end in its own closure, and send only
-//!    objects of the pool. Each message must be nearer to the end of its exchange than the one before.
+//! 1. **Repair only merges.** Each message that silent steps replace is delivered to each state of
+//!    its receiver, and so is each anti-entropy timer and each message that follows. The receiver
+//!    must stay within its closure, and send only objects of the pool. Each message must be nearer
+//!    to the end of its exchange than the one before.
 //! 2. **An answered get only repairs**, whichever copies come late.
 //! 3. **Steps commute** (`commutes.rs`).
-//! 4. **A start after a crash does not depend on its time.**
+//! 4. **A restart after a crash does not depend on when it happens.**
 //! 5. **A store only merges, and a node makes progress** (`progress.rs`).
 //!
 //! The second and third premise are checked for each next step of a node, not for all later ones.
@@ -29,15 +30,15 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Why the premises are not known to hold.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Doubt {
-    /// The check was told to stop.
+    /// The check was stopped by a time limit or an interrupt.
     Unfinished,
-    /// A sentence that names the premise, and the step that breaks it.
+    /// A premise is violated. The text names the premise and the violating step.
     Broken(String),
 }
 
 pub(super) type Checked<T = ()> = Result<T, Doubt>;
 
-/// Asked between two pieces of the check.
+/// Polled between chunks of work. The check stops when it returns false.
 pub(super) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
 
 type Letters = BTreeSet<Sealed<Envelope>>;
@@ -45,8 +46,8 @@ type Letters = BTreeSet<Sealed<Envelope>>;
 /// The number of hosts that a thread takes at a time.
 const PIECE: usize = 64;
 
-/// Applies a check to all items, and collects what it finds. Of several doubts the least one counts, so that the result
-/// does not depend on the numbers that threads have given to hosts.
+/// Runs `check` on all items in parallel, and collects its outputs. Of several errors the smallest
+/// is returned, so that the result does not depend on thread scheduling.
 pub(super) fn each<T: Sync, F: Send>(
     (crew, goes_on): (Crew, GoesOn<'_>),
     items: &[T],
@@ -70,10 +71,11 @@ pub(super) fn each<T: Sync, F: Send>(
 }
 
 impl Abstraction {
-    /// Checks the premises on all that the searches have met. Call it once, after the last search.
+    /// Checks the premises on everything that the searches have encountered. Call it once, after
+    /// the last search.
     ///
     /// # Errors
-    /// A premise is broken, or `goes_on` has returned false.
+    /// A premise is violated, or `goes_on` returned false.
     pub fn check_premises(&self, crew: Crew, goes_on: GoesOn<'_>) -> Checked {
         let (met, crew): (Met, _) = (std::mem::take(&mut self.met()), (crew, goes_on));
         ensure(!met.is_incomplete, || "merges lead to too many different copies".into())?;
@@ -93,7 +95,7 @@ impl Abstraction {
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }
 
-    /// The first two premises, for one pool. Returns all messages that silent steps stand for.
+    /// Checks premises 1 and 2 for one pool. Returns all messages that silent steps replace.
     fn only_merges(
         &self,
         crew: (Crew, GoesOn<'_>),
@@ -147,7 +149,7 @@ impl Abstraction {
             };
             let is_repair = |letter: &Envelope| self.role(letter) == Role::Repair;
             if is_refilling && !network::sent(&effects, site.node).all(|it| is_repair(&it)) {
-                // The question of a refill is a step of the search.
+                // A refill request is an explicit step of the search, not a silent one.
                 continue;
             }
             // The timer of a finished refill sends nothing, and is not set again.
@@ -192,7 +194,8 @@ impl Abstraction {
         ensure(is_silent, || format!("repair does more than merge: {}", **letter))
     }
 
-    /// Lets each late answer, and the timer, reach the answered get of `host`; and so on, `depth` times.
+    /// Checks that an answered get of `host` only repairs: tries each late response and its timer,
+    /// recursively up to `depth` events.
     fn only_repairs(
         &self,
         site: &Site<'_>,
@@ -203,7 +206,7 @@ impl Abstraction {
         let (Some(id), Some(node)) = (self.straggler(host), host.up()) else { return Ok(()) };
         let plan = self.model().plan();
         let step = plan.step(client_of(id.client), id.sequence as usize - 1);
-        // The id of the final read does not tell its key.
+        // The id of the final read does not identify its key.
         let key = step.map(|step| plan.key(step)).or((plan.keys().len() == 1).then_some(0));
         let objects =
             site.objects.iter().filter(|it| key.is_some_and(|key| plan.keys()[key] == it.0));
@@ -256,18 +259,19 @@ impl Abstraction {
     }
 }
 
-/// A host, and what silent steps may do there.
+/// A node, with the states and objects that its silent steps are allowed to produce.
 struct Site<'a> {
     node: NodeId,
-    /// The host comes first.
+    /// The states that silent steps can lead to, starting with the current one.
     closure: Vec<&'a Host>,
     objects: &'a [(Key, Object, u128)],
 }
 
 impl Site<'_> {
-    /// Whether a step answers no client, and sends only messages that are allowed and hold objects of the pool. Adds the
-    /// messages to `sent`, so that they are checked in turn. Answers and pages are left out: the model drops the answers to a
-    /// finished request, and the search itself delivers pages.
+    /// Whether a step answers no client, and sends only allowed messages whose objects are in the
+    /// pool. Adds the messages to `sent`, so that they are checked in turn. Responses and refill
+    /// pages are not added: the model prunes responses to a finished request, and the search itself
+    /// delivers pages.
     fn sends(
         &self,
         effects: &Effects,
@@ -293,7 +297,8 @@ pub(super) fn ensure(holds: bool, premise: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(Doubt::Broken(premise())) }
 }
 
-/// The most messages that may follow a message of repair, one after the other; `None` for other messages.
+/// An upper bound on the chain of messages that a repair message can cause. `None` for other
+/// messages.
 fn steps_left(message: &Message) -> Option<u8> {
     match message {
         Message::SameLayout(SameLayout::Roots { .. }) => Some(MAX_DEPTH + 3),
@@ -308,7 +313,8 @@ fn holds(host: &Host, key: &Key, object: &Object) -> bool {
     matches!(host.disk().get(&RecordKey::Object(key.clone())), Some(Record::Object(copy)) if copy.includes(object))
 }
 
-/// Whether a message confirms just the hint that its receiver holds. That is a step of the search.
+/// Whether a message confirms exactly the hint that its receiver holds. Releasing the hint is an
+/// explicit step of the search.
 fn releases_its_hint(host: &Host, letter: &Envelope) -> bool {
     let Message::AnyLayout(AnyLayout::HandedOff { key, hash }) = &letter.message else {
         return false;

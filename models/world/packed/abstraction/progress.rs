@@ -1,8 +1,9 @@
-//! Two premises about the changes of a single node, checked on all changes that the search has met: a silent merge only
-//! merges, and without faults and new requests a node never returns to an earlier state.
+//! Checks two premises on all node transitions that the search has encountered: a store only
+//! merges, and without faults or new requests a node never returns to an earlier state.
 //!
-//! The second leaves out the steps that store a new hint: a late copy of a put can bring back one that was released. That
-//! happens for ever only if a node sends copies for ever. The run to agreement in `judge.rs` shows this for one order of steps.
+//! The second premise ignores steps that store a new hint, because a late copy of a put can bring
+//! back a released hint. That repeats for ever only if some node sends copies for ever. The run to
+//! agreement in `judge.rs` rules this out for one order of steps.
 
 use super::Abstraction;
 use super::met::Met;
@@ -22,7 +23,7 @@ impl Abstraction {
     }
 }
 
-/// Removes the states without a predecessor, one after the other. A cycle would be left.
+/// Whether the graph of these edges has no cycle, by topological sort (Kahn's algorithm).
 fn is_acyclic(changes: &BTreeSet<(u32, u32)>) -> bool {
     let mut predecessors: BTreeMap<u32, usize> = changes.iter().map(|it| (it.0, 0)).collect();
     changes.iter().for_each(|(_, new)| *predecessors.entry(*new).or_default() += 1);

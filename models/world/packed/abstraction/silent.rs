@@ -1,12 +1,13 @@
 //! Silent steps: an owner merges an object of the *pool*, or a node stops suspecting another one.
 //!
-//! The pool holds every object that a disk has held in this run, and their merges. Anti-entropy, read repair and late
-//! copies of a put bring an owner nothing else (a premise), so a silent merge at any time stands for all of them.
+//! The pool holds every object that a disk has held in this run, and their merges. Anti-entropy,
+//! read repair and late copies of a put can deliver nothing else (a premise). So allowing a silent
+//! merge at any time covers all three.
 //!
-//! A silent step changes one node and sends nothing, so it commutes with the steps of all other nodes. It is therefore
-//! put off until its own node takes a step. That step is run on each state of the node that silent steps lead to: its
-//! *closure*. An outcome is left out if silent steps after another outcome give the same. This compares real results,
-//! and assumes nothing about the step.
+//! A silent step changes one node and sends nothing, so it commutes with the steps of all other
+//! nodes. It is therefore postponed until its own node takes a step. That step is run on the node's
+//! *closure*: every state that silent steps lead to. An outcome is dropped if silent steps can
+//! reach it from another outcome. This compares real results, and assumes nothing about the step.
 
 use super::letters::Role;
 use super::{AbstractState, Abstraction, cached};
@@ -23,7 +24,7 @@ use dynamo_protocol::versions::Object;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
-/// A pool: objects in their order, each with its hash. It is closed under merges.
+/// A pool: a sorted set of objects, each with its hash, closed under merging.
 pub(super) struct Objects {
     pub(super) hash: u128,
     pub(super) all: Vec<(Key, Object, u128)>,
@@ -34,17 +35,18 @@ impl Objects {
         self.all.iter().all(|object| other.all.iter().any(|other| other.2 == object.2))
     }
 
-    /// Whether a dot names two puts. Messages of repair can bring any two objects together.
+    /// Whether two different puts in the pool share a dot. Repair can bring any two objects of the
+    /// pool together.
     pub(super) fn has_clash(&self, model: &ClusterModel) -> bool {
         let dots = model.dots(self.all.iter().map(|(key, object, _)| (key, object)));
         dots.iter().any(|(dot, put)| dots.iter().any(|other| other.0 == *dot && other.1 != *put))
     }
 }
 
-/// The most objects of a pool, and the most hosts of a closure. Beyond them the abstraction gives no `holds`.
+/// The size limit of a pool and of a closure. If it is reached, the abstraction gives no `holds`.
 const MOST_OBJECTS: usize = 512;
 
-/// States of one node, by their numbers.
+/// Possible states of one node, as interned host numbers.
 pub(super) type Hosts = SmallVec<[u32; 16]>;
 
 impl Abstraction {
@@ -58,7 +60,7 @@ impl Abstraction {
         *old = host;
     }
 
-    /// The pool of the objects `known` and those of some hosts.
+    /// The number of the pool that holds `known`, the objects of `hosts`, and all their merges.
     pub(super) fn pool_of(
         &self,
         hosts: impl Iterator<Item = u32>,
@@ -136,7 +138,8 @@ impl Abstraction {
         self.closure(caches, node, state.real.hosts[usize::from(node)], state.pool)
     }
 
-    /// A get of a host that has its answer, and only waits to repair.
+    /// A get at this host that has answered its client, and waits for late responses only to repair
+    /// replicas.
     pub(super) fn straggler(&self, host: &Host) -> Option<RequestId> {
         host.timers.iter().find_map(|timer| match *timer {
             Timer::Straggler(id) if !self.is_of_put(Some(id)) => Some(id),
@@ -144,7 +147,8 @@ impl Abstraction {
         })
     }
 
-    /// The host without its answered gets; `None` if it has none. Their timers fire at once, and the disk stays as it was.
+    /// The host with its answered gets ended by their timers, and its disk unchanged. `None` if it
+    /// has no such get.
     pub(super) fn without_stragglers(&self, host: &Host) -> Option<Host> {
         let mut settled: Option<Host> = None;
         for _ in 0..host.timers.len() {
@@ -159,8 +163,8 @@ impl Abstraction {
         settled
     }
 
-    /// One real step, without what silent merges stand for. Wrong answers add up, because this may be one of several real
-    /// steps in a step of the abstraction.
+    /// Takes one real step, and removes the messages that silent merges replace. Violations
+    /// accumulate, because one abstract step can consist of several real steps.
     pub(super) fn go(
         &self,
         caches: &mut Caches,
@@ -188,7 +192,8 @@ impl Abstraction {
         AbstractState { real, pool, ..*state }
     }
 
-    /// A host after a step, [`Self::without_stragglers`], and the pool with its objects.
+    /// Normalises a host after a step with [`Self::without_stragglers`]. Returns it together with
+    /// the pool, extended by the host's objects.
     fn settled(&self, caches: &mut Caches, node: u8, host: u32, pool: u32) -> (u32, u32) {
         let ask = |_: &mut Caches| {
             let known = &self.pools[pool].all;
@@ -206,7 +211,8 @@ impl Abstraction {
         cached(caches, |answers| &mut answers.settled, key([host, pool, 0, 0]), ask)
     }
 
-    /// The states in the closure of an action's node on which the action has to be run.
+    /// The states in the closure of the action's node on which the action must be run. Running it
+    /// on the others gives no new outcome.
     pub(super) fn choices(
         &self,
         caches: &mut Caches,
@@ -234,7 +240,8 @@ impl Abstraction {
         Hosts::from_slice(caches.abstraction.hosts.get(list))
     }
 
-    /// What an action makes of a host: the hash of all that it does outside the node, the host after it, and the pool.
+    /// Runs an action on `host`. Returns a hash of its effects outside the node, the new host, and
+    /// the new pool.
     fn outcome(
         &self,
         caches: &mut Caches,
@@ -257,7 +264,7 @@ impl Abstraction {
         (long_fingerprint(&(rest, scene, wrong.0, pool)), after, pool)
     }
 
-    /// A state after silent steps have led a node to `host`.
+    /// The state in which silent steps have changed `node` to `host`.
     pub(super) fn with_host(
         &self,
         caches: &mut Caches,

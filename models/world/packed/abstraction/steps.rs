@@ -1,7 +1,8 @@
-//! The steps of the abstraction: each is a real step, with the real steps that it takes along.
+//! The steps of the abstraction. Each is one main real step, fused with the real steps around it.
 //!
-//! **A crashed node starts again at once.** Its disk is the same, and `losses.rs` lets it miss messages. A node that has
-//! lost its disk stays down, because the time of its start decides which sessions it refuses.
+//! **A crashed node restarts immediately.** Its disk is unchanged, and `losses.rs` lets it miss
+//! messages. A node that has lost its disk stays down, because the time of its restart decides
+//! which sessions it refuses.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::explore::Space as _;
@@ -14,7 +15,8 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use smallvec::SmallVec;
 
-/// Gets each successor of a state, with the real step that it is built around and whether it needs luck.
+/// A callback for each successor. Its arguments are the `lead` and `needs_luck` of an
+/// `AbstractStep`, and the new state.
 pub(super) type Meet<'a> = dyn FnMut(Option<PackedAction>, bool, AbstractState) + 'a;
 
 pub(super) type Letters = SmallVec<[Letter; 8]>;
@@ -72,7 +74,8 @@ impl Abstraction {
         actions
     }
 
-    /// All that can happen to a node by itself, whatever the budgets and the network allow. Retries are silent steps.
+    /// The timers and faults that are possible at a node, ignoring the network. Retry timers are
+    /// left out: they are silent steps.
     fn moves(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Actions {
         self.closure_at(caches, state, node);
         let ask = |caches: &mut Caches| -> List {
@@ -140,7 +143,8 @@ impl Abstraction {
         }
     }
 
-    /// A timeout: after the loss of all that could still answer the request, or as a fault.
+    /// Fires a timeout: for free once all messages of the request are lost, or prematurely at the
+    /// cost of a fault.
     fn time_out(
         &self,
         caches: &mut Caches,
@@ -163,7 +167,7 @@ impl Abstraction {
         }
     }
 
-    /// An action after each way to clear the messages that hold it back.
+    /// Takes an action once for each way to remove the messages that block it.
     pub(super) fn unblocked(
         &self,
         caches: &mut Caches,
@@ -179,7 +183,8 @@ impl Abstraction {
         }
     }
 
-    /// An action, after the silent steps that make a difference to it. Each result comes with whether it took one.
+    /// Takes an action after each choice of silent steps that affects its result. `each` gets the
+    /// states before and after the action, and whether a silent step was needed.
     pub(super) fn lazily(
         &self,
         caches: &mut Caches,
@@ -212,7 +217,8 @@ impl Abstraction {
         });
     }
 
-    /// A crash and the next start. It is left out if it changes no node and no message: a loss can spend it later.
+    /// Crashes and restarts a node in one step. Skipped if that changes no node and no message:
+    /// `losses.rs` can still spend the crash later to explain a loss.
     fn crash(
         &self,
         caches: &mut Caches,
