@@ -379,3 +379,25 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
     assert_eq!(user.run(&["put", "cart", "both"]), (Some(0), "stored\n".into()));
     assert_eq!(user.values("cart"), ["both"]);
 }
+
+#[test]
+fn replace_overwrites_and_deletes_without_an_earlier_get() {
+    let mut user = User::new();
+    let (code, said) = user.run(&["put", "cart", "figs", "--replace", "--timeout-ms", "50"]);
+    assert!(code == Some(1) && said.starts_with("not applied: --replace cannot read"), "{said}");
+
+    user.start(&["--nodes", "3"]);
+    let stored = (Some(0), "stored\n".into());
+    user.run(&["put", "cart", "apples"]);
+    user.run(&["put", "cart", "pears"]);
+    assert_eq!(user.run(&["put", "cart", "plums", "--replace"]), stored);
+    assert_eq!(user.run(&["get", "cart"]), (Some(0), "plums".into()));
+    assert_eq!(user.run(&["put", "cart", "figs", "--replace"]), stored);
+
+    // The get above covers no current value, so the delete is blind and must warn.
+    let (code, said) = user.run(&["delete", "cart"]);
+    assert!(code == Some(0) && said.contains("NOTHING WAS DELETED"), "{said}");
+    assert!(said.contains("--replace"), "{said}");
+    assert_eq!(user.run(&["delete", "cart", "--replace"]), stored);
+    assert_eq!(user.run(&["get", "cart"]), (Some(1), "not found: deleted\n".into()));
+}

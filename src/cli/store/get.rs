@@ -107,6 +107,9 @@ fn refuse(siblings: &[Written]) {
     for written in siblings {
         tell(format_args!("  {}", shortened(line(written))));
     }
+    tell(
+        "Blind or concurrent writes leave siblings. To keep one value: dynamo put KEY VALUE --replace",
+    );
 }
 
 fn print(read: &Read, into: Option<&Path>, verbose: bool) -> Result<()> {

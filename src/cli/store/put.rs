@@ -1,12 +1,14 @@
 //! `dynamo put` and `dynamo delete`: write a key.
 
 use super::connect::ConnectArgs;
-use super::{replicas, say};
+use super::{replicas, say, tell};
+use crate::contexts::{Contexts, Loaded};
 use anyhow::{Context, Result, bail};
-use dynamo_node::client::PutError;
+use dynamo_node::client::{self, Client, PutError};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use dynamo_protocol::message::Replicas;
+use dynamo_protocol::versions;
 use serde_json::json;
 use std::ffi::OsString;
 use std::fs::File;
@@ -17,15 +19,15 @@ use std::process::ExitCode;
 
 /// Write a key.
 ///
-/// The value is stored byte for byte. If this shell or script has read the key, the put replaces all siblings that
-/// it has read; what others have written since stays as a sibling. If it has not read the key, the put is blind: it
-/// replaces nothing.
+/// The value is stored byte for byte. A put replaces only values that were read before it: by --replace, or by an
+/// earlier `dynamo get` in this shell or script. A concurrent write stays as a sibling. Without a read the put is
+/// blind: it replaces nothing, and its value becomes a sibling of the current ones.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or nobody knows whether it was applied, 64 bad usage or input.
 
 Examples:
-  dynamo put cart apples
+  dynamo put cart apples --replace
   date | dynamo put now -
   dynamo put temperature -- -5")]
 pub(crate) struct PutArgs {
@@ -37,40 +39,87 @@ pub(crate) struct PutArgs {
     /// Read the value from a file; `-` is standard input
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
+    /// Read the key first, and replace all values that the read returns
+    #[arg(long, conflicts_with_all = ["context", "no_context"])]
+    replace: bool,
     #[command(flatten)]
     connect: ConnectArgs,
 }
 
 /// Delete a key.
 ///
-/// The delete removes the siblings that this shell or script has read. If it has not read the key, the delete is
-/// blind: it removes nothing.
+/// A delete removes only values that were read before it: by --replace, or by an earlier `dynamo get` in this shell
+/// or script. Without a read the delete is blind: it removes nothing, prints a warning, and exits with 0.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or nobody knows whether it was applied, 64 bad usage or input.
 
-Example:
+Examples:
+  dynamo delete cart --replace
   dynamo get cart; dynamo delete cart")]
 pub(crate) struct DeleteArgs {
     /// The key
     key: String,
+    /// Read the key first, and delete all values that the read returns
+    #[arg(long, conflicts_with_all = ["context", "no_context"])]
+    replace: bool,
     #[command(flatten)]
     connect: ConnectArgs,
 }
 
 pub(crate) fn run(args: PutArgs) -> Result<ExitCode> {
     let value = value(&args)?;
-    write(&args.connect, &args.key, Some(value))
+    write(&args.connect, &args.key, Some(value), args.replace)
 }
 
 pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
-    write(&args.connect, &args.key, None)
+    write(&args.connect, &args.key, None, args.replace)
 }
 
-/// Writes `value`, or deletes the key, over what this shell or script has read.
-fn write(connect: &ConnectArgs, key: &str, value: Option<Value>) -> Result<ExitCode> {
+/// Writes `value`, or deletes the key. With `replace` the write covers a read of its own; otherwise it covers the last
+/// read of this shell or script.
+fn write(
+    connect: &ConnectArgs,
+    key: &str,
+    value: Option<Value>,
+    replace: bool,
+) -> Result<ExitCode> {
     let contexts = connect.contexts(key);
-    let loaded = contexts.load()?.filter(|loaded| {
+    let loaded = if replace { None } else { load(connect, &contexts, key)? };
+    let (mut client, name) = (connect.client()?, Key::from(key));
+    let context = match replace.then(|| read_context(&mut client, &name)).transpose() {
+        Ok(read) => read.or_else(|| loaded.as_ref().map(|loaded| loaded.context.clone())),
+        Err(why) => {
+            let why = format!("not applied: --replace cannot read the key: {why:#}");
+            match connect.json {
+                true => say(format_args!("{}\n", json!({ "result": "not-applied", "why": why })))?,
+                false => tell(why),
+            }
+            return Ok(ExitCode::FAILURE);
+        }
+    };
+    let (blind, is_delete) = (context.is_none(), value.is_none());
+    let written = match value {
+        Some(value) => client.put(&name, value, context),
+        None => client.delete(&name, context),
+    };
+    match (&written, &loaded) {
+        (Ok(_), Some(used)) => contexts.clear(used),
+        // An earlier read covers nothing that is left, and would keep the next blind write from warning.
+        (Ok(_), None) if replace => contexts.forget(),
+        _ => {}
+    }
+    if connect.json {
+        say(format_args!("{}\n", as_json(&written, blind)))?;
+    } else {
+        print(&written, connect.verbose, blind, is_delete);
+    }
+    Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// The context that an earlier get has kept, unless it comes from another cluster.
+fn load(connect: &ConnectArgs, contexts: &Contexts, key: &str) -> Result<Option<Loaded>> {
+    Ok(contexts.load()?.filter(|loaded| {
         let read = loaded.origin();
         // If no node answers, the put will say so.
         let is_same =
@@ -81,24 +130,20 @@ fn write(connect: &ConnectArgs, key: &str, value: Option<Value>) -> Result<ExitC
             );
         }
         is_same
-    });
-    let context = loaded.as_ref().map(|loaded| loaded.context.clone());
-    let blind = context.is_none();
-    let (mut client, name) = (connect.client()?, Key::from(key));
-    let is_delete = value.is_none();
-    let written = match value {
-        Some(value) => client.put(&name, value, context),
-        None => client.delete(&name, context),
-    };
-    if let (Ok(_), Some(used)) = (&written, &loaded) {
-        contexts.clear(used);
+    }))
+}
+
+/// Reads the key, and returns the context that covers all its siblings.
+fn read_context(client: &mut Client, key: &Key) -> Result<versions::Context> {
+    match client.get(key)? {
+        client::Read::Found { context, .. } | client::Read::NotFound { context, .. } => Ok(context),
+        client::Read::QuorumUnavailable { got, need } => {
+            bail!("only {got} of {need} replicas answered")
+        }
+        client::Read::TimedOut => {
+            bail!("no node answered; is the cluster running, and with the same secrets?")
+        }
     }
-    if connect.json {
-        say(format_args!("{}\n", as_json(&written, blind)))?;
-    } else {
-        print(&written, connect.verbose, blind, is_delete);
-    }
-    Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn print(written: &Result<Replicas, PutError>, verbose: bool, blind: bool, is_delete: bool) {
@@ -108,12 +153,15 @@ fn print(written: &Result<Replicas, PutError>, verbose: bool, blind: bool, is_de
     };
     let at = replicas::worth_telling(replicas, verbose).map(|text| format!(" at {text}"));
     let at = at.unwrap_or_default();
-    let here = "get the key first in this shell or script";
     match (blind, is_delete) {
-        (true, true) => {
-            eprintln!("stored{at}, blind: it deletes nothing (to delete what is there, {here})");
+        (true, true) => eprintln!(
+            "warning: NOTHING WAS DELETED. A delete removes only values that were read before it.\n\
+             To delete the key, run the command again with --replace.\n\
+             stored{at}, blind: the tombstone is a sibling of the current values"
+        ),
+        (true, false) => {
+            eprintln!("stored{at}, blind: it replaces nothing (to overwrite, add --replace)");
         }
-        (true, false) => eprintln!("stored{at}, blind: it replaces nothing (to replace, {here})"),
         (false, _) => eprintln!("stored{at}"),
     }
 }
