@@ -50,8 +50,6 @@ pub struct Server {
     hosts: Option<Hosts>,
     /// Whether the socket may hold datagrams that were not read yet.
     readable: bool,
-    /// Whether tombstones are removed. Then a node does not run on an old disk.
-    reaps: bool,
     flush_every: Duration,
     /// When buffered writes must be on disk; `None` if there are none.
     next_flush: Option<Duration>,
@@ -165,7 +163,6 @@ impl Server {
             socket.suffer(faults, started.0.id())?;
         }
         let clock = Clock::of(config);
-        let reaps = protocol.settings().reap;
         let about = config.about(protocol, started.0.id())?;
         Ok(Server {
             name: config.name().into(),
@@ -178,7 +175,6 @@ impl Server {
             hosts: None,
             stopper: Stopper { stopped: Arc::default(), waker },
             readable: true,
-            reaps,
             flush_every: Duration::from_millis(config.flush_ms),
             next_flush: None,
         })
@@ -289,7 +285,7 @@ impl Server {
 
     /// Commits what the turn has written, then sends what rests on it.
     pub(crate) fn end_turn(&mut self) -> Result<(), NodeError> {
-        if self.reaps && self.shell.counters().get("old-disks") > 0 {
+        if self.shell.must_stop() {
             return Err(start::with_old_data("the data of this node").into());
         }
         self.send();

@@ -229,7 +229,7 @@ impl World {
             taken.iter().for_each(|(_, datagram)| self.record_freshness(node, datagram));
         }
         let shell = &mut self.hosts[node as usize].shell;
-        let reaped = shell.counters().get("reaped");
+        let reaped = shell.reaped();
         shell.begin(now);
         taken.iter().for_each(|(from, datagram)| shell.receive(*from, datagram));
         if !shell.node().store().has_uncommitted() {
@@ -238,7 +238,7 @@ impl World {
         let is_drained = self.hosts[node as usize].inbox.is_empty();
         let shell = &mut self.hosts[node as usize].shell;
         shell.tick(is_drained);
-        let reaps = shell.counters().get("reaped") > reaped;
+        let reaps = shell.reaped() > reaped;
         self.commit(node, reaps);
     }
 

@@ -43,7 +43,7 @@ mod world;
 
 pub use judge::{Judgement, judgement};
 pub use load::{Contact, Keys};
-pub use outcome::{AGES_MS, Outcome, Probe, Staleness, Tally, Violation};
+pub use outcome::{AGES_MS, FaultKind, Outcome, Probe, Staleness, Tally, Violation};
 pub use setup::*;
 pub use shrink::shrink;
 pub use sum::{FORMAT, Sum};

@@ -2,6 +2,7 @@
 
 use super::host::Host;
 use super::judge::name_of;
+use super::outcome::FaultKind;
 use super::setup::Property;
 use super::world::World;
 use dynamo_protocol::ids::{Key, NodeId, Value};
@@ -18,26 +19,26 @@ impl World {
             |nodes: &[u32]| (0..self.hosts.len() as u32).map(|n| nodes.contains(&n)).collect();
         let kind = if let Some(node) = event.crash {
             self.crash(node, false);
-            "faults-crashes"
+            FaultKind::Crash
         } else if let Some(node) = event.erase {
             self.crash(node, true);
-            "faults-lost-disks"
+            FaultKind::DiskLoss
         } else if let Some(link) = event.clog {
             self.network.clog(link, self.now, self.now.after_ms(event.for_ms));
-            "faults-clogs"
+            FaultKind::Clog
         } else if let Some((node, extra_ms)) = event.slow {
             self.hosts[node as usize].slowness += extra_ms;
-            "faults-slow-nodes"
+            FaultKind::SlowNode
         } else if let Some(nodes) = &event.split {
             self.network.cut(index, far(nodes), true, true);
-            "faults-partitions"
+            FaultKind::Partition
         } else {
             let (is_mute, is_deaf) = (event.mute.is_some(), event.deafen.is_some());
             let nodes = event.mute.or(event.deafen).unwrap_or_default();
             self.network.cut(index, far(&nodes), is_mute, is_deaf);
-            "faults-one-way-partitions"
+            FaultKind::OneWayPartition
         };
-        self.counters.count(kind);
+        self.counters.count(kind.counter());
     }
 
     pub(super) fn end_fault(&mut self, index: usize) {

@@ -102,7 +102,39 @@ impl Staleness {
     }
 }
 
+/// The kinds of injected faults that an [`Outcome`] counts.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FaultKind {
+    Crash,
+    DiskLoss,
+    Clog,
+    SlowNode,
+    Partition,
+    OneWayPartition,
+}
+
+impl FaultKind {
+    /// The key in [`Outcome::counts`].
+    pub(super) fn counter(self) -> &'static str {
+        match self {
+            FaultKind::Crash => "faults-crashes",
+            FaultKind::DiskLoss => "faults-lost-disks",
+            FaultKind::Clog => "faults-clogs",
+            FaultKind::SlowNode => "faults-slow-nodes",
+            FaultKind::Partition => "faults-partitions",
+            FaultKind::OneWayPartition => "faults-one-way-partitions",
+        }
+    }
+}
+
 impl Outcome {
+    /// How many faults of this kind were injected.
+    #[doc(hidden)]
+    pub fn faults(&self, kind: FaultKind) -> u64 {
+        self.counts.get(kind.counter()).copied().unwrap_or(0)
+    }
+
     pub(super) fn add(&mut self, name: &str, more: u64) {
         match self.counts.get_mut(name) {
             Some(count) => *count += more,

@@ -4,7 +4,7 @@
 //! again. An old context would replace values there that nobody has read. So a context also names the stores of the
 //! nodes, each by the random number that it was created with.
 
-use dynamo_node::wire::status::{STORE_ID, Status};
+use dynamo_node::wire::status::Status;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -21,8 +21,7 @@ impl Origin {
         let Some(members) = &status.members else { return };
         let cluster = members.membership.cluster().to_string();
         if *self.cluster.get_or_insert_with(|| cluster.clone()) == cluster {
-            self.stores
-                .extend(status.counters.get(STORE_ID).map(|id| (members.me.name.clone(), *id)));
+            self.stores.extend(status.store_id().map(|id| (members.me.name.clone(), id)));
         }
     }
 

@@ -85,7 +85,7 @@ impl Shell {
         if objects.len() > MAX_OBJECTS {
             return Err(format!("more than {MAX_OBJECTS} objects came at once"));
         }
-        let expected = self.counters().get("imported") + objects.len() as u64;
+        let expected = self.observed.imported + objects.len() as u64;
         for (key, object) in objects {
             if self.outgrows_limits(&key, &object) {
                 return Err(format!(
@@ -94,7 +94,7 @@ impl Shell {
             }
             self.step(Input::Import { key, object });
         }
-        let is_whole = self.counters().get("imported") == expected;
+        let is_whole = self.observed.imported == expected;
         is_whole.then_some(()).ok_or_else(|| "an object does not fit this node or cluster".into())
     }
 }

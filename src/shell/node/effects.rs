@@ -9,7 +9,32 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 
+/// The events that the shell or its driver acts on. Counters are only for people, and a driver may reset them.
+#[derive(Debug, Default)]
+pub(super) struct Observed {
+    old_disk: bool,
+    reaped: u64,
+    pub(super) imported: u64,
+    /// A message came from another cluster.
+    other_cluster: bool,
+    /// A message named a member that has another address.
+    pub(super) wrong_address: bool,
+}
+
 impl Shell {
+    /// Whether the driver must stop before it commits or sends: the disk is old and `reap = "on"`, so deleted values
+    /// could come back.
+    #[doc(hidden)]
+    pub fn must_stop(&self) -> bool {
+        self.observed.old_disk && self.config.settings().reap
+    }
+
+    /// How many tombstones the core has removed since the start.
+    #[doc(hidden)]
+    pub fn reaped(&self) -> u64 {
+        self.observed.reaped
+    }
+
     pub(super) fn perform(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
@@ -60,18 +85,22 @@ impl Shell {
     fn note(&mut self, note: Note) {
         self.endpoint.counters.count(counters::of_note(note));
         tracing::debug!("{}", debugged(&note, self.node.membership()));
-        if note == Note::OldDisk {
-            self.tell_old_disk();
-        }
-        if let Note::Suspects(node) = note {
-            self.confirmations.take_back(node);
-        }
-        let is_foreign = note == Note::Ignored(Ignored::OtherCluster);
-        if is_foreign && self.endpoint.counters.get(counters::of_note(note)) == 1 {
-            tracing::warn!(
-                "a node of another cluster sends messages: make [cluster] and [[nodes]] the same in the files of all \
-                 nodes"
-            );
+        match note {
+            Note::OldDisk => {
+                self.observed.old_disk = true;
+                self.tell_old_disk();
+            }
+            Note::Reaped => self.observed.reaped += 1,
+            Note::Imported => self.observed.imported += 1,
+            Note::Suspects(node) => self.confirmations.take_back(node),
+            Note::Ignored(Ignored::OtherCluster) if !self.observed.other_cluster => {
+                self.observed.other_cluster = true;
+                tracing::warn!(
+                    "a node of another cluster sends messages: make [cluster] and [[nodes]] the same in the files of \
+                     all nodes"
+                );
+            }
+            _ => {}
         }
     }
 }

@@ -51,6 +51,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
+use effects::Observed;
 use examine::{Examinations, Examined};
 use health::Confirmations;
 use inflow::Inflow;
@@ -146,6 +147,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     closes: Option<Duration>,
     /// How many inputs the core has handled.
     inputs: u64,
+    observed: Observed,
     node: Node<S>,
 }
 
@@ -202,6 +204,7 @@ impl<S: Store> Shell<S> {
             marks: Marks::new(now.at, 0),
             closes: None,
             inputs: 0,
+            observed: Observed::default(),
             node,
         };
         shell.follow_membership();

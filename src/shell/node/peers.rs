@@ -13,7 +13,7 @@ impl Shell {
     /// A message names a member that has another address. Warns the first time: the member may be there, and all that it
     /// says is lost.
     pub(super) fn refuse_address(&mut self, from: NodeId, address: SocketAddr) {
-        let is_first = self.endpoint.counters.get("refused-spoofed") == 0;
+        let is_first = !std::mem::replace(&mut self.observed.wrong_address, true);
         self.endpoint.counters.count("refused-spoofed");
         let member =
             self.node.membership().and_then(|known| known.members().find(|m| m.id == from));

@@ -28,6 +28,29 @@ pub struct Status {
     pub members: Option<Box<Members>>,
 }
 
+/// These states travel in [`Status::counters`], because a new field would change the wire format.
+impl Status {
+    /// Whether the node's disk is full, so that it refuses puts.
+    pub fn is_disk_full(&self) -> bool {
+        self.counters.contains_key(DISK_FULL)
+    }
+
+    /// Whether the node reaches too few nodes for its quorums.
+    pub fn is_cut_off(&self) -> bool {
+        self.counters.contains_key(CUT_OFF)
+    }
+
+    /// Whether the node is rebuilding its Merkle trees.
+    pub fn is_indexing(&self) -> bool {
+        self.counters.contains_key(INDEXING)
+    }
+
+    /// The random number that the node's store was created with. See [`STORE_ID`].
+    pub fn store_id(&self) -> Option<u64> {
+        self.counters.get(STORE_ID).copied()
+    }
+}
+
 /// The counter that a node shows while its disk is full and it refuses puts.
 pub const DISK_FULL: &str = "disk-full";
 

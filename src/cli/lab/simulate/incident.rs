@@ -3,7 +3,7 @@
 use super::{smaller, violated};
 use crate::lab::incident::{incident, minimise as shortest};
 use dynamo_models::scenario::{Fault, Op};
-use dynamo_sim::Setup;
+use dynamo_sim::{FaultKind, Setup};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -18,12 +18,14 @@ pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<
         (Op::Get, mix.get + mix.update > 0.0),
         (Op::Delete, mix.delete > 0.0),
     ];
-    let count = |name: &str| outcome.counts.get(name).copied().unwrap_or(0);
     let faults = [
-        (Fault::Crash, count("faults-crashes")),
-        (Fault::DiskLoss, count("faults-lost-disks")),
-        (Fault::Partition, count("faults-partitions") + count("faults-one-way-partitions")),
-        (Fault::Timeout, count("faults-clogs") + count("faults-slow-nodes")),
+        (Fault::Crash, outcome.faults(FaultKind::Crash)),
+        (Fault::DiskLoss, outcome.faults(FaultKind::DiskLoss)),
+        (
+            Fault::Partition,
+            outcome.faults(FaultKind::Partition) + outcome.faults(FaultKind::OneWayPartition),
+        ),
+        (Fault::Timeout, outcome.faults(FaultKind::Clog) + outcome.faults(FaultKind::SlowNode)),
         // The network repeats and loses messages all the time.
         (Fault::Drop, if setup.network.loss > 0.0 { u64::MAX } else { 0 }),
         (Fault::Duplicate, if setup.network.duplicate > 0.0 { u64::MAX } else { 0 }),

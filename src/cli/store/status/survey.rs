@@ -4,7 +4,7 @@
 //! a range counts as equal once its owners have shown equal hashes in one of them. Each owner then holds every write
 //! that any owner held when the survey began.
 
-use dynamo_node::wire::status::{CUT_OFF, DISK_FULL, INDEXING, Members, Status, disagreements};
+use dynamo_node::wire::status::{Members, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{RangeId, Ring};
 use std::collections::BTreeSet;
@@ -111,7 +111,7 @@ fn fault(status: &Status) -> Option<String> {
 }
 
 fn is_indexing(status: &Status) -> bool {
-    status.counters.contains_key(INDEXING) && status.ranges.is_empty()
+    status.is_indexing() && status.ranges.is_empty()
 }
 
 /// Whether a node shares ranges with others, and shows no hash of them.
@@ -126,8 +126,8 @@ fn lacks_hashes(status: &Status) -> bool {
 pub(super) fn state(status: &Status) -> &'static str {
     match &status.members {
         Some(its) if !its.membership.has(its.me.id) => NO_MEMBER,
-        _ if status.counters.contains_key(CUT_OFF) => "cut off",
-        _ if status.counters.contains_key(DISK_FULL) => "disk full",
+        _ if status.is_cut_off() => "cut off",
+        _ if status.is_disk_full() => "disk full",
         _ if status.refilling => "refilling",
         _ => READY,
     }
@@ -144,6 +144,7 @@ pub(super) fn suspects(status: &Status) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use dynamo_node::wire::status::DISK_FULL;
     use dynamo_protocol::merkle::Hash;
 
     /// Two nodes with two ranges. The hashes of the first are 0.
