@@ -113,10 +113,10 @@ fn readme_and_architecture_are_short() {
 /// The whole suite would take a minute. Its verdicts are tested elsewhere, so the scenario files are enough
 /// to know the output of `dynamo check`.
 #[test]
-fn the_readme_counts_the_suite() {
-    let readme = fs::read_to_string(root().join("README.md")).unwrap();
+fn the_manual_counts_the_suite() {
+    let page = fs::read_to_string(root().join("docs/check.md")).unwrap();
     let lines: Vec<String> =
-        readme.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
+        page.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
     let (mut wanted, mut all) = (Vec::new(), [0, 0]);
     for topic in TOPICS {
         let files = root().join("models/scenarios").join(topic.folder);
@@ -132,7 +132,7 @@ fn the_readme_counts_the_suite() {
     wanted
         .push(format!("As expected: {} promises hold, {} are refuted on purpose.", all[0], all[1]));
     wanted.retain(|line| !lines.contains(line));
-    assert!(wanted.is_empty(), "README.md lacks these lines:\n{}", wanted.join("\n"));
+    assert!(wanted.is_empty(), "docs/check.md lacks these lines:\n{}", wanted.join("\n"));
 }
 
 #[test]
