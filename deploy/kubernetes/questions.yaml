@@ -1,4 +1,4 @@
-# Many questions as an indexed Job: each pod takes its share of the scenarios, or of the rows of a table.
+# Checks many scenarios as an indexed Job. Each pod checks one shard of them.
 #
 #   kubectl create configmap scenarios --from-file=my-scenarios/
 #   kubectl apply -f deploy/kubernetes/questions.yaml
@@ -8,8 +8,10 @@
 #   done
 #   dynamo merge results-*.json
 #
-# For a table, write `promises --n 4 --every r,w --search` in place of `check /scenarios/*.toml`.
-# `completions` is the number of shares; --shard below must say the same. `deploy/Containerfile` says how to make the image.
+# To compute a table of guarantees instead, replace `check /scenarios/*.toml` with
+# `promises --n 4 --every r,w --search`. Each pod then computes one shard of the rows.
+# `completions` is the number of shards, and must equal the number after the slash in --shard.
+# deploy/Containerfile explains how to build the image.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -26,7 +28,7 @@ spec:
         - name: questions
           image: dynamo-lab:0.1.0
           imagePullPolicy: IfNotPresent
-          # 1 (not as expected) and 2 (inconclusive) are results like any other.
+          # Exit codes 1 (unexpected verdict) and 2 (inconclusive) are results, not failures of the job.
           command: ["/bin/sh", "-c"]
           args:
             - >-

@@ -1,4 +1,4 @@
-# A sweep of `dynamo simulate` as an indexed Job: each pod takes its share of the seeds.
+# Runs `dynamo simulate` on many seeds as an indexed Job. Each pod runs one shard of the seeds.
 #
 #   kubectl create configmap simulation --from-file=setup.toml=models/simulations/faults.toml
 #   kubectl apply -f deploy/kubernetes/simulate.yaml
@@ -8,7 +8,8 @@
 #   done
 #   dynamo merge results-*.json
 #
-# `completions` is the number of shares; --shard below must say the same. `deploy/Containerfile` says how to make the image.
+# `completions` is the number of shards, and must equal the number after the slash in --shard.
+# deploy/Containerfile explains how to build the image.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -25,7 +26,7 @@ spec:
         - name: simulate
           image: dynamo-lab:0.1.0
           imagePullPolicy: IfNotPresent
-          # 1 says that something was wrong in some run: a result like any other.
+          # Exit code 1 (a run violated a property) is a result, not a failure of the job.
           command: ["/bin/sh", "-c"]
           args:
             - >-

@@ -1,12 +1,14 @@
-# One search by sixteen workers, as an indexed Job.
+# Distributes one model-checking search over sixteen workers, as an indexed Job.
 #
 #   kubectl create configmap question --from-file=question.toml=models/large/crash-and-partition.toml
 #   kubectl apply -f deploy/kubernetes/workers.yaml
 #   kubectl logs -f -l job-name=dynamo-workers,batch.kubernetes.io/job-completion-index=0 --tail=-1
 #
-# If a worker ends, all end with code 2, start again, and continue from their checkpoints. A pod that moves to another
-# machine loses its `emptyDir`, and the Job fails: mount a volume that all pods share to prevent that.
-# `completions`, `parallelism` and `seq` below must agree. `deploy/Containerfile` says how to make the image.
+# If one worker dies, the others exit with code 2. All workers then restart and resume from their checkpoints.
+# A pod that moves to another machine loses the checkpoint in its `emptyDir`, and the Job fails. To prevent that, mount
+# a volume that all pods share.
+# `completions`, `parallelism` and the `seq` command below must give the same number of workers.
+# deploy/Containerfile explains how to build the image.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +18,7 @@ spec:
   publishNotReadyAddresses: true
   selector: { job-name: dynamo-workers }
 ---
-# Workers trust whoever connects to them.
+# Workers do not authenticate connections, so only the other workers may reach them.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -37,7 +39,7 @@ spec:
   completionMode: Indexed
   completions: 16
   parallelism: 16
-  # Each lost worker restarts all sixteen.
+  # The loss of one worker restarts all sixteen, and each restart counts towards this limit.
   backoffLimit: 64
   template:
     spec:
@@ -47,7 +49,7 @@ spec:
         - name: worker
           image: dynamo-lab:0.1.0
           imagePullPolicy: IfNotPresent
-          # 1 (not as expected) is a result like any other.
+          # Exit code 1 (unexpected verdict) is a result, not a failure of the job.
           command: ["/bin/sh", "-c"]
           args:
             - >-

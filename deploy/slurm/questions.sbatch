@@ -1,12 +1,13 @@
 #!/bin/bash
-# Many questions as an array job: each task takes its share of the scenarios, or of the rows of a table.
+# Checks many scenarios, or computes a table of guarantees, as an array job. Each task handles one shard.
 #
 #   sbatch --array=0-15 deploy/slurm/questions.sbatch 16 check my-scenarios/
 #   sbatch --array=0-15 deploy/slurm/questions.sbatch 16 promises --n 4 --every r,w --search --timeout 1h
 #   dynamo merge questions-JOBID-*.json        # when the job is done
 #
-# --array must be 0 to one less than the number of shares; a share that failed can be run again alone, with
-# --array=3. The binary is ./target/release/dynamo, or $DYNAMO. Results come to ./questions-JOBID-SHARE.json.
+# SHARES (16 above) is the number of shards, and --array must run from 0 to SHARES-1. To repeat only a failed shard,
+# name it, as in --array=3. Each task writes its result to ./questions-JOBID-SHARE.json.
+# The script runs $DYNAMO, or ./target/release/dynamo by default.
 #SBATCH --job-name=dynamo-questions
 #SBATCH --cpus-per-task=1
 #SBATCH --mem=8G
@@ -18,7 +19,7 @@ shift
 share=$SLURM_ARRAY_TASK_ID
 result=questions-$SLURM_ARRAY_JOB_ID-$share.json
 
-# 1 (not as expected) and 2 (inconclusive) are results like any other.
+# Exit codes 1 (unexpected verdict) and 2 (inconclusive) are results, not failures of the job.
 status=0
 "${DYNAMO:-./target/release/dynamo}" "$@" --shard "$share/$shares" --json > "$result.part" || status=$?
 [ "$status" -le 2 ] || exit "$status"

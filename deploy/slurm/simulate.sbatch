@@ -1,11 +1,12 @@
 #!/bin/bash
-# A sweep of `dynamo simulate` as an array job: each task takes its share of the seeds.
+# Runs `dynamo simulate` on many seeds as an array job. Each task runs one shard of the seeds.
 #
 #   sbatch --array=0-15 deploy/slurm/simulate.sbatch models/simulations/faults.toml 10000 16
 #   dynamo merge simulate-JOBID-*.json        # when the job is done
 #
-# --array must be 0 to one less than the number of shares; a share that failed can be run again alone, with
-# --array=3. The binary is ./target/release/dynamo, or $DYNAMO. Results come to ./simulate-JOBID-SHARE.json.
+# SHARES (16 above) is the number of shards, and --array must run from 0 to SHARES-1. To repeat only a failed shard,
+# name it, as in --array=3. Each task writes its result to ./simulate-JOBID-SHARE.json.
+# The script runs $DYNAMO, or ./target/release/dynamo by default.
 #SBATCH --job-name=dynamo-simulate
 #SBATCH --cpus-per-task=1
 #SBATCH --output=simulate-%A-%a.log
@@ -18,7 +19,7 @@ first=${4:-0}
 share=$SLURM_ARRAY_TASK_ID
 result=simulate-$SLURM_ARRAY_JOB_ID-$share.json
 
-# 1 says that something was wrong in some run: a result like any other.
+# Exit code 1 (a run violated a property) is a result, not a failure of the job.
 status=0
 "${DYNAMO:-./target/release/dynamo}" simulate "$setup" --seed "$first" --runs "$runs" \
   --shard "$share/$shares" --threads "${SLURM_CPUS_PER_TASK:-1}" --json \

@@ -1,11 +1,12 @@
 #!/bin/bash
-# One search by many workers, one for each task.
+# Distributes one model-checking search over many workers, one worker per task.
 #
 #   cargo build --release --features workers
 #   sbatch --nodes=4 --ntasks-per-node=16 deploy/slurm/workers.sbatch large.toml --spill /scratch/states
 #
-# The same command with as many tasks continues the search, if each task finds its files again: name a folder that all
-# machines share, or ask for the same machines. The binary is ./target/release/dynamo, or $DYNAMO.
+# To resume an interrupted search, repeat the command with the same number of tasks. Each task needs its earlier files,
+# so give --spill a folder that all machines share, or request the same machines.
+# The script runs $DYNAMO, or ./target/release/dynamo by default.
 #SBATCH --job-name=dynamo-workers
 #SBATCH --cpus-per-task=1
 #SBATCH --mem-per-cpu=4G
