@@ -1,16 +1,17 @@
 //! The actor encoding has the runs and the verdicts of the cluster model, and `Check` takes variants and properties of users.
 
 use crate::{SCENARIOS, suite_up_to};
-use dynamo::actor::{ActorCluster, Order, json, run};
-use dynamo::check::{CheckError, Outcome, Verdict};
-use dynamo::model::{ClusterModel, Disk, Envelope, Kind};
-use dynamo::protocol::door::{Effect, Effects, Input};
-use dynamo::protocol::ids::NodeId;
-use dynamo::protocol::message::{AnyLayout, Message};
-use dynamo::protocol::node::Node;
-use dynamo::protocol::store::{Durability, Record, RecordKey, Store as _};
-use dynamo::{Check, Encoding, Engine, Limits, Report, Scenario, Status};
+use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
+use dynamo_models::explore::Limits;
 use dynamo_models::explore::{Marks, Space, explore};
+use dynamo_models::scenario::Scenario;
+use dynamo_models::stateright::{ActorCluster, Order, json, run};
+use dynamo_models::world::{ClusterModel, Disk, Envelope, Kind};
+use dynamo_protocol::door::{Effect, Effects, Input};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use stateright::{Checker as _, Model as _};
@@ -289,9 +290,11 @@ fn messages_and_disks_of_spawned_actors_come_back_as_they_were() {
     let mut random = Xoshiro256PlusPlus::seed_from_u64(0);
     for (name, scenario) in Scenario::load_all(SCENARIOS).unwrap() {
         let model = ClusterModel::new(&scenario).unwrap();
-        let trace = dynamo::trace::Trace::random(&model, 60, |count| random.random_range(0..count));
+        let trace =
+            dynamo_models::trace::Trace::random(&model, 60, |count| random.random_range(0..count));
         for flight in &trace.flights {
-            let sent = dynamo::actor::Msg::Peer(Default::default(), flight.message.clone());
+            let sent =
+                dynamo_models::stateright::Msg::Peer(Default::default(), flight.message.clone());
             assert_eq!(json::decode(&json::encode(&sent).unwrap()).unwrap(), sent, "{name}");
         }
         for disk in trace.last().nodes.iter().map(|host| host.disk()) {

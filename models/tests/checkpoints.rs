@@ -30,7 +30,7 @@ const SCENARIOS: [&str; 6] = [
 ];
 
 fn load(name: &str) -> Scenario {
-    let file = Scenario::find(concat!(env!("CARGO_MANIFEST_DIR"), "/models/scenarios"), name);
+    let file = Scenario::find(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios"), name);
     file.and_then(Scenario::load).unwrap_or_else(|error| panic!("{error}"))
 }
 

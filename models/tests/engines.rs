@@ -66,7 +66,7 @@ fn every_fault_is_an_action() {
 /// The coverage of an exploration that ends early adds up too, and does not depend on the number of threads.
 #[test]
 fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
-    let file = format!("{}/models/scenarios/disks/disk-322-read.toml", env!("CARGO_MANIFEST_DIR"));
+    let file = format!("{}/scenarios/disks/disk-322-read.toml", env!("CARGO_MANIFEST_DIR"));
     let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
     let model = ClusterModel::new(&scenario).expect("a model");
     let by = |threads: usize, states: u64| {
@@ -138,7 +138,7 @@ fn depth_first_finds_what_breadth_first_finds() {
 /// A limit ends a depth-first search, and no property is then reported as `holds`.
 #[test]
 fn a_limit_ends_depth_first_too() {
-    let file = format!("{}/models/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
+    let file = format!("{}/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
     let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
     let none = Limits::default();
     for (limits, goes_on, reason) in [
@@ -236,8 +236,7 @@ mod stateright {
     /// A limit ends Stateright's search too, and no property is then reported as `holds`.
     #[test]
     fn a_limit_is_never_a_pass() {
-        let file =
-            format!("{}/models/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
         let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
         let none = Limits::default();
         let limits = [
@@ -263,8 +262,7 @@ mod stateright {
     /// Stateright is not asked about properties of the continuations, and the report has no verdict on them.
     #[test]
     fn what_stateright_cannot_judge_is_left_out() {
-        let file =
-            format!("{}/models/scenarios/quorums/available-322.toml", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/scenarios/quorums/available-322.toml", env!("CARGO_MANIFEST_DIR"));
         let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
         let report = check_by(&scenario, Switch::On, ORDERS[1], Limits::default(), &mut |_| true);
         let judged = report.expect("a model").judgements;

@@ -8,8 +8,8 @@ use dynamo_models::trace::{Found, Trace, counterexample, model_for};
 use dynamo_models::world::{Action, State};
 use std::collections::BTreeMap;
 
-const MUSEUM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/models/museum");
-const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/models/scenarios");
+const MUSEUM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/museum");
+const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
 
 /// The longest way from a counterexample to the final read.
 const MOST_STEPS: usize = 300;

@@ -1,11 +1,10 @@
-//! Tests of the checker, as one program of the package `dynamo`.
+//! Tests of the checker, as one program.
 //!
 //! Tests that explore many worlds take a sample of them. `WHOLE=1 cargo test --test models` takes all;
-//! ARCHITECTURE.md says when that is due.
+//! CONTRIBUTING.md says when that is due.
 
 mod actors;
 mod answers;
-mod any_model;
 mod canaries;
 mod checkpoints;
 mod clients;
@@ -44,7 +43,7 @@ mod verdicts;
 use dynamo_allocator as _;
 use dynamo_models::scenario::Scenario;
 
-const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/models/scenarios");
+const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
 const GOLDEN: &str = include_str!("golden/suite.txt");
 
 /// Whether nothing is left out to save time.

@@ -10,7 +10,7 @@ use dynamo_models::world::State;
 use dynamo_protocol::policy::Policy;
 use std::collections::{BTreeSet, HashSet};
 
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/models/museum");
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/museum");
 
 fn museum() -> Museum {
     Museum::load(FOLDER).unwrap_or_else(|error| panic!("{error}"))

@@ -78,7 +78,7 @@ fn steps(report: &Report) -> String {
 
 fn compare(found: &str) {
     if is_whole() && std::env::var_os("UPDATE").is_some() {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("models/tests/golden/suite.txt");
+        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/suite.txt");
         return std::fs::write(&file, found).expect("the golden file can be written");
     }
     let known: Vec<&str> = GOLDEN.lines().collect();

@@ -33,10 +33,8 @@ fn bury_answers(state: &mut State) {
 
 #[test]
 fn a_message_that_matters_is_missed() {
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/models/scenarios/quorums/lecture-322-concurrent.toml"
-    );
+    let file =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/quorums/lecture-322-concurrent.toml");
     let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
     let whole = ClusterModel::new(&scenario).expect("a cluster").with_the_dead();
     assert!(is_too_bold(&whole, |_, actions| actions, bury_answers));

@@ -3,7 +3,7 @@
 use dynamo_sim::{Choice, Mix, Outcome, Property, Setup, run};
 
 fn setup(name: &str) -> Setup {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("models/simulations");
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
     Setup::read(&folder.join(name)).unwrap()
 }
 

@@ -84,7 +84,7 @@ fn the_default_faults_violate_no_property() {
 /// Objects of many datagrams, queues that are soon full, and disks that take their time: what a node does around its core.
 #[test]
 fn large_values_and_slow_disks_break_no_promise() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("models/simulations");
+    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
     let [outcome, _] = [("large.toml", 30), ("lossy.toml", 10)].map(|(name, runs)| {
         let setup = Setup::read(&folder.join(name)).unwrap();
         let outcome = all(&setup, runs);

@@ -1,8 +1,9 @@
 //! The engine on Stateright models that are not Dynamo. Random graphs have several initial states, ignored actions and a
 //! boundary. Their verdicts are compared with the definitions, and their counts with Stateright's checker.
 
-use dynamo::engine::{
-    self, Checkpoint, Limits, PropertyKind, Report, Search, Spill, Stopped, Verdict, fingerprint,
+use dynamo_engine::{
+    self as engine, Checkpoint, Limits, PropertyKind, Report, Search, Spill, Stopped, Verdict,
+    fingerprint,
 };
 use stateright::actor::{Actor, ActorModel, Id, LossyNetwork, Network, Out};
 use stateright::{Checker as _, Expectation, Model, Property};
