@@ -1,7 +1,7 @@
 //! Dynamo's node as a Stateright actor. The same actor is checked (`actor_model.rs`), explored, and spawned over UDP.
 //!
-//! The actor has no rule of the protocol. It gives each event to [`Node::handle`], saves what is durable, and then turns
-//! the effects into Stateright's commands.
+//! The actor contains no protocol logic. It passes each event to [`Node::handle`], saves what is
+//! durable, and then turns the effects into Stateright's commands.
 
 use super::{Msg, OwnedTimer};
 use crate::scenario::Scenario;
@@ -32,7 +32,8 @@ pub struct NodeActor {
     pub(super) machine: Machine,
 }
 
-/// The source of time, of fresh epochs, and of the kind of a start. The core must not make these itself.
+/// The source of the clock, of fresh epochs and of the kind of start. The deterministic core cannot
+/// produce these itself.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Machine {
     /// The wall clock of a spawned actor.
@@ -41,17 +42,17 @@ pub(super) enum Machine {
     Model(Ambient, Start),
 }
 
-/// The memory of a [`NodeActor`].
+/// The in-memory state of a [`NodeActor`].
 #[derive(Clone, Debug)]
 pub struct NodeState {
     pub(super) node: Node<Disk>,
-    /// The address of the client of each open request.
+    /// The client address of each pending request.
     pub(super) callers: BTreeMap<RequestId, Id>,
-    /// The effects of the last step. The model reads their notes. They do not distinguish states.
+    /// The effects of the last step, for the model to read. Equality and hashing ignore them.
     pub(super) effects: Effects,
 }
 
-/// An event on a node's own machine. The model gives it to the actor as one of Stateright's random choices.
+/// An event on a node's own machine. The model delivers it through Stateright's `on_random`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum LocalEvent {
@@ -140,7 +141,8 @@ impl Actor for NodeActor {
 }
 
 impl NodeActor {
-    /// The nodes of a scenario's cluster, for [`stateright::actor::spawn`]. `address` gives the address of n0, n1, ...
+    /// Builds the actors of a scenario's nodes for [`stateright::actor::spawn`]. `address` gives
+    /// the address of n0, n1, ...
     pub fn at(
         scenario: &Scenario,
         address: impl Fn(u8) -> SocketAddrV4,
@@ -174,7 +176,7 @@ impl NodeActor {
         if *node.store() != before {
             out.save(match self.machine {
                 Machine::Model(..) => node.store().after_crash(),
-                // Nothing flushes the buffer of a spawned actor later.
+                // A spawned actor gets no later flush event, so save its buffered writes now.
                 Machine::Real => node.store().flushed(),
             });
         }
@@ -201,7 +203,7 @@ impl NodeActor {
     }
 }
 
-/// The least time that a spawned actor waits. The model ignores it.
+/// The minimum duration of a timer in a spawned actor. Model checking ignores durations.
 fn duration(delay: Delay) -> Duration {
     Duration::from_millis(match delay {
         Delay::Settle => 10,
@@ -228,7 +230,7 @@ impl Machine {
     }
 }
 
-/// Microseconds since 1970. Each call in a process gives a higher number.
+/// Microseconds since 1970, strictly increasing within a process.
 pub(super) fn now() -> u64 {
     static LAST: AtomicU64 = AtomicU64::new(0);
     let clock = UNIX_EPOCH.elapsed().map_or(0, |time| time.as_micros() as u64);

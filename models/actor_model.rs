@@ -5,9 +5,10 @@
 //! | `ActorModel` | runs every step of a node: it delivers messages, keeps timers and storage, crashes and restarts |
 //! | the wrapper | says which actions are within the scenario's bounds, plays the clients, loses messages and disks |
 //!
-//! `ActorModel` alone has no budgets of faults, no partitions and no end of background work. The wrapper takes these bounds,
-//! the clients and the checks of properties from the cluster model (`cluster_model.rs`). So both encodings have the same
-//! actions, and a counterexample of one replays in the other.
+//! `ActorModel` alone has no fault budgets and no partitions, and its background work never ends.
+//! The wrapper takes these bounds, the clients and the property checks from the cluster model
+//! (`cluster_model.rs`). So both encodings have the same actions, and a counterexample of one
+//! replays in the other.
 
 use super::actor::{LocalEvent, Machine, NodeActor, NodeState};
 use super::history::{History, reaped};
@@ -37,14 +38,16 @@ type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
 
 /// The actor encoding of a scenario. It is a [`stateright::Model`]: call `checker()` on it.
 ///
-/// Its properties are those that the scenario asks, and one `sometimes` for each mechanism that it `reaches`. `converges` is
-/// an invariant of the states in which nothing is left to do, so it misses a livelock. `can-converge` and `available-*` are
-/// left out. [`Check`](crate::check::Check) with [`Encoding::Actor`](crate::check::Encoding::Actor) decides these, too.
+/// It has an `always` for each property of the scenario, and a `sometimes` for each mechanism in
+/// `reaches`. `converges` is checked only in states where nothing is left to do, so a livelock goes
+/// unnoticed. `can-converge` and `available-*` are left out. [`Check`](crate::check::Check) with
+/// [`Encoding::Actor`](crate::check::Encoding::Actor) decides all of these fully.
 #[derive(Clone)]
 pub struct ActorCluster {
     pub(super) cluster: ClusterModel,
     pub(super) claims: Vec<Claim>,
-    /// The mechanisms that a state remembers, in the search for one run that reaches them all.
+    /// When searching for one run that exercises several mechanisms: those mechanisms. States
+    /// record which of them have been reached.
     pub(super) goal: Marks,
     actors: Actors,
 }
@@ -53,15 +56,18 @@ pub struct ActorCluster {
 #[derive(Clone)]
 pub struct ActorState {
     pub(super) actors: ActorsState,
-    /// The nodes and messages of `actors` in the form that properties are checked on, with clients and spent faults.
+    /// The same state in the cluster model's form, with clients and spent faults. Properties are
+    /// checked on this.
     pub(super) cluster: State,
-    /// The mechanisms of `reaches` that the last step has reached, and those of the goal that any step has.
+    /// The mechanisms of `reaches` that the last step exercised, and those of `goal` that any
+    /// earlier step did.
     pub(super) reached: Marks,
 }
 
 impl ActorCluster {
-    /// The actors of a scenario, without `linearizable`: that needs `ActorCluster::new(cluster.with_history())`. With zones
-    /// or weights this is one placement of the keys on the ring, and [`Check`](crate::check::Check) tries all.
+    /// Builds the actors of a scenario. To check `linearizable`, use
+    /// `ActorCluster::new(cluster.with_history())` instead. With zones or weights this covers one
+    /// placement of the keys on the ring; [`Check`](crate::check::Check) tries all.
     pub fn of(scenario: &Scenario) -> Result<ActorCluster, ModelError> {
         Ok(ActorCluster::new(ClusterModel::new(scenario)?))
     }
@@ -75,7 +81,7 @@ impl ActorCluster {
         ActorCluster { claims: Claim::all_of(&cluster), goal: Marks::default(), cluster, actors }
     }
 
-    /// Keeps the clients' answers in the state. There are more states then.
+    /// Records the clients' answers in the state, which increases the number of states.
     pub(super) fn keep_answers(&mut self) {
         self.actors.init_history.answers.get_or_insert_default();
     }
@@ -117,7 +123,8 @@ impl ActorCluster {
         let mut cluster =
             self.cluster.step_on(&mut step, &before.cluster, action, &mut reached, &mut watch);
         let Step { mut actors, asked, .. } = step;
-        // Clients have taken their answers. Other messages are lost, or can have no effect any more.
+        // Make Stateright's network match the cluster model's: remove delivered answers, and lost
+        // or pruned messages.
         in_flight(&mut actors).retain(|message, count| {
             *count = cluster.network.iter().filter(|it| is_same(it, message)).count();
             *count > 0
@@ -256,7 +263,7 @@ fn in_flight(
     }
 }
 
-/// Whether a client has taken the answer to `id` in a step.
+/// Whether the client received the answer to request `id` in this step.
 fn is_received(id: RequestId, before: &State, action: &Action, after: &State) -> bool {
     let done = |state: &State| u64::from(state.run.clients[client_of(id.client)].done);
     (done(before) + 1, done(after)) == (id.sequence, id.sequence)
@@ -304,7 +311,7 @@ impl Space for ActorCluster {
     fn initial(&self) -> ActorState {
         let step = |state, action| self.after(&state, action, &mut Marks::default());
         let mut state = self.cluster.setup().iter().fold(self.founded(), step);
-        // A property that a step of the setup has violated is violated here.
+        // Carry over violations that occurred during the setup.
         state.cluster.violated = self.cluster.initial().violated;
         state.cluster.violated.judge(Property::Linearizable, state.actors.history.is_linearizable);
         ActorState { reached: Marks::default(), ..state }
@@ -365,7 +372,8 @@ impl ActorState {
         &self.cluster
     }
 
-    /// The parts that distinguish states. Stateright's own hash would count the memory of a crashed actor.
+    /// The parts that distinguish states. Stateright's own hash would also include the stale memory
+    /// of a crashed actor.
     fn identity(&self) -> impl Hash + PartialEq + '_ {
         let actors = self.actors.actor_states.iter().zip(&self.actors.crashed);
         let running = actors.filter(|(_, crashed)| !**crashed);

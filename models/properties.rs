@@ -22,7 +22,7 @@ use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
 use std::sync::Arc;
 
-/// The most properties and goals of a user in one model.
+/// The maximum number of user-defined properties and goals in one model.
 const MAX_OWN: usize = 16;
 
 #[derive(Clone)]
@@ -34,7 +34,7 @@ pub(crate) enum Claim {
     Own(Own),
 }
 
-/// A property or a goal of a user.
+/// A user-defined property or goal.
 #[derive(Clone)]
 pub(crate) struct Own {
     pub(crate) name: &'static str,
@@ -101,7 +101,7 @@ impl Numbered for ActorCluster {
 }
 
 impl ActorCluster {
-    /// Adds a property that must be true in every state.
+    /// Adds an invariant: a condition that must be true in every state.
     ///
     /// # Panics
     /// If the name is taken, or the model has 16 properties and goals of yours already.
@@ -114,7 +114,8 @@ impl ActorCluster {
         self.with(Own { name, is_goal: false, condition: Arc::new(condition) })
     }
 
-    /// Adds a goal that must be true in some state. It panics like [`ActorCluster::always`].
+    /// Adds a goal: a condition that must be true in some state. It panics like
+    /// [`ActorCluster::always`].
     #[must_use]
     pub fn sometimes(
         self,
@@ -142,7 +143,7 @@ impl ActorCluster {
     }
 }
 
-/// One state of a cluster, as a property of your own sees it.
+/// One state of a cluster, as seen by a user-defined property.
 ///
 /// Nodes are n0, n1, ..., in the order of the first key's preference list. The puts of a scenario write `v1`, `v2`, ..., in
 /// the order of its scripts. With zones or weights, the search tries each placement of a key on the ring: the key is then
@@ -155,9 +156,9 @@ pub struct Snapshot<'a> {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Stored<'a> {
-    /// The node whose disk it is on.
+    /// The node that stores it.
     pub node: NodeId,
-    /// The node that it is meant for. For a copy this is `node`.
+    /// The owner that a hint is kept for. For an owner's own copy this equals `node`.
     pub home: NodeId,
     pub key: &'a Key,
     /// The siblings with their clocks.
@@ -196,8 +197,9 @@ impl<'a> Snapshot<'a> {
         self.state.cluster.network.iter().map(|envelope| &**envelope)
     }
 
-    /// The answers that clients have got so far, each with the number of its client. They are sorted by client, then by
-    /// step. The final read is made by the client after the last. The writes of `[past]` have no answers.
+    /// The answers that clients have received so far, each with the client's index, sorted by
+    /// client and then by step. The final read belongs to an extra client after the last one. The
+    /// writes of `[past]` have no answers.
     pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
         let answers = self.state.actors.history.answers.iter().flatten();
         answers.map(|(id, answer)| (client_of(id.client), answer))

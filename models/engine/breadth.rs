@@ -1,6 +1,6 @@
-//! The breadth-first search, layer by layer, in batches. All threads expand and judge the states of a batch.
-//! Then one thread numbers and counts the new states in a fixed order, so results do not depend on the number
-//! of threads.
+//! The breadth-first search, layer by layer, in batches. All threads expand and evaluate the states
+//! of a batch. Then one thread numbers and counts the new states in a fixed order, so results do
+//! not depend on the number of threads.
 
 use crate::checkpoint::{Checkpoint, CheckpointError, Keeper};
 use crate::clock::Instant;
@@ -16,14 +16,15 @@ use crate::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use std::mem;
 use std::time::Duration;
 
-/// The number of states in a batch. They are expanded before any of their successors gets a number.
+/// The number of states in a batch. All of them are expanded before any successor is numbered.
 pub(crate) const BATCH: usize = 1024;
 
 /// The number of states that one thread takes at a time. The result for a piece must not depend on other
 /// pieces of the same batch; otherwise results would depend on the threads.
 pub(crate) const PIECE: usize = 32;
 
-/// The states that a search may visit although a premise is broken, so that a small space shows what follows from that.
+/// The state limit once a premise of the space is violated. The space may then be infinite, but a
+/// small one can still be exhausted.
 const MOST_STATES_IF_BROKEN: u64 = 20_000;
 
 pub(crate) struct BreadthFirst<'a, S: Space> {
@@ -36,19 +37,20 @@ pub(crate) struct BreadthFirst<'a, S: Space> {
     stop_when_all_refuted: bool,
     keeper: Option<Keeper>,
     ledger: Ledger,
-    /// Refutations from a batch that was undone (see [`Ledger::forget_batch`]). They are reported, but not
-    /// written to the checkpoint.
+    /// Counterexamples from a batch that was undone (see [`Ledger::forget_batch`]). They are
+    /// reported, but not written to the checkpoint.
     beside: Vec<(Property, Vec<S::Action>)>,
     /// When the search was created.
     called: Instant,
-    /// When the exploration began. The limit of time counts from here, after the frontier is rebuilt.
+    /// When the exploration began. The time limit counts from here, after the frontier is rebuilt.
     began: Instant,
 }
 
 enum Begin<S: Space> {
     Start,
     At(Waiting<S>),
-    /// Nowhere: the checkpoint is of a finished search, or rebuilding its frontier was interrupted.
+    /// There is nothing to explore: the checkpoint is of a finished search, or rebuilding its
+    /// frontier was interrupted.
     Nowhere(Stopped),
 }
 
@@ -124,8 +126,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
                 let start = self.start();
                 self.ledger.known.gave_up().or_else(|| self.run(start, Vec::new()))
             }
-            // Check the limits first: a search that ended at a limit must not go one batch further with each
-            // call.
+            // Check the limits first, or a search that stopped at a limit would advance one more
+            // batch with each call.
             Begin::At(Waiting { layer, next }) => self.limit().or_else(|| self.run(layer, next)),
             Begin::Nowhere(stopped) => Some(stopped),
         };
@@ -187,11 +189,11 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         }
     }
 
-    /// Expands a batch and judges the new states in parallel. Then numbers and counts everything in order, as
-    /// if the states had been expanded one after the other.
+    /// Expands a batch and evaluates the new states in parallel. Then numbers and counts everything
+    /// in order, as if the states had been expanded one after the other.
     ///
-    /// Returns the reason to stop, if there is one: every property is refuted, or a search ahead
-    /// was given up. In the second case some states were not judged, so the batch is undone.
+    /// Returns the reason to stop, if any: every property is refuted, or a nested search hit a
+    /// limit. In the second case some states were not evaluated, so the batch is undone.
     fn explore_batch(&mut self, batch: &[(u32, S::State)], next: &mut Layer<S>) -> Option<Stopped> {
         let (first, visited) = (next.len(), self.ledger.visited.len());
         let pieces = self.expand(batch);
@@ -227,7 +229,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self.crew.share(batch.chunks(PIECE).collect(), |piece| expand(space, ledger, piece))
     }
 
-    /// Judges new states in parallel. Each piece searches with its own fork of [`Known`].
+    /// Evaluates the properties of new states in parallel. Each piece gets its own fork of
+    /// [`Known`].
     fn judge(&mut self, fresh: &[(u32, S::State)]) -> Vec<Judged> {
         let (space, open, known) = (self.space, &self.ledger.open, &self.ledger.known);
         let asks_goal = self.ledger.asks_goal();
@@ -263,8 +266,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self.ledger.open.iter().filter_map(first).collect()
     }
 
-    /// The reason to stop between two batches, if there is one. An exhausted space is never limited: then all
-    /// verdicts are final.
+    /// The reason to stop between two batches, if any. Limits are ignored once the space is
+    /// exhausted, because all verdicts are then final.
     fn limit(&mut self) -> Option<Stopped> {
         self.measure();
         let Ledger { progress, visited, .. } = &self.ledger;
@@ -299,8 +302,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     fn keep(&mut self, end: bool) {
         let elapsed = self.elapsed();
         let Ledger { expanded, all_refuted, .. } = self.ledger;
-        // Even without a newly expanded state the ledger has changed: the searches ahead have
-        // learned something, or every property is refuted.
+        // Even if no new state was expanded, the ledger has changed if nested searches cached
+        // results or every property is refuted.
         let is_more = all_refuted || self.ledger.known.gave_up().is_some();
         let is_due = |keeper: &&mut Keeper| match end {
             true => is_more || keeper.kept != Some(expanded),
@@ -313,7 +316,7 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         }
     }
 
-    /// The counterexample that ends at a state, or whose cycle begins there.
+    /// Rebuilds the counterexample that ends at the state `index`, or whose cycle begins there.
     fn rebuild(&self, property: Property, index: u32) -> Vec<S::Action> {
         let mut state = self.space.initial();
         let mut trace = Vec::new();

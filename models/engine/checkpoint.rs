@@ -1,8 +1,8 @@
-//! Checkpoints: an exploration on disk, to be continued later.
+//! Checkpoints: save an in-memory search to a file, so that it can be resumed.
 //!
-//! A checkpoint contains no whole states. For each state it keeps the first parent and the index of the
-//! action that leads from there to the state. The frontier is rebuilt by stepping to it again (`resume.rs`),
-//! which takes a part of the time of the first search.
+//! A checkpoint contains no whole states. For each state it keeps the first parent and the index of
+//! the action that leads from there. On resuming, the frontier is rebuilt by replaying these
+//! actions (`resume.rs`), which is faster than the original search.
 
 use crate::clock::Instant;
 use crate::ledger::Ledger;
@@ -34,7 +34,7 @@ pub enum CheckpointError {
 /// Minimum time between two checkpoints.
 const SELDOM: Duration = Duration::from_secs(60);
 
-/// Writing checkpoints takes at most one part in `SHARE` of the time.
+/// Writing checkpoints may take at most 1/`SHARE` of the running time.
 const SHARE: u32 = 20;
 
 /// Bytes of the checksum at the end of the file.
@@ -54,7 +54,7 @@ impl Checkpoint {
         Checkpoint { is_eager: true, ..self }
     }
 
-    /// The checkpoint of one of several searches that answer a question together.
+    /// The checkpoint for one of several passes of the same query.
     pub(crate) fn part(&self, name: &str) -> Checkpoint {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         Checkpoint {

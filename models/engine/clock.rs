@@ -1,6 +1,7 @@
 //! The only clock of the engine and of the models.
 
-/// [`std::time::Instant`]. In a web page, where that does not work, it is a clock that stands still.
+/// [`std::time::Instant`]. On WebAssembly, where that is unavailable, it is a clock that never
+/// advances.
 #[cfg(not(target_family = "wasm"))]
 #[expect(clippy::disallowed_types, reason = "everything else names the clock by this alias")]
 pub type Instant = std::time::Instant;
@@ -8,22 +9,22 @@ pub type Instant = std::time::Instant;
 #[cfg(target_family = "wasm")]
 pub use still::Instant;
 
-/// In a web page explorations take no time. So limits of time never end them: limit the states instead.
+/// A stopped clock for WebAssembly. Time limits never trigger there: limit the states instead.
 #[cfg(target_family = "wasm")]
 mod still {
     use std::time::Duration;
 
-    /// A moment, the same as all others.
+    /// A point in time. All are equal.
     #[derive(Clone, Copy, Debug)]
     pub struct Instant;
 
     impl Instant {
-        /// This moment.
+        /// The current time.
         pub fn now() -> Instant {
             Instant
         }
 
-        /// Nothing.
+        /// Always zero.
         pub fn elapsed(&self) -> Duration {
             Duration::ZERO
         }

@@ -1,10 +1,10 @@
 //! Decides reachability: from every reachable state, some continuation without further faults reaches
 //! the goal (AG EF).
 //!
-//! The graph of all steps that are no faults is kept as one array of successors. States are numbered in the
-//! order in which they are found, and expanded in the same order, so each state needs only the end of its
-//! part of the array. When the space is exhausted, a backward search from the states at the goal finds all
-//! states that can reach one.
+//! The graph of all non-fault steps is kept as one array of successors. States are numbered in the
+//! order in which they are found, and expanded in the same order, so each state needs only the end
+//! of its part of the array. When the space is exhausted, a backward search from the goal states
+//! finds all states that can reach one.
 
 use crate::hash::fingerprint;
 use crate::property::Goal;
@@ -12,7 +12,7 @@ use crate::space::{Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 
-/// The graph of the steps that are no faults.
+/// The graph of all non-fault steps.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Continuations {
     /// The successors of all expanded states, those of state 0 first.
@@ -54,7 +54,7 @@ impl Continuations {
         self.successors.truncate(self.ends.last().map_or(0, |&end| end as usize));
     }
 
-    /// The states that cannot reach the goal. Only right once all states are expanded.
+    /// The states that cannot reach the goal. Valid only after all states are expanded.
     pub(crate) fn cut_off(self) -> Vec<u32> {
         let (starts, predecessors) = self.reversed();
         let mut reaches = self.at_goal;

@@ -12,7 +12,7 @@ pub struct Taken {
     pub new: u64,
 }
 
-/// The steps of each kind. The space says what each number means ([`crate::Space::kind`]).
+/// Step counts for each kind of action. [`crate::Space::kind`] assigns the kinds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage([Taken; KINDS]);
 
@@ -24,7 +24,7 @@ impl Coverage {
         taken.new += u64::from(is_new);
     }
 
-    /// Counts a step that is counted already as one that led to a new state.
+    /// Records that an already counted step led to a new state.
     #[inline]
     pub(crate) fn count_new(&mut self, kind: u8) {
         self.0[usize::from(kind)].new += 1;

@@ -1,6 +1,6 @@
-//! Depth-first search, for large spaces. It keeps whole states only on the path from the initial to the
-//! present state. Of all other visited states it keeps the fingerprint, 10 to 21 bytes with the hash table. A
-//! breadth-first search keeps whole layers, which may be millions of states.
+//! Depth-first search, for large spaces. It keeps whole states only on the path from the initial to
+//! the current state. For all other visited states it keeps the fingerprint, 10 to 21 bytes with
+//! the hash table. A breadth-first search keeps whole layers, which may be millions of states.
 //!
 //! The price: counterexamples are not the shortest, and only invariants are checked, because no graph of the
 //! steps is kept. The search uses one thread: with more, the counterexamples would depend on the number of
@@ -17,7 +17,7 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use std::{mem, vec};
 
-/// New states between two reports. The limits of time and memory are checked equally often.
+/// The number of new states between two progress reports and checks of the time and memory limits.
 const REPORT_EVERY: u64 = 1024;
 
 pub(crate) fn explore<S: Space>(

@@ -1,4 +1,5 @@
-//! The two halves of a batch of the breadth-first search: threads expand its pieces, then one thread numbers the new states.
+//! The two halves of a breadth-first batch: threads expand its pieces, then one thread numbers the
+//! new states.
 
 use crate::breadth::PIECE;
 use crate::fairness::{Duty, HELD_BACK, OUTSIDE};
@@ -20,7 +21,8 @@ struct Parent {
     index: u32,
     steps: usize,
     marks: Marks,
-    /// Its duties that are held back. `None` if it is on no fair cycle, or no liveness property is asked.
+    /// The fairness duties that are pending but blocked in this state. `None` if the state cannot
+    /// be on a fair cycle, or no liveness property is checked.
     held_back: Option<Vec<Duty>>,
 }
 
@@ -32,17 +34,18 @@ struct Step {
 }
 
 enum To {
-    /// To a visited state, with this number.
+    /// The step leads to the visited state with this number.
     Seen(u32),
-    /// To a state that was not visited when the batch began, with this fingerprint. Another step of the batch
-    /// may lead to the same state.
+    /// The step leads to a state with this fingerprint that was unvisited when the batch began.
+    /// Another step of the batch may lead to the same state.
     Unseen(u64),
-    /// To the unseen state of an earlier step of the same piece. It is neither judged nor copied again.
+    /// The step leads to the same unvisited state as an earlier step of this piece. That state is
+    /// not evaluated or copied again.
     Again(u64),
 }
 
-/// The result of a batch without the new states, in order: for each expanded state the number of its steps and
-/// their marks, and for each step its kind and whether it led to a new state.
+/// The statistics of a batch, in order. For each expanded state: the number of its steps and their
+/// marks. For each step: its kind, and whether it led to a new state.
 pub(crate) type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
 
 pub(crate) fn expand<S: Space>(

@@ -8,15 +8,14 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stopped {
     States,
-    /// A single search ahead would have visited more configurations than the limit of states
-    /// allows.
+    /// One nested search ([`crate::Space::violated_ahead`]) alone exceeded the state limit.
     StatesAhead,
     Memory,
     Time,
     Interrupted,
-    /// Every property asked is refuted, so nothing is left to decide. Not a limit.
+    /// Every property is refuted, so nothing is left to decide. This is not a limit.
     AllRefuted,
-    /// A step has broken a premise of the space, which may then have no end.
+    /// A step violated a premise of the space, which may then be infinite.
     BrokenPremise,
 }
 
@@ -42,25 +41,25 @@ pub struct Progress {
     pub generated: u64,
     /// Unique states not yet expanded.
     pub queue: u64,
-    /// The layer being expanded.
+    /// The depth of the layer being expanded.
     pub depth: u32,
-    /// Memory taken, estimated, in bytes.
+    /// The estimated memory in use, in bytes.
     pub memory_bytes: u64,
     /// The part of `memory_bytes` that holds the visited states: fingerprints and parents.
     pub visited_bytes: u64,
-    /// Unique states at the goal; counted only for liveness and reachability.
+    /// The number of unique goal states. Counted only for liveness and reachability.
     pub agreed: u64,
-    /// The states among `agreed` that meet the goal not just vacuously.
+    /// The states among `agreed` that meet the goal non-vacuously.
     pub agreed_on_something: u64,
-    /// Configurations whose fingerprints the searches ahead keep.
+    /// The number of fingerprints that nested searches have cached in [`crate::Known`].
     pub known: u64,
-    /// The bits of a state's fingerprint beyond 64.
+    /// How many bits a state's fingerprint has beyond 64.
     pub extra_bits: u8,
     /// The bytes that the workers of a search on disk have sent to each other.
     pub exchanged_bytes: u64,
 }
 
-/// The result of a search with actions `A`. `P` names a property.
+/// The result of a search. `A` is the type of actions, and `P` the type of properties.
 #[derive(Clone, Debug)]
 pub struct Exploration<A, P = Property> {
     pub progress: Progress,
@@ -71,12 +70,12 @@ pub struct Exploration<A, P = Property> {
     pub refuted: Vec<(P, Vec<A>)>,
     pub marks: Marks,
     pub coverage: Coverage,
-    /// Why the final state of the exploration is not in the checkpoint, if one was wanted.
+    /// Why the final checkpoint could not be written, if checkpoints were requested.
     pub unkept: Option<String>,
 }
 
 impl Progress {
-    /// The progress of an earlier search and a later one together.
+    /// The combined progress of this search and a later one.
     #[must_use]
     pub fn and(&self, later: &Progress) -> Progress {
         Progress {
@@ -90,7 +89,7 @@ impl Progress {
 }
 
 impl<A, P> Exploration<A, P> {
-    /// An exploration that has not begun.
+    /// The result of a search that has not started.
     pub fn empty() -> Self {
         Exploration {
             progress: Progress::default(),
@@ -103,9 +102,9 @@ impl<A, P> Exploration<A, P> {
         }
     }
 
-    /// An upper bound on the probability that two different states had the same fingerprint, so that one was
-    /// never expanded, or two configurations, so that one was never searched. The bound for each is n²/2⁶⁵
-    /// for fingerprints of 64 bits.
+    /// An upper bound on the probability of a fingerprint collision, which would make the search
+    /// skip a state. It covers the main search and the nested searches. For n fingerprints of 64
+    /// bits the bound is n²/2⁶⁵.
     pub fn omission_odds(&self) -> f64 {
         let odds = |n: u64| n as f64 * n as f64 / 2f64.powi(65);
         let Progress { unique, known, extra_bits, .. } = self.progress;
@@ -119,7 +118,7 @@ impl<A, P> Exploration<A, P> {
         self.refuted.iter().find(|(p, _)| *p == property).map(|(_, trace)| trace.as_slice())
     }
 
-    /// The same exploration with other values for its actions.
+    /// Converts the actions of all counterexamples.
     pub fn map<B>(self, action: impl Fn(A) -> B) -> Exploration<B, P> {
         let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = self;
         let trace =
@@ -128,7 +127,7 @@ impl<A, P> Exploration<A, P> {
         Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept }
     }
 
-    /// The same exploration with other names for its properties.
+    /// Converts the properties of all counterexamples.
     pub fn map_properties<Q>(self, name: impl Fn(P) -> Q) -> Exploration<A, Q> {
         let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = self;
         let refuted =

@@ -1,22 +1,27 @@
-//! Decides liveness: every fair run without further faults stays at the goal from some state on.
+//! Decides liveness: every fair run without further faults eventually stays at the goal for ever.
 //!
-//! A run is *fair* unless it starves a [`Duty`]: from some state on the duty is always pending, its action is offered again
-//! and again, and the action is never taken. This is weak fairness. It demands nothing of a duty that is held back for good,
-//! so some fair run starts at every state, and the property cannot hold for want of runs.
+//! Fairness is weak fairness over *duties* ([`Duty`]), actions that must eventually happen. A run
+//! is unfair if it starves a duty: from some state on the duty is always pending, its action is
+//! enabled infinitely often, and the action is never taken. A duty that stays blocked (*held back*)
+//! for ever is not starved. So a fair run starts at every state, and the property cannot hold
+//! vacuously.
 //!
-//! A counterexample is a *lasso*: a run into a fair cycle that has a state off the goal, or into such a state without
-//! any duty. The search splits the graph into strongly connected components. A component that starves no duty has a fair
-//! cycle through all its states. Otherwise the states that offer a starved duty are removed, and the rest is split again.
+//! A counterexample is a *lasso*: a run into a fair cycle that contains a non-goal state, or into a
+//! non-goal state without any duty. The search splits the graph into strongly connected components.
+//! A component that starves no duty has a fair cycle through all its states. Otherwise the states
+//! that enable a starved duty are removed, and the rest is split again.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
-/// The reason why a fair run has to take an action.
+/// A fairness constraint: an action that a fair run must eventually take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Duty {
-    /// The action cannot be undone without a fault, such as a restart. No fair cycle has a state that offers it.
+    /// An action that only a fault can undo, such as a restart. No state that enables it lies on a
+    /// fair cycle.
     Once,
-    /// The action can recur, such as the firing of a timer. The number names the duty at all states.
+    /// An action that can recur, such as a timer firing. The number identifies the duty across
+    /// states.
     Recurring(u64),
 }
 
@@ -28,20 +33,21 @@ pub(crate) struct Edge {
     pub(crate) to: u32,
 }
 
-/// The duty is pending, but no action is offered for it.
+/// The target of an edge whose duty is pending but has no enabled action.
 pub(crate) const HELD_BACK: u32 = u32::MAX;
 
-/// The duty's action leads to a state that is not in the graph.
+/// The target of an edge that leads to a state outside the graph.
 pub(crate) const OUTSIDE: u32 = u32::MAX - 1;
 
-/// The steps that are duties. States are numbered in the order in which they are found, and expanded in the same order.
+/// The graph of the steps that fulfil duties. States are numbered in the order in which they are
+/// found, and expanded in the same order.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Graph {
     edges: Vec<Edge>,
     /// For each expanded state, where its edges end.
     ends: Vec<u64>,
     at_goal: Vec<bool>,
-    /// Short numbers for the names of recurring duties, from 1.
+    /// Maps the identifiers of recurring duties to dense numbers from 1.
     numbers: HashMap<u64, u32>,
 }
 
@@ -82,8 +88,8 @@ impl Graph {
         self.edges_of(state).iter().all(|edge| edge.to == HELD_BACK)
     }
 
-    /// The sets of states in which a fair run can stay without staying at the goal, each in ascending order. Only right once
-    /// all states are expanded.
+    /// The sets of states in which a fair run can stay for ever without settling at the goal. Each
+    /// set is sorted. Valid only after all states are expanded.
     pub(crate) fn diverging(&self) -> Vec<Vec<u32>> {
         let mut components = Components::new(self);
         let (mut work, mut found) = (vec![Vec::from_iter(0..self.ends.len() as u32)], Vec::new());
@@ -113,8 +119,8 @@ impl Graph {
         found
     }
 
-    /// A fair cycle from `start` through a state off the goal, within a set of [`Graph::diverging`]. Empty if
-    /// `start` has no duty.
+    /// A fair cycle from `start` through a non-goal state, within one set from
+    /// [`Graph::diverging`]. Empty if `start` has no duty.
     pub(crate) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
         if self.is_final(start) {
             return Vec::new();
@@ -135,7 +141,7 @@ impl Graph {
         }
     }
 
-    /// A shortest way within a component that ends with a `wanted` edge.
+    /// A shortest path within a component that ends with a `wanted` edge.
     fn way(&self, component: &[u32], from: u32, wanted: &dyn Fn(Edge) -> bool) -> Vec<Edge> {
         let (mut queue, mut seen) = (VecDeque::from([(from, Vec::new())]), BTreeSet::from([from]));
         while let Some((state, way)) = queue.pop_front() {
@@ -163,7 +169,7 @@ impl Graph {
     }
 }
 
-/// The duties that are pending at all of `states`, offered at some, and not `taken`.
+/// The starved duties: pending in all of `states`, enabled in some, and not `taken`.
 pub(crate) fn starved<'a>(
     states: impl Iterator<Item = &'a [Edge]> + Clone,
     taken: &BTreeSet<u32>,
@@ -193,7 +199,7 @@ struct Components<'a> {
 
 const UNSEEN: u32 = u32::MAX - 1;
 
-/// The state is in a finished component, or not among those that are split.
+/// The state is in a finished component, or outside the subgraph being split.
 const CLOSED: u32 = u32::MAX;
 
 impl Components<'_> {
@@ -201,7 +207,7 @@ impl Components<'_> {
         Components { graph, places: vec![CLOSED; graph.ends.len()] }
     }
 
-    /// Calls `meet` with each component of the graph that `states` and the edges between them make up.
+    /// Calls `meet` with each strongly connected component of the subgraph induced by `states`.
     fn split(&mut self, states: &[u32], meet: &mut dyn FnMut(&mut [u32])) {
         states.iter().for_each(|&state| self.places[state as usize] = UNSEEN);
         let (mut open, mut boundaries, mut path) = (Vec::new(), Vec::new(), Vec::new());

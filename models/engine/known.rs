@@ -1,5 +1,5 @@
-//! What the searches ahead ([`crate::Space::violated_ahead`]) have learned. Each state starts such a
-//! search, and most reach a configuration that an earlier search has already decided.
+//! A cache for the nested searches of [`crate::Space::violated_ahead`]. Every state starts such a
+//! search, and most reach a configuration that an earlier one has already decided.
 
 use crate::clock::Instant;
 use crate::limits::growth_bytes;
@@ -8,20 +8,21 @@ use hashbrown::HashTable;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, OnceLock};
 
-/// The fingerprints of configurations from which every open question can be answered. A question that is
-/// refuted is never opened again, so no entry is ever removed.
+/// The cache and the limits shared by nested searches. It holds the fingerprints of configurations
+/// in which all undecided properties are known to hold. The set of undecided properties only
+/// shrinks, so entries stay valid.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Vec<u64>", into = "Vec<u64>")]
 pub struct Known {
-    /// Known to all searches. Forks share it and do not change it.
+    /// The entries that all forks share, read-only.
     shared: Arc<HashTable<u64>>,
     own: HashTable<u64>,
     limits: Option<(Limits, Instant)>,
-    /// Why a search was given up, if one was. Shared by all forks.
+    /// The limit that a nested search has hit, if any. Shared by all forks.
     gave_up: Arc<OnceLock<Stopped>>,
 }
 
-/// A search checks its limits once in so many configurations.
+/// A nested search checks its limits after this many configurations.
 const LOOK_EVERY: usize = 256;
 
 impl Known {
@@ -46,8 +47,8 @@ impl Known {
         self.len() == 0
     }
 
-    /// Whether a search that has visited `configurations` configurations may go on. If a limit is met, all
-    /// searches are given up, and the exploration must end.
+    /// Whether a nested search that has visited this many configurations may continue. If one hits
+    /// a limit, all of them stop, and so must the main search.
     pub fn may_go_on(&self, configurations: usize) -> bool {
         if let Some((limits, began)) = self.limits
             && configurations.is_multiple_of(LOOK_EVERY)
@@ -66,14 +67,14 @@ impl Known {
         self.gave_up().is_none()
     }
 
-    /// Why a search was given up, if one was. Its question is then undecided.
+    /// The limit that a nested search has hit, if any. Its result is then invalid.
     #[inline]
     pub fn gave_up(&self) -> Option<Stopped> {
         self.gave_up.get().copied()
     }
 
-    /// Sets the limits of all searches of an exploration that began at `began`. The limits of states and
-    /// memory count for each search by itself.
+    /// Sets the limits for nested searches. The time limit counts from `began`; the state and
+    /// memory limits apply to each nested search separately.
     pub fn keep_to(&mut self, limits: Limits, began: Instant) {
         self.limits = Some((limits, began));
     }

@@ -1,18 +1,18 @@
-//! Finds and recognises the counterexamples of liveness near one state, without the graph of the whole space.
-//! `fairness.rs` defines them.
+//! Finds and recognises liveness counterexamples (lassos) near one state, without the graph of the
+//! whole space. `fairness.rs` defines them.
 
 use crate::fairness::{Duty, Edge, Graph, HELD_BACK, OUTSIDE, starved};
 use crate::property::Goal;
 use crate::space::{Marks, Space};
 use std::collections::{HashMap, HashSet};
 
-/// The most steps of [`fair_run`]. A longer run refutes nothing.
+/// The step limit of [`fair_run`]. A longer run refutes nothing.
 const LONGEST: usize = 4096;
 
-/// The most states that [`Survey`] remembers. Then it forgets all.
+/// The size at which [`Survey`] clears its cache.
 const MOST_REMEMBERED: usize = 1 << 22;
 
-/// The actions of a state that are duties. If one is [`Duty::Once`], it is the only one.
+/// The enabled actions that fulfil a duty. If one is [`Duty::Once`], only that one is returned.
 fn duties<S: Space>(space: &S, state: &S::State) -> Vec<(Duty, S::Action)> {
     let owed = |action| Some((space.duty(state, &action)?, action));
     let mut all: Vec<_> = space.actions(state).into_iter().filter_map(owed).collect();
@@ -30,14 +30,15 @@ fn step<S: Space>(space: &S, state: &S::State, action: &S::Action) -> S::State {
     space.step(state, action, &mut Marks::default())
 }
 
-/// The states that recurring duties lead to from one state, which has the number 0.
+/// The subgraph that recurring duties reach from one state. That state has the number 0.
 struct Closure {
     graph: Graph,
     fingerprints: Vec<u128>,
 }
 
 impl Closure {
-    /// Leaves out the states that are `known`. `None` if `goes_on` returns false for its number of states.
+    /// Builds the subgraph from `root`, without the `known` states. `None` if `goes_on`, given the
+    /// number of states so far, returns false.
     fn of<S: Space>(
         space: &S,
         root: &S::State,
@@ -94,16 +95,17 @@ pub(crate) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> 
     edges.into_iter().map_while(take).collect()
 }
 
-/// Tells for one state after another whether the cycle of a lasso can begin there. For a search that keeps no graph.
+/// Decides state by state whether the cycle of a lasso can begin there. For searches that keep no
+/// state graph.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// With each state, all that its recurring duties lead to.
+    /// The states already examined. The set is closed under recurring duties.
     known: HashSet<u128>,
     diverging: HashSet<u128>,
 }
 
 impl Survey {
-    /// False also if `goes_on` returns false for the number of states of a search.
+    /// Whether the cycle of a lasso can begin at `state`. Also false if `goes_on` stops the search.
     pub(crate) fn diverges<S: Space>(
         &mut self,
         space: &S,
@@ -126,7 +128,8 @@ impl Survey {
     }
 }
 
-/// If a run is a lasso, the number of its actions before the cycle. `states` has one more element than `actions`.
+/// The number of actions before the cycle, if the run is a lasso. `states` must have one more
+/// element than `actions`.
 pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -> Option<usize> {
     let (last, is_off_goal) =
         (states.last()?, |state: &&S::State| space.goal(state) == Goal::Missed);
@@ -156,14 +159,15 @@ fn is_fair<S: Space>(space: &S, states: &[&S::State], cycle: &[&S::Action]) -> b
     starved(pending.iter().map(Vec::as_slice), &taken.into_iter().collect()).is_empty()
 }
 
-/// The run of [`fair_steps`] if it is a lasso. It always is one if the goal cannot be reached any more.
+/// The run of [`fair_steps`] if it is a lasso. It always is one if the goal is unreachable from
+/// `start`.
 pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     let (actions, is_lasso) = fair_steps(space, start);
     is_lasso.then_some(actions)
 }
 
-/// Follows one fair run from a state, until it ends or repeats: the duty that has waited longest comes next. Says whether
-/// the run is a lasso.
+/// Follows one fair run from `start` until it ends or repeats, always taking the duty that has
+/// waited longest. Returns its actions, and whether it is a lasso.
 pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     let (mut states, mut actions) = (vec![start.clone()], Vec::new());
     let (mut last_taken, mut visits) = (HashMap::new(), HashMap::new());

@@ -15,19 +15,20 @@ use std::time::Duration;
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Ledger {
     asked: Vec<Property>,
-    /// Properties that are not refuted yet. Those that a graph decides after the search stay in this list.
+    /// The properties that are not refuted yet. Liveness and reachability stay here until the
+    /// search ends.
     pub(crate) open: Vec<Property>,
     pub(crate) visited: Visited,
-    /// The graph of steps; `None` unless a reachability property is asked.
+    /// The graph of steps; `None` unless a reachability property is checked.
     pub(crate) continuations: Option<Continuations>,
-    /// The graph of duties; `None` unless a liveness property is asked.
+    /// The graph of fairness duties; `None` unless a liveness property is checked.
     pub(crate) duties: Option<Graph>,
     pub(crate) known: Known,
     pub(crate) marks: Marks,
     pub(crate) coverage: Coverage,
     pub(crate) found: Vec<Found>,
-    /// `Some` if all minimal sets of faults are wanted. If there is a graph too, it holds the faults
-    /// spent at each state, by the state's number. Not part of a checkpoint.
+    /// `Some` if the search looks for all minimal sets of faults. If it also keeps a graph, this
+    /// holds the faults spent in each state, by state number. Not saved in checkpoints.
     #[serde(skip)]
     pub(crate) frontier: Option<Vec<Spent>>,
     pub(crate) progress: Progress,
@@ -35,14 +36,14 @@ pub(crate) struct Ledger {
     pub(crate) expanded: u32,
     /// The end of the layer that is being expanded: the number after its last state.
     pub(crate) layer_end: u32,
-    /// Every property is refuted. The search then stopped in the middle of a batch, so it cannot be
-    /// continued, and need not be.
+    /// Whether every property is refuted. The search has then stopped in the middle of a batch, and
+    /// cannot be resumed.
     pub(crate) all_refuted: bool,
-    /// Time spent, earlier calls included.
+    /// The total time spent, including earlier resumed runs.
     pub(crate) elapsed: Duration,
 }
 
-/// A property is violated at the state with the number `index`, after the faults `spent`.
+/// A violation of a property in the state `index`, after the faults `spent`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Found {
     pub(crate) property: Property,
@@ -115,10 +116,10 @@ impl Ledger {
         }
     }
 
-    /// Undoes a batch whose states have numbers but are not yet counted or recorded. `states` is the number
-    /// of states before the batch. What the searches ahead learned in the batch stays, because it
-    /// is still true. Afterwards the ledger can be written to a checkpoint, but this search cannot go on with
-    /// it.
+    /// Undoes a batch whose states are numbered but not yet counted or recorded. `states` is the
+    /// number of states before the batch. Results cached by nested searches stay, because they are
+    /// still valid. Afterwards the ledger can be saved to a checkpoint, but this search cannot
+    /// continue with it.
     pub(crate) fn forget_batch(&mut self, states: u32) {
         self.visited.truncate(states);
         self.continuations.iter_mut().for_each(|graph| graph.truncate(self.expanded));
@@ -151,8 +152,8 @@ impl Ledger {
         self.visited.bytes() + self.known.bytes() + graph + spent as u64
     }
 
-    /// Bytes that the ledger is about to take: for a hash table that must grow, and for the searches of the graphs
-    /// at the end.
+    /// The memory that the ledger will soon need: for a hash table that must grow, and for
+    /// analysing the graphs at the end.
     pub(crate) fn growth_bytes(&self) -> u64 {
         let deciding = self.continuations.as_ref().map_or(0, Continuations::reversed_bytes)
             + self.duties.as_ref().map_or(0, Graph::search_bytes);

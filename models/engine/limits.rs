@@ -6,15 +6,15 @@ use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// Limits of an exploration. If one is met, each property that is not refuted yet is inconclusive.
+/// The limits of a search. If one is hit, each property that is not yet refuted is inconclusive.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     pub states: Option<u64>,
-    /// Bytes that the engine may take. The engine estimates its memory.
+    /// The maximum memory of the engine in bytes, by its own estimate.
     pub memory_bytes: Option<u64>,
     pub process: Option<ProcessMemory>,
     pub time: Option<Duration>,
-    /// Threads; `None` means one for each core. Results do not depend on the number.
+    /// The number of threads; `None` means one for each core. Results do not depend on it.
     pub threads: Option<NonZero<usize>>,
     pub stop: Option<&'static AtomicBool>,
 }
@@ -35,8 +35,8 @@ impl Limits {
         Limits { time: self.time.map(|time| time / 2), ..self }
     }
 
-    /// The limit that is met, if any. `growth_bytes` is memory that a hash table is about to take: it must
-    /// fit, too.
+    /// The limit that is hit, if any. `growth_bytes` is memory that a hash table is about to
+    /// allocate, which must also fit.
     pub fn met(
         &self,
         progress: &Progress,
@@ -60,18 +60,19 @@ impl Limits {
 }
 
 impl ProcessMemory {
-    /// Whether this exploration must end because the process has reached its limit. Only large explorations
-    /// end: to end a small one would free almost nothing.
+    /// Whether this search must stop because the process has reached its memory limit. Only large
+    /// searches stop: stopping a small one would free almost nothing.
     fn must_end(&self, progress: &Progress, growth_bytes: u64) -> bool {
         let own = match progress.memory_bytes {
-            // A search of another checker may not report its memory. Then it is estimated from the number of states.
+            // Stateright's checkers do not report their memory, so estimate it from the number of
+            // states.
             0 => progress.unique * STATE_BYTES / 4,
             estimate => estimate,
         };
         let explorations = self.explorations as u64;
         match (self.taken)() {
-            // The estimate may be wrong by a factor. So an exploration counts as large from a quarter of its
-            // fair share.
+            // The estimate can be off by a small factor, so a search counts as large from a quarter
+            // of its fair share.
             Some(taken) => {
                 let is_large = explorations == 1 || own >= self.limit_bytes / (4 * explorations);
                 taken + growth_bytes >= self.limit_bytes && is_large

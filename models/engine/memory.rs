@@ -41,9 +41,9 @@ fn available(root: &Path) -> Option<u64> {
     Some(groups.filter_map(|group| left_in(&group)).fold(machine, u64::min))
 }
 
-/// The folders of a control group and of all groups around it; empty if `line` names no group that limits
-/// memory. `line` is `0::/a/b` in version 2 and `4:memory:/a/b` in version 1. Inside a container the path may
-/// exist only outside of it: a folder that is missing sets no limit.
+/// The folders of a control group and all its ancestors; empty if `line` names no memory
+/// controller. `line` is `0::/a/b` for cgroup v2 and `4:memory:/a/b` for v1. In a container some of
+/// these folders may be missing, and then set no limit.
 fn folders(root: &Path, line: &str) -> Vec<PathBuf> {
     let mut parts = line.splitn(3, ':').skip(1);
     let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else { return Vec::new() };

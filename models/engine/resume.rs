@@ -9,7 +9,8 @@ use std::{iter, mem};
 
 pub(crate) enum Halt {
     Interrupted,
-    /// No action of a state's parent leads to the state any more, so the checkpoint does not fit the model.
+    /// A saved state is no longer a successor of its parent, so the checkpoint does not match the
+    /// model.
     LeadsElsewhere,
 }
 

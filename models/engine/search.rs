@@ -7,7 +7,8 @@ use crate::{
 };
 use std::convert::Infallible;
 
-/// A search that has not started. Name what to search, set limits, and call the method of a strategy:
+/// A builder for a search. Choose what to search, set limits, and start it with one of these
+/// strategies:
 ///
 /// | strategy | counterexamples | decides | continues an earlier call |
 /// |---|---|---|---|
@@ -53,7 +54,7 @@ mod private {
     pub struct Settings<'a> {
         pub(crate) limits: Limits,
         pub(crate) report: &'a mut dyn FnMut(&Progress) -> bool,
-        /// Whether the strategy cannot decide liveness and reachability.
+        /// Whether the strategy can check only invariants.
         pub(crate) only_invariants: bool,
     }
 
@@ -63,7 +64,7 @@ mod private {
         pub(crate) asked: &'a [Property],
         pub(crate) limits: Limits,
         pub(crate) report: &'a mut dyn FnMut(&Progress) -> bool,
-        /// Tells its files from those of the query's other passes.
+        /// Distinguishes this pass's files from those of the query's other passes.
         pub(crate) name: &'a str,
     }
 }
@@ -134,26 +135,26 @@ impl<'a, Q: Query> Search<'a, Q> {
     /// Searches depth-first on one thread, in a fraction of the memory.
     ///
     /// # Panics
-    /// If a [`Space`] is asked for liveness or reachability.
+    /// If a liveness or reachability property of a [`Space`] is requested.
     pub fn depth_first(self) -> Q::Answer {
         self.in_memory(true, |pass| {
             depth::explore(pass.space, pass.asked, pass.limits, pass.report)
         })
     }
 
-    /// Takes seeded random walks until they have `steps` steps together.
+    /// Takes seeded random walks with `steps` steps in total.
     ///
     /// # Panics
-    /// If a [`Space`] is asked for liveness or reachability.
+    /// If a liveness or reachability property of a [`Space`] is requested.
     pub fn random_walks(self, steps: u64) -> Q::Answer {
         self.in_memory(true, |pass| {
             walks::explore(pass.space, pass.asked, (steps, pass.limits), pass.report)
         })
     }
 
-    /// Searches breadth-first, and writes checkpoints from time to time and at the end. A later call continues
-    /// from the checkpoint and finds the same as one call without interruption. The limit of time counts for each
-    /// call, from the moment at which the frontier is rebuilt.
+    /// Searches breadth-first, and writes checkpoints from time to time and at the end. A later
+    /// call resumes from the checkpoint, and gives the same result as an uninterrupted search. The
+    /// time limit applies to each call, and starts once the frontier is rebuilt.
     pub fn with_checkpoint(self, checkpoint: &Checkpoint) -> Result<Q::Answer, CheckpointError> {
         self.run(false, |pass| {
             let checkpoint = checkpoint.part(pass.name);
@@ -161,16 +162,17 @@ impl<'a, Q: Query> Search<'a, Q> {
         })
     }
 
-    /// Searches breadth-first, with the visited states on disk and a worker for each thread. A later call with as
-    /// many threads continues at the level where this one ended. The limit of states counts when a level is checked.
+    /// Searches breadth-first, with the visited states on disk and a worker for each thread. A
+    /// later call with the same number of threads resumes at the level where this one stopped. The
+    /// state limit is checked once for each level.
     pub fn on_disk(self, spill: &Spill) -> Result<Q::Answer, SpillError> {
         self.run(false, |Pass { space, asked, limits, report, name }| {
             spill::explore_in_threads(space, asked, limits, &spill.part(name), report)
         })
     }
 
-    /// Does the part of one worker in [`Search::on_disk`]. All workers of the team must start the same search, and all
-    /// get the same result. If one meets a limit, all stop.
+    /// Runs one worker of a distributed [`Search::on_disk`]. All workers of the team must start the
+    /// same search, and all get the same result. If one hits a limit, all stop.
     pub fn in_team(self, spill: &Spill, team: &mut dyn Team) -> Result<Q::Answer, SpillError> {
         self.run(false, |Pass { space, asked, limits, report, name }| {
             spill::explore_in_team(space, asked, limits, &spill.part(name), team, report)

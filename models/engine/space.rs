@@ -19,9 +19,9 @@ pub trait Space: Sync {
     /// The state after an action. Adds to `marks` what the step has exercised.
     fn step(&self, state: &Self::State, action: &Self::Action, marks: &mut Marks) -> Self::State;
 
-    /// The same step, written into `after`, which is a state from an earlier step: parts that are equal need
-    /// not be copied again. What the other parts of a state determine is not in the fingerprint, and may be
-    /// left to [`Space::judge`]. Most states were visited before, and are never judged.
+    /// Like [`Space::step`], but overwrites `after`, a state from an earlier step, so that equal
+    /// parts need not be copied. Derived data that is not in the fingerprint may be left for
+    /// [`Space::judge`] to compute. That saves time, because most successors were visited before.
     fn step_into(
         &self,
         after: &mut Self::State,
@@ -32,8 +32,9 @@ pub trait Space: Sync {
         *after = self.step(state, action, marks);
     }
 
-    /// Calls `meet` with each action of a state, in order, and with what [`Space::step_into`] makes of it. `meet` may
-    /// call no method of the space that takes a step or judges, except [`Space::judge`] and [`Space::duty`].
+    /// Calls `meet` with each action of a state, in order, and with the successor from
+    /// [`Space::step_into`]. `meet` must not take steps or evaluate properties, except through
+    /// [`Space::judge`] and [`Space::duty`].
     fn successors(
         &self,
         state: &Self::State,
@@ -55,15 +56,15 @@ pub trait Space: Sync {
         long_fingerprint(state)
     }
 
-    /// Completes a state that [`Space::step_into`] has made. The engine calls it only if the state was not
-    /// visited before.
+    /// Computes the derived data that [`Space::step_into`] left out. The engine calls it only for
+    /// states that were not visited before.
     fn judge(&self, _before: &Self::State, _after: &mut Self::State) {}
 
     /// The invariants that are false at a state.
     fn violated(&self, state: &Self::State) -> Violated;
 
-    /// The properties among `open` that are false at a state because of what cannot follow it. The space
-    /// decides this by a search from the state, and keeps what it learns in `known` for the next search.
+    /// The properties in `open` that are violated because something is unreachable from this state.
+    /// The space decides this by a nested search, and caches its results in `known`.
     fn violated_ahead(
         &self,
         _state: &Self::State,
@@ -73,13 +74,14 @@ pub trait Space: Sync {
         Violated::default()
     }
 
-    /// The marks that the search must reach before it stops early: it goes on for them when every property is
-    /// refuted.
+    /// The marks that must be reached before the search may stop early. It keeps looking for them
+    /// even if every property is refuted.
     fn wanted(&self) -> Marks {
         Marks::default()
     }
 
-    /// Whether steps with these marks have broken a premise of the space.
+    /// Whether `marks` show that a premise of the space is violated. The space may then be
+    /// infinite, so the search stops early.
     fn is_broken(&self, _marks: Marks) -> bool {
         false
     }
@@ -89,13 +91,13 @@ pub trait Space: Sync {
         false
     }
 
-    /// Why a fair run has to take an action. `None` for a fault, and for any other action that need not happen and does
-    /// not happen for ever. By default each kind of action is one duty.
+    /// The fairness duty that an action fulfils. `None` for a fault, and for any other action that
+    /// is optional and cannot repeat for ever. By default each kind of action is one duty.
     fn duty(&self, _state: &Self::State, action: &Self::Action) -> Option<Duty> {
         (!self.is_fault(action)).then(|| Duty::Recurring(self.kind(action).into()))
     }
 
-    /// The duties that stay pending at a state, although it offers no action for them.
+    /// The duties that are pending in a state although no action for them is enabled.
     fn held_back(&self, _state: &Self::State) -> Vec<Duty> {
         Vec::new()
     }
@@ -110,20 +112,21 @@ pub trait Space: Sync {
         0
     }
 
-    /// The faults that every run to a state has had, for [`crate::Search::minimal_faults`].
+    /// The faults spent on the way to a state, for [`crate::Search::minimal_faults`]. All runs to
+    /// the state must agree on them.
     fn spent(&self, _state: &Self::State) -> Spent {
         Spent::default()
     }
 
-    /// Whether a state is at the goal. By default none is, so a space that is asked for liveness or reachability must
-    /// implement this method.
+    /// Whether a state is a goal state. By default none is, so a space must implement this method
+    /// to check liveness or reachability.
     fn goal(&self, _state: &Self::State) -> Goal {
         Goal::Missed
     }
 }
 
-/// The parts of a model that steps have exercised, as a set of bits. They show that a verdict covers the part
-/// that it is about. The space defines the bits.
+/// Coverage flags: the parts of a model that steps have exercised, as a bit set. They show that a
+/// verdict is not vacuous. The space defines the bits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Marks(pub u32);
 

@@ -19,8 +19,8 @@ pub(crate) struct Visited {
     places: HashTable<u32>,
 }
 
-/// The columns grow by one part in `GROWTH` at a time. Doubling them would waste memory, and the hash table
-/// doubles already.
+/// The vectors grow by 1/`GROWTH` of their length at a time. Doubling them would waste memory, and
+/// the hash table doubles already.
 const GROWTH: usize = 32;
 
 impl Visited {
@@ -83,8 +83,9 @@ impl Visited {
         self.parents[index as usize]
     }
 
-    /// The fingerprint of a state, and the indexes of its parent's actions that may lead to it: one index if
-    /// it is known, otherwise all. Indexes from 255 on do not fit into the column and are not known.
+    /// The fingerprint of a state, and the range of its parent's actions that may lead to it. The
+    /// range is one index if that was stored, and otherwise all: indexes from 255 on do not fit
+    /// into a byte.
     pub(crate) fn way_to(&self, index: u32) -> (u64, RangeInclusive<usize>) {
         let index = index as usize;
         let place = self.actions.as_ref().map_or(u8::MAX, |actions| actions[index]);

@@ -6,13 +6,13 @@ use crate::hash::fingerprint;
 use crate::property::Property;
 use crate::{Exploration, KINDS, Known, Limits, Marks, Progress, Space, Stopped};
 
-/// The most steps of one walk.
+/// The step limit of one walk.
 const LONGEST: u64 = 128;
 
-/// Walks between two looks at the limits.
+/// The number of walks between two checks of the limits.
 const LOOK_EVERY: u64 = 256;
 
-/// Takes walks until they have `steps` steps together. The search ahead runs only where a walk ends.
+/// Takes walks with `steps` steps in total. Nested searches run only where a walk ends.
 pub(crate) fn explore<S: Space>(
     space: &S,
     asked: &[Property],

@@ -7,7 +7,8 @@ use smallvec::SmallVec;
 
 const _: () = assert!(Fault::ALL.len() <= FAULT_KINDS, "the engine counts too few kinds of fault");
 
-/// A property's number is its place in [`Property::ALL`], which is also its bit in [`crate::world::Violated`].
+/// Converts properties for the engine. A property's number is its index in [`Property::ALL`], which
+/// is also its bit in [`crate::world::Violated`].
 pub(super) fn numbered(asked: &[Property]) -> Vec<engine::Property> {
     let kind = |property| match property {
         Property::Converges => PropertyKind::Liveness,
@@ -17,7 +18,8 @@ pub(super) fn numbered(asked: &[Property]) -> Vec<engine::Property> {
     asked.iter().map(|&property| engine::Property::new(property as u8, kind(property))).collect()
 }
 
-/// For a search without a graph. It refutes only what the space itself reports as violated.
+/// Converts all properties to invariants, for searches that keep no state graph. These refute only
+/// what the space itself reports as violated.
 pub(super) fn invariants(asked: &[Property]) -> Vec<engine::Property> {
     asked.iter().map(|&property| engine::Property::invariant(property as u8)).collect()
 }
@@ -31,7 +33,8 @@ pub(super) fn named<A>(found: engine::Exploration<A>) -> Exploration<A> {
     found.map_properties(name)
 }
 
-/// A space of Dynamo as a space of the engine. It must forward every method, also those that have a default.
+/// Presents a Dynamo [`Space`] to the engine. It must forward every method, including those that
+/// have a default.
 pub(super) struct Adapter<'a, S>(pub(super) &'a S);
 
 #[deny(clippy::missing_trait_methods)]

@@ -1,11 +1,12 @@
-//! The searches of [`dynamo_engine`] in Dynamo's terms. A [`Space`] of this module speaks of Dynamo's properties, faults and
-//! replicas; `adapter.rs` translates it for the engine. Each function forwards to a method of [`dynamo_engine::Search`].
+//! The searches of [`dynamo_engine`], specialised for Dynamo. This module's [`Space`] uses Dynamo's
+//! properties, faults and replicas; `adapter.rs` translates them for the engine. Each function
+//! forwards to a method of [`dynamo_engine::Search`].
 //!
 //! | property | for the engine |
 //! |---|---|
 //! | `converges` | liveness; the goal is that the replicas agree |
 //! | `can-converge` | reachability of the same goal |
-//! | `available-*` | an invariant that the space decides by a search ahead of each state |
+//! | `available-*` | an invariant that the space decides by a nested search from each state |
 //! | all others | an invariant |
 
 mod adapter;
@@ -24,8 +25,9 @@ use dynamo_engine::Search;
 /// The result of a search, with Dynamo's properties.
 pub type Exploration<A> = dynamo_engine::Exploration<A, Property>;
 
-/// Explores `space` and judges the properties `asked`: [`Search::breadth_first`]. Calls `report` from time to time with the
-/// progress; the exploration stops if `report` returns false.
+/// Explores `space` breadth-first and checks the properties in `asked`, see
+/// [`Search::breadth_first`]. Calls `report` from time to time with the progress, and stops if it
+/// returns false.
 pub fn explore<S: Space>(
     space: &S,
     asked: &[Property],
@@ -72,7 +74,7 @@ pub fn explore_spilled<S: Space>(
     Search::space(&space, &asked).limits(limits).progress(report).on_disk(spill).map(named)
 }
 
-/// The part of one worker in [`explore_spilled`]: [`Search::in_team`].
+/// Runs one worker of a distributed [`explore_spilled`]: [`Search::in_team`].
 pub fn explore_in_team<S: Space>(
     space: &S,
     asked: &[Property],
@@ -85,8 +87,8 @@ pub fn explore_in_team<S: Space>(
     Search::space(&space, &asked).limits(limits).progress(report).in_team(spill, team).map(named)
 }
 
-/// Explores on one thread, in a fraction of the memory: [`Search::depth_first`]. It cannot judge `converges` and
-/// `can-converge`, so `asked` must not contain them.
+/// Explores on one thread, in a fraction of the memory: [`Search::depth_first`]. It cannot check
+/// `converges` or `can-converge`, so `asked` must not contain them.
 pub fn explore_depth_first<S: Space>(
     space: &S,
     asked: &[Property],
@@ -97,8 +99,8 @@ pub fn explore_depth_first<S: Space>(
     named(Search::space(&space, &asked).limits(limits).progress(report).depth_first())
 }
 
-/// Takes walks until they have `steps` steps together: [`Search::random_walks`]. Properties of continuations are judged
-/// where a walk ends.
+/// Takes random walks with `steps` steps in total: [`Search::random_walks`]. Liveness and
+/// availability are evaluated only where a walk ends.
 pub(crate) fn explore_walks<S: Space>(
     space: &S,
     asked: &[Property],

@@ -6,8 +6,8 @@ use crate::seal::long_fingerprint;
 use crate::world::Violated;
 use std::hash::Hash;
 
-/// A state space in Dynamo's terms. The methods mean the same as those of [`dynamo_engine::Space`]; the goal is that the
-/// replicas agree, and the marks are mechanisms.
+/// A state space with Dynamo's properties and faults. The methods mean the same as those of
+/// [`dynamo_engine::Space`]. The goal is that the replicas agree, and the marks are mechanisms.
 pub trait Space: Sync {
     type State: Clone + Hash + Send + Sync;
     type Action: Clone;
@@ -92,8 +92,8 @@ pub trait Space: Sync {
         FaultCounts::default()
     }
 
-    /// How far the replicas agree at a state. By default they never do, so a space that is asked for
-    /// `converges` must implement this method.
+    /// Whether the replicas agree in a state. By default they never do, so a space must implement
+    /// this method to check `converges`.
     fn agreement(&self, _state: &Self::State) -> Agreement {
         Agreement::Apart
     }
@@ -101,10 +101,10 @@ pub trait Space: Sync {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
-    /// They differ, or background work is left.
+    /// The replicas differ, or background work is left.
     Apart,
-    /// They agree that nothing was ever written.
+    /// The replicas agree, and hold nothing.
     OnNothing,
-    /// They agree, and something was written.
+    /// The replicas agree, and hold some value or tombstone.
     OnSomething,
 }

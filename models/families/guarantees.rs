@@ -1,15 +1,17 @@
-//! The properties that the settings of a generated scenario guarantee under its faults. No rule reads the core.
+//! Derives which properties a generated scenario must satisfy, from its settings and faults alone.
+//! The rules are independent of the core's code.
 
 use crate::scenario::{
     Durability, Expectation, Fault, Property, Quorum, ReadRepair, Scenario, Versioning,
 };
 
-/// The scenario with these properties expected to hold, and with the largest `f` that they allow.
+/// Sets the scenario's expectations to the guaranteed properties, and `f` to the largest value that
+/// they allow.
 pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let (cluster, faults) = (scenario.cluster, scenario.faults);
     let is_dotted = cluster.versioning == Versioning::Dotted;
     let is_durable = cluster.durability == Durability::Durable && !faults.restored_disks;
-    // The faults that can take an acknowledged copy from a disk.
+    // The number of faults that can remove an acknowledged copy from a disk.
     let losses = faults[Fault::DiskLoss] + if is_durable { 0 } else { faults[Fault::Crash] };
     let has_durable_copy = cluster.durability == Durability::OneDurable
         && cluster.w == cluster.n
@@ -17,10 +19,11 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         && faults[Fault::DiskLoss] == 0;
     let keeps_writes = is_dotted && (losses < cluster.w || has_durable_copy);
     let has_only = |kinds: &[Fault]| faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault));
-    // A node learns that its disk is old if all its neighbours answer.
+    // A node detects a rolled-back disk only if all its neighbours answer.
     let is_told = losses == 0
         || (losses == 1 && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
-    // A node that is declared down is not fetched from, and a buffer is lost without a refill.
+    // Quorums still intersect only if nodes refill what they lose. A refill skips nodes that are
+    // declared down, and a lost buffer triggers none.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
         && (!faults.unnoticed || is_told);
@@ -47,7 +50,7 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         Property::MonotonicReads => {
             is_dotted && overlaps && losses == 0 && cluster.read_repair == ReadRepair::Blocking
         }
-        // A lost disk can take an operator's order with it, and leave its joiner waiting.
+        // A lost disk can erase an operator's order, and leave the joining node waiting for ever.
         Property::Converges
             if !is_fixed && (faults[Fault::DiskLoss] > 0 || faults.restored_disks) =>
         {

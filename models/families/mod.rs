@@ -1,8 +1,9 @@
-//! Generated scenarios, for the mistake that no written scenario was made for.
+//! Randomly generated scenarios, to catch bugs that no hand-written scenario anticipates.
 //!
-//! A *family* draws scenarios from a seed: more nodes, keys, operations and faults than a whole search can take. Each
-//! expects the properties that its settings guarantee (`guarantees.rs`). Seeded random runs try them (`runs.rs`). So a family
-//! can refute a property, and never shows that one holds.
+//! A *family* generates scenarios from a seed, with more nodes, keys, operations and faults than an
+//! exhaustive search can handle. Each scenario expects the properties that its settings guarantee
+//! (`guarantees.rs`), and is tested by seeded random runs (`runs.rs`). So a family can refute a
+//! property, but never show that one holds.
 //!
 //! The families aim at the branches of the core that the written scenarios do not reach (`reports/mutation.md`).
 
@@ -14,22 +15,22 @@ pub use runs::{Sample, sample};
 use crate::scenario::{Fault, Scenario};
 use crate::seal::fingerprint;
 
-/// The scenarios of each family that `dynamo check` tries.
+/// How many scenarios of each family `dynamo check` tries.
 pub const SCENARIOS: u64 = 160;
 
-/// A kind of scenario. Each list holds choices that are equally likely.
+/// A generator of scenarios. Each field lists choices that are equally likely.
 pub struct Family {
     pub name: &'static str,
     /// Lines of `[cluster]`, without N, R and W.
     settings: &'static [&'static str],
     repairs: &'static [&'static str],
-    /// Most of its faults are of these kinds.
+    /// The kinds from which most faults are drawn.
     faults: &'static [Fault],
-    /// A line of `[faults]`.
+    /// Extra lines for `[faults]`.
     disks: &'static [&'static str],
     operations: &'static [&'static str],
     keys: &'static [usize],
-    /// The orders of an operator. `J` is a node that is no founder, `M` a founder.
+    /// Operator scripts. `J` stands for a joining node, `M` for a founding member.
     orders: &'static [&'static str],
 }
 
@@ -194,7 +195,7 @@ pub const FAMILIES: &[Family] = &[
     },
 ];
 
-/// Seeded choices that are the same on every machine.
+/// A seeded random generator that gives the same numbers on every machine.
 struct Dice(u64);
 
 impl Dice {
@@ -220,7 +221,7 @@ impl Dice {
 }
 
 impl Family {
-    /// The scenario with this number.
+    /// Generates the scenario for `seed`.
     pub fn scenario(&self, seed: u64) -> Scenario {
         let dice = &mut Dice(fingerprint(&(self.name, seed)));
         let (n, r, w) = dice.one_of(&[

@@ -1,9 +1,10 @@
-//! Seeded random runs of a generated scenario. A run has three parts: random steps with faults, a fair run to its end, and
-//! the search for `available-*` from there.
+//! Tests a generated scenario by seeded random runs. A run has three parts: random steps with
+//! faults, a fair run to the end, and a check of `available-*` in the last state.
 //!
-//! Equal odds for all actions would spend the faults at once and delay nothing for long. So a run has phases, and in each
-//! some nodes, messages and kinds of action are slow, as in swarm testing. Half of the faults hit the node that has just
-//! acted, because that is where unfinished work is.
+//! Choosing actions uniformly would spend the faults at once and delay nothing for long. So a run
+//! has phases, each of which slows down some nodes, messages and kinds of action, as in swarm
+//! testing. Half of the faults hit the node that has just acted, because that is where unfinished
+//! work is.
 
 use super::{Dice, Family};
 use crate::check::Report;
@@ -15,13 +16,13 @@ use crate::world::{
     ClusterModel, Kind, MOST_STATES_AHEAD, Packed, PackedAction, PackedState, Violated,
 };
 
-/// The runs of one scenario.
+/// The number of runs for each scenario.
 const RUNS: u64 = 4;
 
-/// The most random steps of a run.
+/// The limit of random steps in a run.
 const LONGEST: usize = 400;
 
-/// What the runs of one scenario have found.
+/// The result of the random runs of one scenario.
 pub struct Sample {
     pub runs: u64,
     pub steps: u64,
@@ -30,14 +31,15 @@ pub struct Sample {
 }
 
 impl Family {
-    /// Tries the scenario with this number. Every fourth also takes the steps that change nothing (`world/idle.rs`).
+    /// Tests the scenario for `seed`. Every fourth seed runs without pruning, which tests the
+    /// assumptions of `world/idle.rs`.
     pub fn sample(&self, seed: u64) -> Sample {
         let model = model_of(&self.scenario(seed));
         runs_of(&if seed % 4 == 3 { model.with_the_dead() } else { model }, seed)
     }
 }
 
-/// Tries a variant of a generated scenario.
+/// Tests a scenario by random runs. It must have no setup and no past, like a generated one.
 pub fn sample(scenario: &Scenario, seed: u64) -> Sample {
     runs_of(&model_of(scenario), seed)
 }
@@ -65,7 +67,7 @@ fn runs_of(model: &ClusterModel, seed: u64) -> Sample {
     sample
 }
 
-/// Each part of a run ends with the first property that is false.
+/// One random run. Its methods return the first violated property as an error.
 struct Run<'a> {
     space: &'a Packed,
     asked: &'a [Property],
@@ -96,7 +98,7 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Each kind of fault is equally likely, however many actions it has.
+    /// Picks a fault. Each kind is equally likely, however many actions it has.
     fn fault(&self, mut faults: Vec<PackedAction>, dice: &mut Dice) -> PackedAction {
         let mut kinds = Vec::from_iter(faults.iter().map(|action| action.kind));
         kinds.sort();
@@ -107,7 +109,7 @@ impl Run<'_> {
         dice.weighted(&faults, |action| if Some(action.node) == last { others } else { 1 })
     }
 
-    /// The odds of an action that is no fault.
+    /// The random weight of a non-fault action in this run and phase.
     fn speed(&self, action: PackedAction, run: u64, phase: u64) -> usize {
         let by = |time: u64, name: u64, speeds: [usize; 4]| {
             speeds[(mixed([time, name]) >> 32) as usize % 4]

@@ -1,6 +1,6 @@
-//! The museum: known bugs of Dynamo-like databases, each re-created by one setting or one decision of the
-//! protocol. The checker must find a counterexample within a stated length. The safe protocol must keep the
-//! same property in the same world.
+//! The museum: known bugs of Dynamo-like databases, each re-created by one setting or one protocol
+//! decision. The checker must find a counterexample within a stated length. The safe protocol must
+//! satisfy the same property in the same scenario.
 
 mod placement;
 mod reconcile;
@@ -25,7 +25,8 @@ pub struct Tried {
     pub safe: Found,
 }
 
-/// An enumeration: its name, as exhibits write it, and the function that tries both rules.
+/// An enumeration of small cases: its name in exhibit files, and the function that tests the
+/// historical rule and ours.
 pub type Enumeration = (&'static str, fn() -> Tried);
 
 pub const ENUMERATIONS: &[Enumeration] = &[
@@ -49,7 +50,7 @@ fn look<C>(cases: impl IntoIterator<Item = C>, wrong: impl Fn(&C) -> Option<Stri
     found
 }
 
-/// An exhibit after its exploration. Each report has one judgement.
+/// The result of checking an exhibit. Each report has one verdict.
 #[derive(Clone)]
 pub struct Shown {
     pub counterexample: Option<Trace>,
@@ -57,7 +58,8 @@ pub struct Shown {
     pub safe: Report,
 }
 
-/// Searches the broken world for the counterexample, then explores the safe world completely.
+/// Checks an exhibit: searches the broken scenario for a counterexample, then the safe one
+/// exhaustively.
 pub fn show(
     exhibit: &Exhibit,
     limits: Limits,
@@ -73,7 +75,8 @@ pub fn show(
         }
         _ => None,
     };
-    // The lasso with the earliest point of no return shows a bug best. A livelock has no such point.
+    // Prefer the lasso with the earliest point of no return, which shows the bug best. A livelock
+    // has no such point.
     let weaker = Some(Property::CanConverge);
     if exhibit.property == Property::Converges
         && counterexample.is_some()
@@ -91,7 +94,7 @@ pub fn try_cases(exhibit: &Enumerated) -> Option<Tried> {
 }
 
 impl Tried {
-    /// As expected if the historical rule gets a case wrong and this protocol's rule gets none wrong.
+    /// The outcome is as expected if the historical rule fails some case and our rule fails none.
     pub fn outcome(&self) -> Outcome {
         match (&self.broken.wrong, &self.safe.wrong) {
             (Some(_), None) => Outcome::AsExpected,

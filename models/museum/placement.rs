@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 /// Number of partitions, of nodes, and of copies (N).
 type Claim = (u32, u32, u8);
 
-/// E12: the historical rule deals partitions out in turn, and the owners of N consecutive partitions hold the
-/// copies of a key. Where the ring closes, the same node can come twice.
+/// Bug E12: the historical rule assigns partitions round-robin, and the owners of N consecutive
+/// partitions hold a key's copies. Where the ring wraps around, the same node can appear twice.
 pub(super) fn claim_tail() -> Tried {
     let claims = || {
         let rings = [8, 16, 32, 64].into_iter().flat_map(|q| (1..=8).map(move |nodes| (q, nodes)));
@@ -29,8 +29,8 @@ fn dealt_out(&(partitions, nodes, n): &Claim) -> Option<String> {
     })
 }
 
-/// This protocol's rule, in clusters that grow node by node and shrink by each of their nodes: copies are on
-/// distinct nodes, and no node owns two partitions more than another.
+/// Tests our rule on a cluster, and on the same cluster after each possible leave: copies must be
+/// on distinct nodes, and the numbers of partitions must differ by at most one.
 fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
     let zones = vec![None; nodes as usize];
     let layout = cluster(partitions, n, &zones);
@@ -54,8 +54,8 @@ fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
 const RACKS: usize = 3;
 const TOKENS: usize = 6;
 
-/// E13: each rack holds the tokens that it was given, and a quorum is two of three racks. A token that only two
-/// racks hold has no quorum when one of them is down.
+/// Bug E13: each rack holds the tokens that it was given, and a quorum is two of three racks. A
+/// token that only two racks hold has no quorum when one of them is down.
 pub(super) fn rack_tokens() -> Tried {
     let all: [&[usize]; 4] = [&[0, 1, 2], &[0, 1], &[0, 2], &[1, 2]];
     let given = (0..all.len().pow(TOKENS as u32)).map(|case| {

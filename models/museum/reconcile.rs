@@ -1,5 +1,5 @@
-//! Rules for merging two views of a cluster. With the historical rules the result depends on the order of the
-//! messages, or on which node receives which.
+//! Historical rules for merging two views of a cluster's membership. Their result depends on the
+//! order of the messages, or on which node receives which.
 
 use super::placement::cluster;
 use super::{Found, Tried, look};
@@ -39,8 +39,8 @@ impl OldRing {
     }
 }
 
-/// E10: a ring that is replaced by force keeps its version. So two different rings have the same version, and a
-/// node that has one never accepts the other.
+/// Bug E10: a ring that is replaced by force keeps its version. So two different rings have the
+/// same version, and a node that has one never accepts the other.
 pub(super) fn unversioned_ring() -> Tried {
     let edits = || {
         let edit = |kind: u8| Edit { owner: kind % 2, by_force: kind / 2 == 1 };
@@ -65,8 +65,8 @@ pub(super) fn unversioned_ring() -> Tried {
     Tried { broken, safe: reconciled() }
 }
 
-/// This protocol's rule: merging is idempotent, commutative and associative for any three memberships that a
-/// few commands lead to and that can meet.
+/// Tests our rule: merging must be idempotent, commutative and associative, for any three
+/// memberships that a few commands can produce in one cluster.
 fn reconciled() -> Found {
     let states = reachable(4);
     let all = || states.iter();
@@ -80,8 +80,8 @@ fn reconciled() -> Found {
     })
 }
 
-/// Two memberships can meet only if a real cluster can hold both: no two layouts share a version, and only one
-/// plan moves data at a time.
+/// Whether two memberships can exist in one real cluster: no two layouts share a version, and only
+/// one plan moves data at a time.
 fn can_meet(a: &Membership, b: &Membership) -> bool {
     let both = a.change().zip(b.change());
     let meet = both.is_none_or(|(mine, theirs)| {
@@ -131,8 +131,8 @@ fn founding() -> Membership {
 /// The owner of each of three partitions.
 type Owners = [u8; 3];
 
-/// E9: where two rings differ, each node picks one of the two owners at random. Two nodes can swap their rings
-/// and stay as different as before, for ever.
+/// Bug E9: where two rings differ, each node picks one of the two owners at random. Two nodes can
+/// swap their rings and stay as different as before, for ever.
 pub(super) fn random_ring() -> Tried {
     let ring = |case: u8| -> Owners { [0, 1, 2].map(|partition| case >> partition & 1) };
     let rings = || (0..8).map(ring);
@@ -176,8 +176,8 @@ fn told(run: &[Since]) -> String {
     format!("{}: there it is again", told.join(", "))
 }
 
-/// F1: each node forgets the removal of a member at its own time. If another node that has not yet forgotten it
-/// mentions the member, the first node takes it for a new one.
+/// Bug F1: each node forgets the removal of a member at its own time. If a node that still
+/// remembers it mentions the member, a node that has forgotten it adds it as a new one.
 pub(super) fn forgotten_member() -> Tried {
     let kinds = [Since::Forgets(0), Since::Forgets(1), Since::Hears(0), Since::Hears(1)];
     let old = [Since::HearsOld(0), Since::HearsOld(1), Since::Hears(0), Since::Hears(1)];
@@ -203,7 +203,7 @@ pub(super) fn forgotten_member() -> Tried {
     Tried { broken, safe: remembered(runs(old)) }
 }
 
-/// This protocol's rule: the version of the layout records the removal for ever, so nothing expires.
+/// Tests our rule: the layout version records the removal for ever, so nothing expires.
 fn remembered(runs: impl Iterator<Item = Vec<Since>>) -> Found {
     let gone = NodeId(1);
     let leave = founding().current().leave(gone).expect("one stays");
@@ -223,11 +223,11 @@ fn remembered(runs: impl Iterator<Item = Vec<Since>>) -> Found {
     })
 }
 
-/// A rumour about one member: the number of its life (incarnation), and whether it is dead.
+/// A rumour about one member: its incarnation number, and whether it is dead.
 type Rumour = (u8, bool);
 
-/// F2: a node that believes a member dead ignores a newer rumour of its death, and so misses the newer number.
-/// An older rumour that the member is alive then looks newer.
+/// Bug F2: a node that believes a member dead ignores a newer rumour of its death, and so misses
+/// the newer incarnation. An older rumour that the member is alive then looks newer.
 pub(super) fn dead_twice() -> Tried {
     let rumours = (0..3usize.pow(4)).map(|case| {
         let kind = |number: u8| case / 3usize.pow(u32::from(number)) % 3;
@@ -248,7 +248,7 @@ pub(super) fn dead_twice() -> Tried {
 
 fn believe(known: Rumour, heard: Rumour) -> Rumour {
     match (known, heard) {
-        // The bug: the newer number is dropped.
+        // The bug: the newer incarnation is dropped.
         ((_, true), (_, true)) => known,
         ((number, _), (newer, false)) if newer <= number => known,
         ((number, _), (newer, true)) if newer < number => known,
@@ -256,7 +256,8 @@ fn believe(known: Rumour, heard: Rumour) -> Rumour {
     }
 }
 
-/// This protocol's rule: a member is declared down and up in turn, and nodes hear of it in any order.
+/// Tests our rule: a member is declared down and up alternately, and the last declaration must win
+/// in any order of delivery.
 fn declared() -> Found {
     let node = NodeId(0);
     let leave = founding().current().leave(NodeId(1)).expect("one stays");

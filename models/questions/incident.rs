@@ -1,26 +1,28 @@
-//! From an incident to a minimum: the shortest run of the model that breaks the same promise in the same way.
+//! Minimises an incident: finds the shortest run of the model that violates the same property in
+//! the same way.
 //!
-//! An incident is a broken promise in a long run: a simulation, a torture, a real cluster. Its settings, the
-//! operations of its clients and the kinds of its faults span a family of small worlds with one key. They are
-//! explored to the end, the smallest first, until one has a run that breaks the promise.
+//! An *incident* is a violation seen in a long run: a simulation, a fault-injection test, or a real
+//! cluster. Its settings, client operations and kinds of fault define a family of small scenarios
+//! with one key. These are searched exhaustively, smallest first, until one violates the property.
 
 use crate::explore::{Limits, Progress};
 use crate::scenario::{Cluster, FaultCounts, Faults, Op, Property, Scenario, Step, Subject};
 use crate::trace::{Found, Trace, counterexample};
 use crate::world::ModelError;
 
-/// The most operations and faults together in a world that is explored.
+/// The maximum number of operations plus faults in a candidate scenario.
 pub const MAX_SIZE: usize = 5;
 
-/// The most operations in a world that is explored.
+/// The maximum number of operations in a candidate scenario.
 const MAX_OPERATIONS: usize = 4;
 
-/// What is known of a broken promise.
+/// What is known about a violation in a long run.
 #[derive(Clone, Debug)]
 pub struct Incident {
-    /// The settings of the cluster, as small as they can be checked: see [`crate::promises::without_bystanders`].
+    /// The cluster, reduced to a size that can be checked: see
+    /// [`crate::promises::without_bystanders`].
     pub cluster: Cluster,
-    /// The property that is false.
+    /// The violated property.
     pub property: Property,
     /// The kinds of operations that clients have asked for.
     pub operations: Vec<Op>,
@@ -28,12 +30,13 @@ pub struct Incident {
     pub faults: FaultCounts,
 }
 
-/// Searches the shortest run that breaks the incident's promise. `limits` are those of each world. A world that meets
-/// one does not end the search; but then the result can be longer than the shortest run, or
-/// [`Found::Inconclusive`]. `report` ends the search by returning false.
+/// Searches for the shortest run that violates the incident's property. `limits` apply to each
+/// candidate scenario. If one hits a limit, the search continues with the next, but the result may
+/// then be longer than necessary, or [`Found::Inconclusive`]. The search stops if `report` returns
+/// false.
 ///
 /// # Errors
-/// There is no such cluster.
+/// The cluster's settings are invalid.
 pub fn minimise(
     incident: &Incident,
     limits: Limits,
@@ -69,7 +72,7 @@ pub fn minimise(
 }
 
 impl Incident {
-    /// The worlds with so many operations and faults together.
+    /// The candidate scenarios whose operations and faults add up to `size`.
     fn worlds(&self, size: usize) -> Vec<Scenario> {
         let most = (size - 1).min(self.faults.total().into());
         let mut worlds = Vec::new();
@@ -89,8 +92,8 @@ impl Incident {
         worlds
     }
 
-    /// The faults of the worlds with so many of them. A promise about what can follow is decided only when a whole space
-    /// is explored, so for it each kind of fault gets a space of its own.
+    /// The fault budgets to try for this number of faults. Liveness and availability need an
+    /// exhaustive search, so for a single fault each kind gets its own, smaller scenario.
     fn budgets(&self, faults: u8) -> Vec<FaultCounts> {
         let most = self.faults.iter().map(|(fault, times)| (fault, times.min(faults)));
         match self.property.is_about_continuations() && faults == 1 {
@@ -99,7 +102,8 @@ impl Incident {
         }
     }
 
-    /// The cluster without anti-entropy first: it only adds copies, and makes a world much larger.
+    /// The clusters to try. The one without anti-entropy comes first: anti-entropy only adds
+    /// copies, and multiplies the states.
     fn clusters(&self) -> impl Iterator<Item = Cluster> {
         let mut plain = self.cluster;
         plain.anti_entropy = false;
@@ -118,8 +122,9 @@ impl Incident {
         }
     }
 
-    /// The scripts of one or two clients with `count` operations together. The first is a put, because nothing
-    /// can be read or deleted before. A promise about answers breaks at a get, another one at a write.
+    /// All scripts of one or two clients with `count` operations in total. The first operation is a
+    /// put, since there is nothing to read or delete before. The last is a get for a property of
+    /// answers, and otherwise a write.
     fn clients(&self, count: usize) -> Vec<Vec<Vec<Op>>> {
         let is_about_reads = matches!(self.property.subject(), Subject::Answer);
         let mut scripts: Vec<Vec<Op>> = vec![vec![Op::Put]];

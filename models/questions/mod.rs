@@ -1,4 +1,4 @@
-//! Code that asks the checker many questions, and puts its answers together.
+//! Analyses that run many checks and combine their results.
 
 pub mod incident;
 pub mod moment;

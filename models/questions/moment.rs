@@ -1,5 +1,5 @@
-//! A moment in the life of a real cluster, as a scenario: what its nodes held of one key. It begins with a past, and the
-//! checker says what could follow.
+//! Turns the state of one key in a real cluster, at some step of its journals, into a scenario. The
+//! state becomes the scenario's `[past]`, and the checker explores what could follow.
 
 use crate::promises::without_bystanders;
 use crate::scenario::{
@@ -18,26 +18,29 @@ use dynamo_protocol::versions::{Context, Dot, Object};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What should hold whatever follows. Other promises are about a session, or are known from the settings alone.
+/// The properties to check. The others concern a client's session, or follow from the settings
+/// alone.
 const PROPERTIES: [Property; 2] = [Property::NoLostWrite, Property::Regular];
 
-/// Above this number of puts, those that later ones have replaced are forgotten.
+/// Above this number of puts, the replaced ones are dropped from memory.
 const MAX_PUTS: usize = 1024;
 
 /// The longest name of a key or a value in the scenario, in characters.
 const MAX_NAME: usize = 40;
 
-/// All that the nodes hold of a key, and its writes. It grows with the run of the nodes.
+/// The copies of one key on all nodes, and its writes, as reconstructed step by step from the
+/// nodes' journals.
 pub struct Moment {
     key: Key,
-    /// The copies of each node, by the owner that a hint is for: `None` for the node's own copy.
+    /// Each node's copies: its own under `None`, and each hint under the owner that it is for.
     copies: BTreeMap<NodeId, BTreeMap<Option<NodeId>, Object>>,
     puts: BTreeMap<RequestId, Put>,
-    /// The nodes that may hold more: they were killed before their last steps were in their journals.
+    /// The nodes that may hold more than is known, because they were killed before their last steps
+    /// reached their journals.
     pub unsure: BTreeSet<NodeId>,
-    /// The latest layouts; `None` as long as the founding layout is in force.
+    /// The latest membership; `None` while the founding layout is in force.
     members: Option<Arc<Membership>>,
-    /// The number of puts at which those that do not matter any more are forgotten.
+    /// The size of `puts` at which irrelevant ones are dropped next.
     limit: usize,
 }
 
@@ -48,30 +51,32 @@ struct Put {
     context: Option<Context>,
     /// Its dot, as soon as a node has written it.
     dot: Option<Dot>,
-    /// Whether its client was told that it is stored, and no reaped tombstone has deleted it since.
+    /// Whether the put was acknowledged, and no reaped tombstone has deleted it since.
     is_promised: bool,
 }
 
 impl Put {
-    /// Whether its client had read the other one.
+    /// Whether this put's client had read `other`.
     fn replaces(&self, other: &Put) -> bool {
         matches!((&self.context, other.dot), (Some(Context::Dotted(read)), Some(dot)) if read.contains(dot))
     }
 
-    /// Whether a copy holds it, or a version that has replaced it.
+    /// Whether `copy` holds this put, or a version that has replaced it.
     fn is_in(&self, copy: &Object) -> bool {
         self.dot.is_some_and(|dot| copy.holds(dot, self.id))
     }
 }
 
 impl Moment {
-    /// The cluster before its first step. Its versions must be dotted: others have no dots, by which a write is known.
+    /// The state of `key` before the cluster's first step. The cluster must use dotted versions,
+    /// because writes are identified by their dots.
     pub fn of(key: Key) -> Moment {
         let (copies, puts, unsure, members) = Default::default();
         Moment { key, copies, puts, unsure, members, limit: MAX_PUTS }
     }
 
-    /// Takes the next step of a node. Fails if the state cannot be known any more.
+    /// Applies the next journalled step of a node. Fails if the state can no longer be
+    /// reconstructed.
     pub fn take(
         &mut self,
         node: NodeId,
@@ -116,7 +121,7 @@ impl Moment {
         Ok(())
     }
 
-    /// A node writes a record. `is_reaped` says whether it removes a tombstone.
+    /// Applies one record write of a node. `is_reaped` says whether the step reaps a tombstone.
     fn write(
         &mut self,
         node: NodeId,
@@ -149,7 +154,7 @@ impl Moment {
             && is_reaped
             && home.is_none()
         {
-            // What the tombstone has deleted is not lost.
+            // Puts that a reaped tombstone deleted must not count as lost.
             let gone = self.puts.values_mut().filter(|put| put.is_in(&before));
             gone.for_each(|put| put.is_promised = false);
         }
@@ -162,8 +167,8 @@ impl Moment {
         copies.flat_map(Object::dots).map(|(_, by)| by).collect()
     }
 
-    /// The writes that matter: those that copies hold, and the promised ones that no promised write has replaced. Of the
-    /// latter some may be lost.
+    /// The relevant writes: those that some copy holds, and the acknowledged ones that no
+    /// acknowledged write has replaced. Some of the latter may be lost.
     fn matter(&self) -> Vec<&Put> {
         let known: Vec<&Put> = self.puts.values().filter(|put| put.dot.is_some()).collect();
         let (held, is_promised) = (self.held(), |put: &&&Put| put.is_promised);
@@ -173,9 +178,9 @@ impl Moment {
         known.iter().filter(|put| held.contains(&put.id) || is_last(put)).copied().collect()
     }
 
-    /// The scenario that begins here. `names` are those of the nodes, `config` is their configuration, and `when` says in
-    /// words which step it was. Then up to `faults` faults may happen, of the usual kinds. Fails if the state does not fit into a
-    /// scenario.
+    /// Builds the scenario that starts in this state and allows up to `faults` faults of the usual
+    /// kinds. `names` and `config` describe the real nodes, and `when` describes the step for the
+    /// title. Fails if the state does not fit into a scenario.
     pub fn scenario(
         &self,
         config: &Config,
@@ -199,7 +204,7 @@ impl Moment {
                 ),
             });
         }
-        // Each comes after those that it has replaced.
+        // Sort each write after those that it has replaced.
         let age = |put: &&Put| matter.iter().filter(|other| put.replaces(other)).count();
         let mut writes = matter.clone();
         writes.sort_by_key(|put| (age(put), put.id));
@@ -209,7 +214,8 @@ impl Moment {
         }
         let step = |put: &&Put| Step {
             op: if put.value.is_none() { Op::Delete } else { Op::PutBlind },
-            // A scenario cannot name every key, and puts its nodes in the order n0, n1, ... for this one.
+            // Real keys may contain characters that a scenario forbids. For `k`, the preference
+            // list is n0, n1, ...
             key: "k".into(),
             contact: Some(put.dot.and_then(|dot| place(&nodes, dot.actor.node)).unwrap_or(0)),
             quorum: None,
@@ -227,7 +233,8 @@ impl Moment {
         })
     }
 
-    /// The write number `value`, from 1, and where its copies are. `nodes` are the nodes of the scenario.
+    /// Describes write number `value`, counted from 1, and where its copies are. `nodes` lists the
+    /// real nodes in scenario order.
     fn past(&self, value: u8, writes: &[&Put], nodes: &[NodeId]) -> PastWrite {
         let write = writes[usize::from(value) - 1];
         let (mut on, mut hints) = (BTreeSet::new(), BTreeSet::new());
@@ -246,8 +253,8 @@ impl Moment {
         PastWrite { value, over, unanswered, on, hints }
     }
 
-    /// The cluster of the scenario, and the nodes that matter, in the order of the key's preference list: the owners, the
-    /// nodes with hints, and as many others as can make a difference.
+    /// The scenario's cluster, and the real nodes that it includes, in preference-list order: the
+    /// owners, the nodes with hints, and as many others as can affect a verdict.
     fn cluster(&self, config: &Config) -> Result<(Cluster, Vec<NodeId>), String> {
         let ring = match &self.members {
             Some(members) if members.change().is_some() => {
@@ -266,7 +273,8 @@ impl Moment {
         let (owners, others) = list.split_at(settings.n.into());
         let has_hints =
             |node| self.copies.get(node).is_some_and(|it| it.keys().any(Option::is_some));
-        // A fallback takes hints only if those before it do not answer. A past needs two nodes.
+        // Include all fallbacks up to the last one with a hint, because their order matters. A past
+        // needs at least two nodes.
         let holders = others.iter().rposition(has_hints).map_or(0, |last| last + 1);
         let enough = usize::from(cluster.nodes.max(2)).saturating_sub(owners.len());
         let count = owners.len() + others.len().min(holders.max(enough));
@@ -277,12 +285,13 @@ impl Moment {
             ));
         }
         cluster.nodes = count as u8;
-        // It only adds copies, and makes the state space about ten times as large.
+        // Anti-entropy only adds copies, and makes the state space about ten times as large.
         cluster.anti_entropy = false;
         Ok((cluster, list[..count].to_vec()))
     }
 
-    /// Says who is who in the scenario, and what it leaves out.
+    /// The scenario's note: which real nodes and values its names stand for, and what it leaves
+    /// out.
     fn note(&self, writes: &[&Put], nodes: &[NodeId], names: &BTreeMap<NodeId, String>) -> String {
         let nodes = nodes.iter().enumerate().map(|(at, node)| format!("n{at} is {}", names[node]));
         let writes = (1..).zip(writes).map(|(at, put)| {
@@ -308,7 +317,7 @@ fn place(nodes: &[NodeId], node: NodeId) -> Option<u8> {
     nodes.iter().position(|it| *it == node).map(|at| at as u8)
 }
 
-/// The beginning of a key or value.
+/// A key or value, truncated to [`MAX_NAME`] characters.
 fn short(text: &impl ToString) -> String {
     let text = text.to_string();
     match text.char_indices().nth(MAX_NAME) {

@@ -1,37 +1,37 @@
-//! What makes a scenario too large to be explored, measured on smaller ones.
+//! Finds out which parts make a scenario too large to check, by measuring smaller variants.
 //!
-//! Everything that can be left out is left out first. Then part after part comes back, the one that
-//! multiplies the states least before the others, if the space can still be explored to its end. What is left
-//! out at last is what makes the scenario large. It depends on what comes back first: the clients' steps, or
-//! everything else.
+//! The search starts with every removable part left out. It then adds the parts back, cheapest
+//! first, as long as the state space can still be exhausted. The parts that remain left out are the
+//! ones that make the scenario large. The result depends on what is added back first: the clients'
+//! steps, or everything else.
 
 use crate::check::Report;
 use crate::scenario::{Part, Scenario};
 
-/// What came of a smaller scenario.
+/// The result of checking a smaller scenario.
 #[derive(Debug)]
 pub enum Tried {
-    /// It was explored to its end.
+    /// The search was exhaustive.
     Done(Box<Report>),
-    /// A limit came first, after so many states.
+    /// The search hit a limit after this many states.
     TooLarge(u64),
     TimeIsUp,
 }
 
-/// What is to stay rather than the rest.
+/// Which parts to add back first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keep {
     /// The steps of clients.
     Steps,
-    /// Faults, nodes and whatever else there is.
+    /// Faults, nodes and all other features.
     Features,
 }
 
-/// The largest scenario found that can be explored to its end.
+/// The largest variant found that can be checked exhaustively.
 #[derive(Debug)]
 pub struct Smaller {
     pub report: Report,
-    /// What it leaves out, the parts that multiply the states most first.
+    /// The parts that it leaves out, most expensive first.
     pub left_out: Vec<Costly>,
 }
 
@@ -39,19 +39,20 @@ pub struct Smaller {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Costly {
     pub part: Part,
-    /// The states of the largest scenario that was explored both ways: without the part, and with it.
+    /// The number of states without and with the part, in the largest variant that was checked both
+    /// ways.
     pub grew: Option<(u64, u64)>,
 }
 
-/// States that a part may multiply beyond the largest space that was given up, before it is given up
-/// without a trial.
+/// A part is skipped without a trial if its predicted size exceeds a size that already failed by
+/// this factor.
 const HOPELESS: u64 = 2;
 
-/// Looks for the largest scenario that can be explored to its end; `explore` tries one. Nothing if not
-/// even the smallest can be.
+/// Finds the largest variant of `scenario` that can be checked exhaustively; `explore` checks one
+/// variant. `None` if even the smallest is too large.
 ///
 /// # Errors
-/// Those of `explore`.
+/// Passes on the errors of `explore`.
 pub fn shrink<E>(
     scenario: &Scenario,
     keep: Keep,
@@ -62,7 +63,7 @@ pub fn shrink<E>(
         let without: Vec<Part> = out.iter().copied().filter(|other| Some(*other) != part).collect();
         match scenario.without(&without) {
             Ok(smaller) => explore(&smaller),
-            // Parts that cannot be without each other say nothing about sizes.
+            // An invalid combination of parts must not affect the size estimate.
             Err(_) => Ok(Tried::TooLarge(u64::MAX / HOPELESS)),
         }
     };
@@ -100,7 +101,8 @@ pub fn shrink<E>(
 }
 
 impl Costly {
-    /// By how much it has multiplied the states; without end if there were too many in every trial.
+    /// The factor by which the part multiplied the states. Infinite if every trial with it hit a
+    /// limit.
     pub fn factor(&self) -> f64 {
         self.grew.map_or(f64::INFINITY, |(without, with)| with as f64 / without as f64)
     }

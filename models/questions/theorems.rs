@@ -2,8 +2,8 @@
 //! repair it says which properties hold within the bounds. For each property that does not hold it lists all
 //! minimal sets of faults that break it.
 //!
-//! Each property is asked in the standard worlds of its promise (`promises/worlds.rs`). All usual faults may
-//! happen, up to a total.
+//! Each property is checked in the standard scenarios of its guarantee (`promises/worlds.rs`). All
+//! usual faults may happen, up to a total.
 
 use crate::explore::{Limits, Progress};
 use crate::promises::{Promise, enough_nodes};
@@ -32,7 +32,8 @@ pub struct Configuration {
     pub read_repair: ReadRepair,
 }
 
-/// The five (N,R,W) of the lecture. Each is combined with every kind of quorum and read repair.
+/// The five (N,R,W) of the `lecture-*` scenarios. Each is combined with every kind of quorum and
+/// read repair.
 pub const LECTURE: [(u8, u8, u8); 5] = [(3, 1, 1), (3, 1, 3), (3, 2, 2), (3, 3, 1), (3, 3, 3)];
 
 /// The properties in the table.
@@ -48,7 +49,7 @@ pub const PROPERTIES: [Property; 8] = [
 ];
 
 named! {
-    /// How many gets run together.
+    /// The number of gets in the scenarios that are searched.
     pub enum Gets: "number of gets" {
         /// At most two, in the standard worlds. Where fallbacks answer reads, one example of a fault that breaks them is
         /// enough.
@@ -58,7 +59,7 @@ named! {
     }
 }
 
-/// The properties that are asked in the same worlds.
+/// The properties, grouped by the scenarios in which they are checked together.
 const QUESTIONS: [&[Property]; 5] = [
     &[Property::NoLostWrite, Property::DurableF, Property::NoResurrection, Property::Converges],
     &[Property::ReadYourWrites],
@@ -103,12 +104,12 @@ pub struct Theorem {
     pub property: Property,
     /// `holds`, `refuted` or `inconclusive`.
     verdict: String,
-    /// The largest number of faults for which the whole space was explored; `None` if not even the space
-    /// without faults was.
+    /// The largest number of faults for which the search was exhaustive; `None` if even the
+    /// fault-free search hit a limit.
     pub explored_faults: Option<u8>,
     /// All minimal sets of at most [`Self::explored_faults`] faults that break the property.
     pub ways: Vec<Broken>,
-    /// Whether they are only an example, because one run was searched.
+    /// Whether `ways` may be incomplete, because the search stopped at the first counterexample.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_example: bool,
 }
@@ -131,7 +132,7 @@ pub fn required() -> impl Iterator<Item = Configuration> {
 }
 
 impl Configuration {
-    /// Its cluster. Anti-entropy is off, because it would repair the damage of the faults.
+    /// The cluster to check. Anti-entropy is off, because it would hide the damage of the faults.
     fn cluster(&self) -> Cluster {
         let Configuration { n, r, w, quorum, read_repair } = *self;
         let settings =
@@ -139,8 +140,8 @@ impl Configuration {
         Cluster { nodes: enough_nodes(&settings), settings, policy: Policy::default() }
     }
 
-    /// The freer world with at most `total` faults: a client puts a key and gets it, while another one gets it twice,
-    /// all from any node.
+    /// The larger scenario of [`Gets::Three`], with at most `total` faults: one client puts a key
+    /// and gets it, while another gets it twice. The gets may go to any node.
     pub fn scenario(&self, total: u8) -> Scenario {
         let cluster = self.cluster();
         let get = || Step::at(Op::Get, None);
@@ -152,8 +153,8 @@ impl Configuration {
         }
     }
 
-    /// The worlds in which its theorems are searched, with at most `total` faults. Each asks the properties that it can
-    /// break.
+    /// The scenarios that are searched for this row, with at most `total` faults. Each checks the
+    /// properties that it can violate.
     pub fn worlds(&self, total: u8, gets: Gets) -> Vec<Scenario> {
         QUESTIONS.iter().flat_map(|asked| self.worlds_of(asked, total, gets)).collect()
     }
@@ -163,7 +164,7 @@ impl Configuration {
         let promise = Promise::ALL.iter().find(|promise| promise.property() == first);
         let promise = promise.expect("a promise speaks of the first property");
         let mut worlds = match gets {
-            // The freer world has one writer.
+            // This scenario has only one writer, which is too few for `linearizable`.
             Gets::Three if first != Property::Linearizable => vec![self.scenario(total)],
             _ => promise.scenarios(&cluster, Faults::any(total, &cluster)),
         };
@@ -174,23 +175,24 @@ impl Configuration {
         worlds
     }
 
-    /// Whether fallbacks take part in what these properties judge.
+    /// Whether these properties depend on answers from fallbacks.
     fn has_fallbacks_in(&self, asked: &[Property]) -> bool {
         self.quorum == Quorum::Sloppy && asked[0].subject() == Subject::Answer
     }
 
-    /// Everything that its row depends on: the sources, the scenario, and the options of the search.
+    /// A cache key for this row. It covers the source code, the scenario, and the options of the
+    /// search.
     pub fn key(&self, effort: &Effort) -> String {
         let scenario = self.scenario(effort.most).content_hash();
         let whole = if effort.reductions.is_on() { "" } else { "-whole" };
         format!("{}-{}-{}{whole}", &crate::SOURCES[..16], &scenario[..16], effort.gets)
     }
 
-    /// Works out its theorems, first without faults, then with one more at a time until a limit ends the
-    /// search. `report` receives progress now and then; it stops the search by returning false.
+    /// Computes the row: searches without faults, then with one more at a time, until a limit is
+    /// hit. The search stops if `report` returns false.
     ///
     /// # Errors
-    /// The cluster is impossible.
+    /// The cluster's settings are invalid.
     pub fn theorems(
         &self,
         effort: &Effort,
@@ -242,7 +244,7 @@ impl Row {
 }
 
 impl Theorem {
-    /// The theorem that a search gives for a property. `most` faults were wanted.
+    /// Builds the theorem for a property from a search that was to cover `most` faults.
     fn of(
         property: Property,
         search: &Search,
@@ -263,7 +265,7 @@ impl Theorem {
         Ok(Theorem { property, verdict: verdict.into(), explored_faults, ways: ways?, is_example })
     }
 
-    /// The result in a few characters, if `faults` faults were wanted.
+    /// The theorem as a short table cell, for a search that was to cover `faults` faults.
     pub fn cell(&self, faults: u8) -> String {
         let ways: Vec<String> = self.ways.iter().map(Broken::cell).collect();
         let others = if self.is_example { " …" } else { "" };
@@ -309,7 +311,7 @@ impl Broken {
 }
 
 impl fmt::Display for Configuration {
-    /// `322-strict-async`.
+    /// Prints a name such as `322-strict-async`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Configuration { n, r, w, quorum, read_repair } = self;
         write!(f, "{n}{r}{w}-{quorum}-{read_repair}")

@@ -1,5 +1,5 @@
-//! What breaks a promise: the minimal sets of faults, each with a short run. One search serves `dynamo promises`
-//! and `dynamo theorems`: they differ only in the worlds that they ask about.
+//! Finds the minimal sets of faults that violate a property, each with a short counterexample.
+//! `dynamo promises` and `dynamo theorems` share this search, and differ only in their scenarios.
 
 use crate::check::{Strategy, decide};
 use crate::explore::{Limits, Progress};
@@ -11,7 +11,8 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct Way {
     pub spent: FaultCounts,
-    /// A shortest run, unless the world is large; then no single action of it can be removed.
+    /// A shortest counterexample. In a large scenario it is only minimal: no single action can be
+    /// removed.
     pub trace: Vec<Action>,
     pub world: Scenario,
 }
@@ -19,19 +20,21 @@ pub struct Way {
 /// The aim of a search for the faults that break a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Aim {
-    /// One run that breaks it: other faults may do so, too.
+    /// Stop at the first counterexample. Other faults may violate the property too.
     Example,
-    /// Every minimal set of faults. This takes the whole space, also where a short run breaks the property.
+    /// Find every minimal set of faults. This needs an exhaustive search, even if a short
+    /// counterexample exists.
     Every,
 }
 
-/// What the exploration of some worlds has found.
+/// The counterexamples and statistics from searching several scenarios.
 #[derive(Clone, Debug, Default)]
 pub struct Search {
     pub ways: Vec<(Property, Way)>,
-    /// The largest number of faults with which all runs were explored; `None` if not even those without faults were.
+    /// The largest number of faults for which the search was exhaustive; `None` if even the
+    /// fault-free search hit a limit.
     pub explored_faults: Option<u8>,
-    /// Whether a limit ended the search. Then there may be other ways.
+    /// Whether the search hit a limit. `ways` may then be incomplete.
     pub hit_limit: bool,
     pub unique: u64,
     pub elapsed: Duration,
@@ -49,11 +52,12 @@ pub struct How {
 }
 
 impl Search {
-    /// Explores the worlds without faults, then with one more at a time, up to `most`. What breaks without a fault is
-    /// not asked again: with faults a world is many times as large.
+    /// Searches the scenarios without faults, then with one more fault at a time, up to `most`. A
+    /// property that is violated without faults is dropped from later rounds, which are many times
+    /// larger.
     ///
     /// # Errors
-    /// There is no such cluster.
+    /// The cluster's settings are invalid.
     pub fn rising(
         worlds: &dyn Fn(u8) -> Result<Vec<ClusterModel>, ModelError>,
         asked: &[Property],
@@ -80,7 +84,8 @@ impl Search {
         Ok(all)
     }
 
-    /// Explores all worlds. What breaks without a fault is not asked in the remaining ones, nor what has its example.
+    /// Searches each model in turn. A property is skipped in the remaining models once it is
+    /// violated without faults, or has a counterexample under [`Aim::Example`].
     pub fn through(
         worlds: &[ClusterModel],
         asked: &[Property],
@@ -130,8 +135,8 @@ impl Search {
         search
     }
 
-    /// Of each minimal set of faults that breaks the property the shortest run, sorted by number of faults, then of
-    /// steps.
+    /// The shortest counterexample for each minimal set of faults, sorted by the number of faults
+    /// and then by length.
     pub fn minimal(&self, property: Property) -> Vec<Way> {
         let mine = self.ways.iter().filter(|(broken, _)| *broken == property);
         let mut ways: Vec<&Way> = mine.map(|(_, way)| way).collect();
@@ -155,8 +160,8 @@ impl Way {
     }
 }
 
-/// The same world with premature timeouts as its only faults; `None` if it has none, or no others. They break most of what a
-/// sloppy quorum does not promise, and in a much smaller space.
+/// The same model with premature timeouts as its only faults; `None` if it has no timeouts, or no
+/// other faults. Timeouts expose most weaknesses of sloppy quorums, in a much smaller state space.
 fn only_timeouts(world: &ClusterModel) -> Option<ClusterModel> {
     let mut scenario = world.scenario().clone();
     let timeouts = FaultCounts::from_iter([(Fault::Timeout, scenario.faults[Fault::Timeout])]);

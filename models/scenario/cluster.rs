@@ -1,4 +1,4 @@
-//! The cluster of a scenario: its size, its settings and its unsafe decisions.
+//! The cluster of a scenario: its size, its settings, and any deliberately enabled bugs.
 
 use super::{MAX_NODES, Problem};
 use dynamo_protocol::named;
@@ -16,7 +16,7 @@ pub struct Cluster {
 }
 
 named! {
-    /// Whether something is done.
+    /// An on/off setting.
     pub enum Switch: "switch" {
         /// It is not.
         Off = "off",
@@ -31,27 +31,27 @@ impl Switch {
     }
 }
 
-/// The implied value of each setting that was added to the format later. Fingerprints and the line that
-/// describes the cluster leave out a setting with its implied value, so that both stay the same for older
-/// scenarios.
+/// The *implied* value of each setting that was added to the file format later. Content hashes and
+/// cluster descriptions omit a setting that has its implied value, so that both stay the same for
+/// older scenarios.
 const IMPLIED: [(&str, &str); 4] =
     [("handoff", "on"), ("anti-entropy", "off"), ("durability", "durable"), ("reap", "off")];
 
-/// Whether a setting has the implied value: the one that all scenarios had before the format knew its key.
+/// Whether a setting has its value from [`IMPLIED`].
 pub(super) fn is_implied(key: &str, value: &Given) -> bool {
     IMPLIED.iter().any(|&(known, implied)| key == known && *value == implied.into())
 }
 
 impl Cluster {
-    /// Checks that the cluster can be explored. The parser has done this already; only code that builds a
-    /// cluster by other means must call it.
+    /// Validates the cluster. The parser does this already; call it only for a cluster that is
+    /// built in code.
     pub fn check(&self) -> Result<(), Problem> {
         between("nodes", self.nodes.into(), 1, MAX_NODES.into())?;
         self.settings.check(Some(self.nodes.into())).map_err(|bad| bad.problem)
     }
 
-    /// The cluster in one line, such as `3 nodes, N=3 R=2 W=2, strict quorum, dotted versions, read repair off`.
-    /// `nodes` is its beginning.
+    /// The cluster in one line, such as `3 nodes, N=3 R=2 W=2, strict quorum, dotted versions, read
+    /// repair off`. `nodes` is the text at its start.
     pub fn line(&self, nodes: &str) -> String {
         let limit = match self.versioning.clock_limit() {
             Some(limit) => format!(" of at most {limit} pairs"),
@@ -69,7 +69,7 @@ impl Cluster {
         )
     }
 
-    /// The settings that deserve mention in the line that describes the cluster, such as `, handoff off`.
+    /// The non-implied settings and enabled bugs for [`Cluster::line`], such as `, handoff off`.
     fn unusual(&self) -> String {
         let settings = self.settings.entries().filter_map(|(setting, value)| {
             let is_known = IMPLIED.iter().any(|(key, _)| *key == setting.key);

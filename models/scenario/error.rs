@@ -1,4 +1,4 @@
-//! An error in a scenario file: the sentence, and the place in the file.
+//! Errors in scenario files, with their position.
 
 pub use dynamo_protocol::names::Problem;
 use std::fmt;

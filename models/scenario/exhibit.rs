@@ -1,5 +1,5 @@
-//! Reads the exhibits of the museum. An exhibit is a known bug, written as a scenario: the safe protocol keeps
-//! a property, and the same protocol with the changes of `[unsafe]` breaks it.
+//! Parses the exhibits of the museum. An exhibit is a known bug, written as a scenario: the safe
+//! protocol satisfies a property, and the same protocol with the changes of `[unsafe]` violates it.
 
 use super::{
     Expectation, Problem, Property, Scenario, ScenarioError,
@@ -11,7 +11,8 @@ use std::path::Path;
 
 /// The keys that an exhibit has in addition to those of a scenario. It has no `expect`.
 pub(super) const KEYS: &[&str] = &["exhibit", "unsafe"];
-/// The keys of `[exhibit]`, for a bug shown by a world and for a bug shown by enumerating all small cases.
+/// The keys of `[exhibit]`: for a bug shown by a scenario, and for one shown by enumerating small
+/// cases.
 pub(super) const WORLD_KEYS: &[&str] = &["bug", "source", "property", "within"];
 pub(super) const CASES_KEYS: &[&str] = &["bug", "source", "enumeration"];
 
@@ -25,7 +26,8 @@ pub struct Exhibit {
     /// Where the bug was reported: an issue, an article, a section of the paper.
     pub source: String,
     pub property: Property,
-    /// Maximum length of the counterexample: client operations, faults and background exchanges together.
+    /// The maximum length of the counterexample, counting client operations, faults and background
+    /// exchanges.
     pub within: usize,
     pub changes: Vec<(String, String)>,
     pub safe: Scenario,
@@ -60,7 +62,7 @@ impl Museum {
         Ok(museum)
     }
 
-    /// Reads one exhibit from its text and adds it. Errors call the file `file`.
+    /// Parses one exhibit and adds it. `file` is the file name for error messages.
     pub fn add(&mut self, text: &str, file: &str) -> Result<(), ScenarioError> {
         parse::document(text, file, |root| {
             let about = root.required_table("[exhibit]")?;

@@ -45,18 +45,19 @@ named! {
     }
 }
 
-/// The words for a kind of fault, beside its name.
+/// The names of a kind of fault in files, tables and sentences.
 pub struct Words {
     /// The key of its budget in `[faults]` and `--faults`.
     pub budget: &'static str,
-    /// In the table of theorems.
+    /// Its abbreviation in the table of theorems.
     pub letter: char,
     pub one: &'static str,
     pub many: &'static str,
 }
 
 impl Fault {
-    /// The kinds that "any fault" means in promises and theorems. A scenario has to ask for the others.
+    /// The kinds that "any fault" means in `dynamo promises` and `dynamo theorems`. A scenario must
+    /// enable the others explicitly.
     pub const USUAL: &[Fault] = &[
         Fault::Crash,
         Fault::Drop,
@@ -96,14 +97,15 @@ impl Fault {
         self.words().budget
     }
 
-    /// Whether a user means this kind of fault: by its name, such as `crash`, or by the key of its budget.
+    /// Whether `text` is this fault's name, such as `crash`, or the key of its budget, such as
+    /// `crashes`.
     pub(super) fn is_called(self, text: &str) -> bool {
         text == self.name() || text == self.budget()
     }
 
-    /// Whether a budget of 0 is part of a scenario's fingerprint. It must not be for a kind of fault that was
-    /// added to the format later: saved traces name their scenario by its fingerprint, and would no longer find
-    /// it.
+    /// Whether a budget of 0 is included in a scenario's content hash. It must not be for faults
+    /// that were added to the format later: saved traces identify their scenario by that hash, and
+    /// would no longer match.
     pub(super) const fn is_always_printed(self) -> bool {
         matches!(self, Fault::Crash | Fault::Drop | Fault::Duplicate | Fault::Timeout)
     }
@@ -168,7 +170,7 @@ impl FaultCounts {
         FaultCounts(counts)
     }
 
-    /// The kinds with a number above 0.
+    /// The kinds of fault whose count is not 0, with their counts.
     pub fn iter(self) -> impl Iterator<Item = (Fault, u8)> {
         let counts = Fault::ALL.iter().map(move |&fault| (fault, self[fault]));
         counts.filter(|(_, times)| *times > 0)
@@ -187,7 +189,7 @@ impl FaultCounts {
     }
 }
 
-/// `one crash, 2 lost disks and one partition`, or `none`.
+/// Prints `one crash, 2 lost disks and one partition`, or `none`.
 impl fmt::Display for FaultCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |(fault, times): (Fault, u8)| match times {
@@ -210,15 +212,15 @@ pub struct Faults {
     pub budgets: FaultCounts,
     /// The budget for all kinds together, if there is one.
     pub total: Option<u8>,
-    /// Whether a crash takes a disk back to any earlier state, as a restored backup does. The node knows that
-    /// its disk was restored, and begins a new life. This changes what a crash does; it is no kind of fault of
-    /// its own.
+    /// Whether a crash rolls the disk back to an arbitrary earlier state, like restoring a backup.
+    /// The node is told so, and starts a new incarnation. This changes what a crash does; it has no
+    /// budget of its own.
     pub restored_disks: bool,
-    /// Whether nobody tells the node that its disk was restored, so that it has to ask its neighbours. The backup is then
-    /// from the founding, or from a `flush` in the setup.
+    /// Whether the node is not told that its disk was restored, and must find out from its
+    /// neighbours. The backup is then taken at the founding, or at a `flush` in the setup.
     pub unnoticed: bool,
-    /// Whether the clocks that stamp versions disagree: that of n1 is one tick ahead of n0's, that of n2 two
-    /// ticks, and so on. Dotted versions and whole vector clocks have no stamps.
+    /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
+    /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
     pub skewed_clocks: bool,
 }
 
@@ -235,7 +237,7 @@ impl Faults {
         Faults { budgets: budgets.into_iter().collect(), ..Faults::default() }
     }
 
-    /// Any usual faults that the cluster can have, at most `total` together.
+    /// A budget of `total` faults, of any kinds in [`Fault::USUAL`] that the cluster can have.
     pub fn any(total: u8, cluster: &Cluster) -> Faults {
         let mut budgets = FaultCounts::each(total);
         if cluster.nodes < 2 {
@@ -257,8 +259,8 @@ impl Faults {
         left
     }
 
-    /// Checks that these faults are possible in `cluster`: a partition needs two nodes, for example. The parser
-    /// has done this already; only code that builds faults by other means must call it.
+    /// Validates these faults for `cluster`: a partition needs two nodes, for example. The parser
+    /// does this already; call it only for faults that are built in code.
     pub fn check(&self, cluster: &Cluster) -> Result<(), Problem> {
         let partitions = self[Fault::Partition] + self[Fault::OneWayPartition];
         if partitions == 0 || cluster.nodes >= 2 {
@@ -272,7 +274,7 @@ impl Faults {
     }
 }
 
-/// `crashes=1,drops=2,total=2`
+/// Parses budgets such as `crashes=1,drops=2,total=2`.
 impl FromStr for Faults {
     type Err = Problem;
 

@@ -1,5 +1,5 @@
-//! The mechanisms that a scenario can demand. If its exploration does not reach one of them, `holds` proves
-//! little.
+//! The protocol mechanisms that a scenario can require in `reaches`. They guard against vacuous
+//! results: `holds` means little if no run exercised the mechanism in question.
 //!
 //! To add a mechanism:
 //! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it out.
@@ -8,15 +8,16 @@
 //! 3. Demand it with `reaches` in two scenarios: a test names every mechanism that fewer demand.
 //! 4. Add its row to the table in `docs/scenarios.md`.
 //!
-//! Faults, and other actions that the environment takes, are no mechanisms. They are `Kind`s of action
+//! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
 //! (`world/kind.rs`).
 
 use super::{Durability, Fault, Problem, ReadRepair, Scenario, Versioning};
 use dynamo_protocol::named;
 
 named! {
-    /// Something that the protocol does on some paths only. Each variant's documentation is what has
-    /// happened when it was reached. There are at most 32, so that a set of them fits in a word.
+    /// A protocol behaviour that only some runs exercise. Each variant's documentation says what
+    /// has happened when it is reached. There are at most 32, so that a set of them fits in a
+    /// `u32`.
     pub enum Mechanism: "mechanism" {
         /// A put made siblings.
         Siblings = "siblings",
@@ -78,7 +79,7 @@ impl Mechanism {
         Mechanism::NAMES[self as usize].1
     }
 
-    /// Checks that the scenario's settings allow this mechanism. The exploration may still not reach it.
+    /// Checks that the scenario's settings allow this mechanism. The search may still not reach it.
     pub fn check(self, scenario: &Scenario) -> Result<(), Problem> {
         match self.ruled_out(scenario) {
             Some((why, help)) => {

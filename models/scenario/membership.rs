@@ -1,6 +1,6 @@
-//! The members at the start, and the orders that operators give: `join NODE@CONTACT`, `leave NODE@CONTACT`,
-//! `replace NODE NODE@CONTACT`, or several of these in one order; or `down NODE@CONTACT`, `up NODE@CONTACT`,
-//! `abort@CONTACT`.
+//! Membership changes in a scenario: the founding members, and the orders that operators give. An
+//! order is `down NODE@CONTACT`, `up NODE@CONTACT`, `abort@CONTACT`, or one or more of `join NODE`,
+//! `leave NODE` and `replace OLD NEW`, followed by `@CONTACT`.
 
 use super::Problem;
 use std::{fmt, str::FromStr};
@@ -9,7 +9,7 @@ pub const MAX_OPERATORS: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Membership {
-    /// The number of founders. They are the first nodes of the cluster.
+    /// The number of founding members. They are the first nodes of the cluster.
     pub founders: u8,
     /// The orders of each operator. An operator gives the next order when the previous one was accepted.
     pub operators: Vec<Vec<Order>>,
@@ -41,7 +41,8 @@ pub enum Move {
 }
 
 impl Move {
-    /// Whether it belongs to a new plan. `down`, `up` and `abort` concern a change already under way.
+    /// Whether this move is part of a new layout plan. `down`, `up` and `abort` apply to a change
+    /// that is already in progress.
     pub fn is_planned(&self) -> bool {
         matches!(self, Move::Join(_) | Move::Leave(_) | Move::Replace(..))
     }

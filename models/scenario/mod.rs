@@ -1,4 +1,5 @@
-//! Scenarios: small questions about a cluster. Each is one TOML file.
+//! Scenarios: a small cluster, its clients, its faults and the expected verdicts. Each is one TOML
+//! file.
 //!
 //! ```toml
 //! format = 1
@@ -148,35 +149,37 @@ named! {
     }
 }
 
-/// A small question about a cluster: its nodes, its clients, the possible faults, and the expected verdicts.
+/// A small cluster to check: its nodes, its clients, the possible faults, and the expected
+/// verdicts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Scenario {
     pub title: String,
     pub schedule: Schedule,
     pub tier: Tier,
     pub batches: Batches,
-    /// The number of failures in two kinds of property: stores that vanish under [`Property::DurableF`], and
-    /// nodes that are down under [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
-    /// `cluster.nodes`. If nodes share zones, it counts zones.
+    /// The number of failures to tolerate: lost disks for [`Property::DurableF`], and nodes that
+    /// are down for [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
+    /// `cluster.nodes`. If the nodes have zones, it counts zones.
     pub f: u8,
-    /// What the scenario fixes to keep the space small, and why.
+    /// A free-text note, usually on what the scenario fixes to keep the state space small, and why.
     pub note: Option<String>,
     pub cluster: Cluster,
     pub placement: Placement,
-    /// The steps that happen before the exploration begins, in this order only.
+    /// Steps that run in this fixed order before the search begins.
     pub setup: Vec<SetupStep>,
-    /// The script of each client. None is empty.
+    /// The script of each client. No script is empty.
     pub clients: Vec<Vec<Step>>,
-    /// The writes that were made before the exploration begins, the first steps of their clients.
+    /// Writes that were made before the search begins. They are the first steps of their clients'
+    /// scripts.
     pub past: Vec<PastWrite>,
     /// Changes of the layout. Without it all nodes are members and stay members.
     pub membership: Option<Membership>,
     pub faults: Faults,
-    /// The mechanisms that the exploration must reach; otherwise `holds` would prove little. Sorted as in
+    /// The mechanisms that the search must exercise, so that `holds` is not vacuous. Sorted as in
     /// [`Mechanism::ALL`], without duplicates.
     pub reaches: Vec<Mechanism>,
-    /// The properties to judge, sorted as in [`Property::ALL`], each with the expected verdict. Without
-    /// `[expect]` in the file: all properties, with no expectation.
+    /// The properties to check, sorted as in [`Property::ALL`], each with the expected verdict.
+    /// Without `[expect]` in the file: all properties, with no expectation.
     pub expect: Vec<(Property, Option<Expectation>)>,
 }
 
@@ -198,7 +201,7 @@ impl Scenario {
         moves.any(|what| matches!(what, Move::Down(_)))
     }
 
-    /// Parses a scenario. Errors call the file `file`.
+    /// Parses a scenario. `file` is the file name for error messages.
     pub fn parse(text: &str, file: &str) -> Result<Self, ScenarioError> {
         parse::document(text, file, |root| {
             root.only(parse::ROOT_KEYS)?;
@@ -253,14 +256,14 @@ impl Scenario {
         print::file(self, With::Comments)
     }
 
-    /// The same without comments: short enough for a link.
+    /// Like [`Self::to_toml`], but without comments, so that it is short enough for a link.
     pub fn to_bare_toml(&self) -> String {
         print::file(self, With::Nothing)
     }
 
-    /// The scenario's fingerprint: the blake3 hash, in hexadecimal, of [`Self::to_toml`] without its comments,
-    /// and without the later keys of the format that have their implied value. Saved traces name their scenario
-    /// by it. So neither a reworded comment nor a new key may change it.
+    /// The scenario's BLAKE3 hash in hexadecimal. It covers [`Self::to_toml`] without comments, and
+    /// without newer keys that have their implied value. Saved traces identify their scenario by
+    /// it, so neither a reworded comment nor a new key may change it.
     pub fn content_hash(&self) -> String {
         blake3::hash(print::file(self, With::Less).as_bytes()).to_hex().to_string()
     }
@@ -292,13 +295,15 @@ impl Scenario {
             .collect()
     }
 
-    /// The scenario of `dynamo check --n 3 --r 2 --w 2`: one client writes a key and reads it, while another one
-    /// reads it twice. All properties that it can break are judged, with no expectation.
+    /// The scenario of `dynamo check --n 3 --r 2 --w 2`: one client writes a key and reads it,
+    /// while another one reads it twice. It checks all properties that it can violate, with no
+    /// expectation.
     ///
-    /// The reader first asks the coordinator of the put, which has the value before all others, and then any node: so it
-    /// finds every older copy. The other nodes are fixed, to keep the space small.
+    /// The reader first asks the coordinator of the put, which has the value first, and then any
+    /// node. So it finds every stale copy. All other requests go to fixed nodes, to keep the state
+    /// space small.
     ///
-    /// It does not ask what [needs more writes](Scenario::needs_writes).
+    /// Properties that [need several writes](Scenario::needs_writes) are left out.
     pub fn standard(cluster: Cluster, faults: Faults) -> Self {
         // A key with one owner is also read through another node, if there is one.
         let contacts = cluster.n.max(cluster.nodes.min(2)).max(1);
@@ -319,7 +324,7 @@ impl Scenario {
         Scenario { note: Some(note.into()), expect: scenario.ask_all(), ..scenario }
     }
 
-    /// All properties that this scenario can break, with no expectation.
+    /// All properties that this scenario can violate, with no expectation.
     fn ask_all(&self) -> Vec<(Property, Option<Expectation>)> {
         let writes = self.clients.iter().flatten().filter(|step| step.op != Op::Get).count();
         let is_asked = |&property: &Property| {
@@ -331,7 +336,7 @@ impl Scenario {
         Property::ALL.iter().copied().filter(is_asked).map(|property| (property, None)).collect()
     }
 
-    /// Whether a property holds by itself as long as one value is all that is written.
+    /// Whether a property needs several writes to be violated, and so holds trivially with one.
     pub fn needs_writes(property: Property, versioning: Versioning) -> bool {
         match property {
             Property::UniqueDots | Property::NoResurrection => true,
@@ -340,8 +345,8 @@ impl Scenario {
         }
     }
 
-    /// The standard scenario for what [needs writes](Scenario::needs_writes): one client writes a key and deletes it, while
-    /// another one reads and writes it.
+    /// The standard scenario for properties that [need several writes](Scenario::needs_writes): one
+    /// client writes a key and deletes it, while another one reads and writes it.
     pub fn of_writers(cluster: Cluster, faults: Faults) -> Self {
         let contacts = cluster.n.max(cluster.nodes.min(2)).max(1);
         let step = |op, node: u8| Step::at(op, Some(node % contacts));
@@ -355,7 +360,7 @@ impl Scenario {
         Scenario { note: Some(note.into()), ..Scenario::of(title, cluster, clients, faults) }
     }
 
-    /// These clients in this cluster, and no property.
+    /// A scenario with these clients and faults, default options, and no property to check.
     pub fn of(title: String, cluster: Cluster, clients: Vec<Vec<Step>>, faults: Faults) -> Self {
         Scenario {
             title,

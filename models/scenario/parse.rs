@@ -48,7 +48,8 @@ pub(super) const SCHEMA: &[(&str, &[&str])] = &[
     ("in [faults]", faults::KEYS),
 ];
 
-/// Parses a text as TOML and passes its root table to `read`. Errors call the file `file`.
+/// Parses TOML text and passes its root table to `read`. `file` is the file name for error
+/// messages.
 pub(super) fn document<T>(
     text: &str,
     file: &str,
@@ -263,7 +264,7 @@ fn membership(root: &Table<'_>, cluster: &Cluster) -> Result<Option<Membership>,
 }
 
 named! {
-    /// Of `restored-disks`.
+    /// The values of the key `restored-disks`.
     pub enum Restored: "choice" {
         Off = "off",
         On = "on",
@@ -288,7 +289,8 @@ fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> 
     Ok(faults)
 }
 
-/// The mechanisms that the exploration must reach. All other fields of `scenario` are already set.
+/// Parses `reaches`. It is validated against `scenario`, whose settings and faults must already be
+/// set.
 fn reaches(root: &Table<'_>, scenario: &Scenario) -> Result<Vec<Mechanism>, ScenarioError> {
     let check = |mechanism: &Mechanism, before: &[Mechanism]| {
         mechanism.check(scenario)?;

@@ -1,4 +1,4 @@
-//! The parts that a scenario can do without. Leaving out parts makes a question small enough to explore.
+//! The removable parts of a scenario. Leaving out parts makes a scenario small enough to check.
 
 use super::{Durability, Fault, Op, Problem, Property, Quorum, ReadRepair, Scenario};
 use dynamo_protocol::{named, names::unknown};
@@ -16,7 +16,7 @@ pub enum Part {
 }
 
 named! {
-    /// What makes a space larger besides the clients' steps and faults. Of nodes one is left out.
+    /// A removable part other than a client step or a fault. `node` removes one node at a time.
     pub enum Feature: "part" {
         /// Steps that may ask any node; without it client 0 asks node 0, client 1 node 1, and so on up to N.
         AnyContact = "any-contact",
@@ -62,7 +62,8 @@ impl Scenario {
         steps.chain(others).collect()
     }
 
-    /// The same scenario without some parts. It is a new question, so it has no expectations.
+    /// The scenario without some parts. Its expected verdicts are dropped, because they may no
+    /// longer apply.
     pub fn without(&self, parts: &[Part]) -> Result<Scenario, Problem> {
         let mut smaller = Scenario { reaches: Vec::new(), ..self.clone() };
         smaller.expect.iter_mut().for_each(|(_, expected)| *expected = None);

@@ -1,5 +1,5 @@
-//! The past: writes that were made before the exploration begins, and where their copies are. `dynamo audit --from`
-//! writes down a real cluster in this way.
+//! A scenario's `[past]`: writes that were made before the search begins, and where their copies
+//! are. `dynamo audit --from` describes the state of a real cluster in this way.
 //!
 //! ```toml
 //! [[client]]
@@ -17,8 +17,9 @@
 //! | `on 0 1` | these owners hold it, or a version that has replaced it |
 //! | `hint 3-2` | node 3 keeps it as a hint for node 2 |
 //!
-//! The writes of the past are the first steps of their clients. No request is open and no message is in flight when the
-//! exploration begins. Under last-writer-wins each has a later stamp than those before it.
+//! Past writes are the first steps of their clients. No request is pending and no message is in
+//! flight when the search begins. Under last-writer-wins each has a later timestamp than those
+//! before it.
 
 use super::table::Table;
 use super::{Problem, Scenario, ScenarioError, Versioning};
@@ -32,7 +33,7 @@ pub struct PastWrite {
     pub value: u8,
     /// The earlier writes that it has replaced.
     pub over: Vec<u8>,
-    /// Whether the client got no answer. Then the write may be lost without breaking a promise.
+    /// Whether the client got no answer. The write may then be lost without violating a property.
     pub unanswered: bool,
     /// The owners that hold it, or a version that has replaced it.
     pub on: Vec<u8>,
@@ -41,7 +42,7 @@ pub struct PastWrite {
 }
 
 impl PastWrite {
-    /// The number of the put in the plan of the scripts, from 0.
+    /// The index of this write among the scenario's puts, from 0.
     pub fn put(&self) -> usize {
         usize::from(self.value) - 1
     }
@@ -88,12 +89,13 @@ impl FromStr for PastWrite {
                 _ => return Err(bad()),
             }
         }
-        // One way to write it, so that equal scenarios have equal files.
+        // Accept only the canonical spelling, so that equal scenarios have equal files.
         if write.to_string() == text { Ok(write) } else { Err(bad()) }
     }
 }
 
-/// The past of a scenario file; empty if it has none. All other fields of `scenario` but `reaches` are set.
+/// Parses `[past]`, which may be absent. It is validated against `scenario`, whose cluster and
+/// clients must already be set.
 pub(super) fn read(root: &Table<'_>, scenario: &Scenario) -> Result<Vec<PastWrite>, ScenarioError> {
     let Some(table) = root.table("[past]")? else { return Ok(Vec::new()) };
     table.only(KEYS)?;
@@ -118,7 +120,8 @@ fn check(write: &PastWrite, before: &[PastWrite], scenario: &Scenario) -> Result
         let help = "number the puts and deletes of all scripts from v1";
         return wrong(format!("no client writes v{}", write.value), help);
     };
-    // A get cannot be past: a later put of its client may need its context, which a scenario cannot write down.
+    // No get may precede a past write: a later put of that client could need its context, which a
+    // scenario cannot express.
     let of_client = before
         .iter()
         .filter(|other| puts.iter().any(|it| it.value == other.value && it.client == put.client));

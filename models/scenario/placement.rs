@@ -29,7 +29,7 @@ impl Placement {
         self.zones.get(node as usize)
     }
 
-    /// The number of zones that a set of nodes covers.
+    /// The number of distinct zones among the nodes in a bit set.
     pub fn zones_of(&self, nodes: u32) -> u32 {
         if self.zones.is_empty() {
             return nodes.count_ones();

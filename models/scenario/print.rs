@@ -9,7 +9,7 @@ use std::fmt::Write;
 struct Line {
     text: String,
     comment: String,
-    /// Whether this is a later key of the format with its implied value. The fingerprint leaves it out.
+    /// Whether this line is a newer key with its implied value, which the content hash omits.
     implied: bool,
 }
 
@@ -18,11 +18,11 @@ pub(super) enum With {
     /// Comments, aligned within each block.
     Comments,
     Nothing,
-    /// Neither comments nor implied lines: the input of the fingerprint.
+    /// Neither comments nor implied lines: the input of the content hash.
     Less,
 }
 
-/// The file. There is an empty line between two blocks.
+/// The text of the scenario file, with an empty line between blocks.
 pub(super) fn file(scenario: &Scenario, with: With) -> String {
     let mut blocks = vec![head(scenario), reaches(scenario), cluster(scenario), policy(scenario)];
     blocks.extend(clients(scenario));
@@ -46,7 +46,7 @@ pub(super) fn file(scenario: &Scenario, with: With) -> String {
     text
 }
 
-/// A list of texts, as the value of a key.
+/// Formats items as a TOML array of strings.
 fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     let items = items.into_iter().map(|item| format!("\"{}\"", item.to_string()));
     format!("[{}]", items.collect::<Vec<_>>().join(", "))
@@ -103,7 +103,8 @@ fn cluster(scenario: &Scenario) -> Vec<Line> {
             Given::Text(text) | Given::Other(text) => format!("{} = \"{text}\"", setting.key),
         };
         let implied = match setting.key {
-            // The implied values: every scenario had them before the format knew these keys.
+            // These are the implied values: every scenario used them before the format had these
+            // keys.
             "strategy" | "partitions" => {
                 scenario.cluster.strategy == Strategy::EqualPartitions { partitions: 64 }
             }
@@ -175,13 +176,13 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
         .skewed_clocks
         .then(|| line("skewed-clocks = \"on\"", "n1's clock is a tick ahead of n0's, and so on"));
     let head = [line("[faults]", "total budgets")].into_iter();
-    // Earlier versions read the file unless it needs a kind of fault that they lack.
+    // Omit newer kinds of fault whose budget is 0, so that earlier versions can read the file.
     let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;
     let budgets = Fault::ALL.iter().filter(is_printed).map(budget);
     head.chain(budgets).chain(restored).chain(skewed).chain(total).collect()
 }
 
-/// Empty if nothing is expected: the file then asks for all properties.
+/// The `[expect]` table. Empty if nothing is expected: the file then checks all properties.
 fn expect(scenario: &Scenario) -> Vec<Line> {
     let expected = scenario.expect.iter().filter_map(|&(property, verdict)| {
         let text = format!("{property} = \"{}\"", verdict?);
@@ -190,7 +191,7 @@ fn expect(scenario: &Scenario) -> Vec<Line> {
     under(plain("[expect]"), expected)
 }
 
-/// A table with this head; nothing if it has no entries.
+/// A table of `head` and its entries; empty if there are no entries.
 fn under(head: Line, entries: impl Iterator<Item = Line>) -> Vec<Line> {
     let mut entries = entries.peekable();
     let head = entries.peek().map(|_| head);

@@ -29,14 +29,15 @@ pub const MAX_SETUP: usize = 32;
 pub enum SetupStep {
     Once {
         kind: Kind,
-        /// The client, operator or node whose action it is.
+        /// The client, operator or node that takes the action.
         of: Option<u8>,
         /// The other node that the action concerns; `None` if any node matches.
         towards: Option<u8>,
-        /// The receivers whose messages from this step are still in flight when the exploration begins.
+        /// The nodes to which this step's messages are delayed: they are still in flight when the
+        /// search begins.
         late: Vec<u8>,
     },
-    /// As many steps as it takes until all nodes are in this phase of a change.
+    /// Runs a layout change until all members are in this phase.
     Until(Phase),
 }
 

@@ -22,12 +22,13 @@ named! {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Step {
     pub op: Op,
-    /// The key: 1 to [`MAX_KEY_CHARS`] letters, digits, `.`, `_`, `/`, `:` and `-`. With `~7` after it, it is a key
-    /// at another place of the same ring.
+    /// The key: 1 to [`MAX_KEY_CHARS`] letters, digits, `.`, `_`, `/`, `:` and `-`. A suffix such
+    /// as `~7` moves the key to another position on the same ring.
     pub key: String,
     /// The node that the client asks, from 0. If `None`, the checker tries every node.
     pub contact: Option<u8>,
-    /// Whose answers count for this request. If `None`, the setting of the cluster applies.
+    /// Whether this request uses a strict or a sloppy quorum. If `None`, the cluster's setting
+    /// applies.
     pub quorum: Option<Quorum>,
 }
 

@@ -44,7 +44,7 @@ impl<'t> Source<'t> {
         ScenarioError { column: Some(column), ..self.problem_at(offset, problem) }
     }
 
-    /// Converts `value` to a string. Errors call it `what`.
+    /// Converts `value` to a string. `what` names it in error messages.
     pub(super) fn text(self, what: &str, value: &'t Located<'t>) -> Result<&'t str, ScenarioError> {
         value.get_ref().as_str().ok_or_else(|| {
             let problem = wrong_type(what, value, "write a text in double quotes");
@@ -52,7 +52,8 @@ impl<'t> Source<'t> {
         })
     }
 
-    /// Parses texts, which errors call `what`. `check` gets each value and the ones before it.
+    /// Parses a list of strings. `what` names an item in error messages. `check` validates each
+    /// value against the ones before it.
     pub(super) fn parsed<T: FromStr<Err = Problem>>(
         self,
         what: &str,
@@ -215,7 +216,8 @@ impl<'t> Table<'t> {
             .ok_or_else(|| self.problem_with(key, wrong_type(key, value, help)))
     }
 
-    /// Parses the texts of the array under `key`, such as `example`. See [`Source::parsed`].
+    /// Parses the array of strings under `key`, see [`Source::parsed`]. Error messages show
+    /// `example`.
     pub(super) fn parsed<T: FromStr<Err = Problem>>(
         &self,
         key: &str,

@@ -57,8 +57,8 @@ pub enum Participant {
     Node { config: Arc<Config>, id: NodeId, nodes: usize, has_timers: bool },
     /// Follows its script in a scenario. Each step must name the node that it asks.
     ///
-    /// It waits for each answer without a timeout: for ever, if the node has lost the request. It never
-    /// repeats a request, not even after a crash of its own.
+    /// It has no timeout, so it waits for ever if the node has lost the request. It never repeats a
+    /// request, even after its own crash.
     Client { model: ClusterModel, client: usize },
 }
 
@@ -82,8 +82,8 @@ impl fmt::Debug for ParticipantState {
 }
 
 impl Participant {
-    /// Lets a node handle an input. It writes the state only if the state changes: Stateright ignores a step
-    /// that writes nothing.
+    /// Lets a node handle an input. It borrows the state mutably only on a change, so that
+    /// Stateright can skip steps that do nothing.
     fn handle(&self, state: &mut Cow<'_, ParticipantState>, input: Input, out: &mut Out<Self>) {
         let ParticipantState::Node(before) = &**state else { return };
         let mut node = before.clone();

@@ -41,7 +41,8 @@ pub trait Judged:
         self.next_state(state, action)
     }
 
-    /// Whether steps with these marks have broken a premise of the model. Its space may then have no end.
+    /// Whether `marks` show that a premise of the model is violated. Its state space may then be
+    /// infinite.
     fn has_broken_premise(&self, _marks: Marks) -> bool {
         false
     }
@@ -87,11 +88,11 @@ impl Judged for ActorCluster {
     }
 }
 
-/// When a search ends, unless it meets a limit.
+/// When a search stops, if it hits no limit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Until {
     Exhausted,
-    /// Also as soon as each property has a counterexample, and each goal an example.
+    /// Stop early once each property has a counterexample, and each goal an example.
     Decided,
 }
 
@@ -106,7 +107,7 @@ struct Watched<M: Model> {
 
 #[derive(Default)]
 struct Signals {
-    /// While it is set, no state has actions, so the search runs out of work.
+    /// Stops the search: while it is set, no state has actions, so the checker runs out of work.
     has_ended: AtomicBool,
     marks: AtomicU32,
     is_broken: AtomicBool,
@@ -161,7 +162,8 @@ impl<M: Judged> Numbered for Watched<M> {
     }
 }
 
-/// Whether Stateright can judge a property of the cluster model. It cannot judge properties of the continuations.
+/// Whether Stateright's checker can decide a property of the cluster model. It cannot decide
+/// convergence or availability.
 pub fn can_judge(property: Question) -> bool {
     !property.is_about_continuations()
 }
@@ -181,9 +183,9 @@ pub fn check(
     Check::new(scenario).engine(engine).reductions(reductions).limits(limits).progress(report).run()
 }
 
-/// Explores the whole of a model with Stateright. It uses one thread, because with more the traces and limits would differ
-/// from run to run. Stateright does not report its memory or the actions taken, so the result has no coverage, and only the
-/// memory limit of the process applies.
+/// Explores a whole model with Stateright's checker. It uses one thread, because with more the
+/// traces and limits would differ from run to run. Stateright reports neither its memory nor the
+/// actions taken, so the result has no coverage, and only the process memory limit applies.
 pub fn run<M: Judged + Send + Sync + 'static>(
     model: M,
     asked: &[Question],
@@ -246,8 +248,8 @@ fn follow<M: Judged>(
     let (started, handles) = (Instant::now(), checker.handles());
     let mut stopped = None;
     while !handles.iter().all(|handle| handle.is_finished()) {
-        // The pause is short enough to measure the time within a few per cent, and long enough not to slow the
-        // search.
+        // Poll often enough to measure the time within a few per cent, but not so often as to slow
+        // the search.
         sleep((started.elapsed() / 32).clamp(SHORTEST_LOOK, LONGEST_LOOK));
         if !has_ended.load(Relaxed) {
             stopped = watch(&progress(&checker), false);
@@ -268,14 +270,15 @@ fn follow<M: Judged>(
     }
 }
 
-/// A search whose premise is broken goes on to this many states, so that it finds the short counterexamples.
+/// The state limit once a premise is violated. It is enough to find short counterexamples.
 const STATES_WHEN_BROKEN: u64 = 20_000;
 
-/// Bounds of the pause between two looks at a checker's progress.
+/// The bounds of the interval at which a checker's progress is polled.
 const SHORTEST_LOOK: Duration = Duration::from_micros(50);
 const LONGEST_LOOK: Duration = Duration::from_millis(20);
 
-/// Counts as our engine does: the initial state is not a generated one, and its depth is 0.
+/// Converts Stateright's counts to ours, in which the initial state is not generated and has depth
+/// 0.
 fn progress<M: Model>(checker: &impl Checker<M>) -> Progress {
     Progress {
         unique: checker.unique_state_count() as u64,

@@ -14,8 +14,8 @@ use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::node::Node;
 
-/// The actors of a scenario: nodes, then clients. The cluster model is attached, because it has the
-/// configuration, the scripts and the judges.
+/// A scenario as a plain `ActorModel`: nodes first, then clients. Its configuration is the cluster
+/// model, which supplies the settings, the scripts and the property checks.
 pub type Encoded = ActorModel<Participant, ClusterModel>;
 
 pub type EncodedState = ActorModelState<Participant>;
@@ -155,9 +155,9 @@ impl ActorEncoding {
     }
 }
 
-/// The answers and the open request of each client, as the cluster model would see them. There an answer and
-/// its receipt are one step, so an answer in flight counts as received. A request in flight counts as not yet
-/// made.
+/// The answers and the pending request of each client, as the cluster model would see them. There,
+/// sending and receiving an answer are one step, so an answer in flight counts as received. A
+/// request in flight counts as not yet sent.
 pub fn seen(state: &EncodedState) -> Vec<Seen> {
     let clients = state.actor_states.iter().filter_map(|actor| match &**actor {
         ParticipantState::Client(answers) => Some(answers),
@@ -193,7 +193,7 @@ fn answer_in_flight(state: &EncodedState, is_open: &dyn Fn(RequestId) -> bool) -
     answers.min().cloned()
 }
 
-/// Converts a state of the actors into a state of the cluster model, and judges it.
+/// Converts a state of the actors into a state of the cluster model, and evaluates its properties.
 pub fn observed(model: &ClusterModel, state: &EncodedState) -> State {
     let nodes = state.actor_states.iter().enumerate().filter_map(|(index, actor)| match &**actor {
         ParticipantState::Node(node) => {

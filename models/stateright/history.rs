@@ -1,5 +1,5 @@
-//! The history of the actors: the clients' calls and answers, for Stateright's `LinearizabilityTester` and for properties of
-//! users.
+//! Records the clients' calls and answers in the actor model, for Stateright's
+//! `LinearizabilityTester` and for user-defined properties.
 //!
 //! The verdict on `linearizable` shares no code with `dynamo_judge`.
 
@@ -15,7 +15,7 @@ type Writes = BTreeSet<RequestId>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct History {
-    /// Sorted by client, then by step. `None` if no property reads them.
+    /// The answers so far, sorted by client, then by step. `None` if no property reads them.
     pub(super) answers: Option<Vec<(RequestId, Answer)>>,
     /// `None` unless the model checks `linearizable`.
     operations: Option<Operations>,
@@ -24,7 +24,8 @@ pub(super) struct History {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Operations {
-    /// Each request is a thread of its own, because it may stay open for ever.
+    /// The tester sees each request as a separate thread, because a request may stay pending for
+    /// ever.
     tester: LinearizabilityTester<RequestId, Siblings>,
     open: BTreeMap<RequestId, Key>,
     /// For each write, the writes that it replaces, directly or through others.
@@ -91,7 +92,8 @@ impl SequentialSpec for Siblings {
     }
 }
 
-/// The deletes whose tombstones are reaped, by every name that they can have: any earlier step may have begun the session.
+/// The request ids of all deletes whose tombstones were reaped. An id depends on its session, which
+/// is unknown here, so every possible session is included.
 pub(super) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
     let names = |(client, step)| (0..=step as u8).map(move |first| request_id(client, first, step));
     state

@@ -34,7 +34,7 @@ enum Datagram {
     Peer(String),
 }
 
-/// A message of a node as one line of JSON.
+/// Encodes a message from a node as one line of JSON.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn encode(message: &Msg) -> Result<Vec<u8>> {
     let read = |siblings: &[Written], context: &Context| -> Result<_> {
@@ -53,7 +53,7 @@ pub fn encode(message: &Msg) -> Result<Vec<u8>> {
     Ok(format!("{json}\n").into_bytes())
 }
 
-/// A request of a client, or a message of a node. Each request begins a session of its own.
+/// Decodes a client request or a peer message. Each request gets a new session.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn decode(datagram: &[u8]) -> Result<Msg> {
     let put = |context: Option<String>, value: Option<String>| -> Result<_> {
@@ -72,7 +72,8 @@ pub fn decode(datagram: &[u8]) -> Result<Msg> {
     Ok(Msg::Ask(Request { id, key: Key::from(key.as_str()), operation, quorum: None }))
 }
 
-/// A value as an opaque string of hexadecimal digits. JSON has no maps with clocks as keys.
+/// Encodes a value as an opaque hexadecimal string. Plain JSON would not do: it has no maps with
+/// structured keys.
 fn to_digits(value: &impl Serialize) -> Result<String> {
     Ok(hex(&postcard::to_stdvec(value)?))
 }
@@ -83,13 +84,13 @@ fn from_digits<T: DeserializeOwned>(digits: &str) -> Result<T> {
     Ok(postcard::from_bytes(&bytes)?)
 }
 
-/// A disk as bytes. Other versions need not read them.
+/// Serialises a disk. The format is not stable across versions.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn save(disk: &Disk) -> Result<Vec<u8>> {
     Ok(postcard::to_stdvec(&Vec::from_iter(disk.records()))?)
 }
 
-/// The disk that [`save`] has written.
+/// Deserialises a disk that [`save`] has written.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn load(bytes: &[u8]) -> Result<Disk> {
     let mut disk = Disk::default();

@@ -5,9 +5,10 @@
 //! | actor | [`ActorCluster`], of [`NodeActor`]s | Stateright's `ActorModel` |
 //! | cluster | [`ClusterModel`](crate::world::ClusterModel) | the model itself, with a cache |
 //!
-//! [`ActorEncoding`] is a third, smaller model: a bare `ActorModel` without the wrapper, in which clients are actors, too. It
-//! takes only strict quorums without background work. It shares no bounds with the other two, so `models/tests/encodings.rs`
-//! compares the states that it reaches with theirs.
+//! [`ActorEncoding`] is a third, smaller model: a bare `ActorModel` without the wrapper, in which
+//! clients are actors too. It supports only strict quorums without background work. It takes no
+//! bounds from the other two, so `models/tests/encodings.rs` uses it as an independent check of
+//! their reachable states.
 
 #[path = "../actor.rs"]
 mod actor;

@@ -6,8 +6,8 @@ use crate::trace::{Trace, svg};
 use crate::world::{Action, ClusterModel, State};
 use ::stateright::{Model, Path, Property};
 
-/// The name of a property that is always true. Stateright stops when all properties are decided; this one never
-/// is.
+/// The name of a dummy property that is always true. Stateright stops once every property has a
+/// discovery; this one never gets any, so the search continues.
 pub const EXPLORE_EVERYTHING: &str = "explore everything";
 
 impl Model for ClusterModel {
@@ -47,7 +47,7 @@ pub(super) fn diagram(model: &ClusterModel, actions: &[Action]) -> String {
     svg::diagram(&Trace::new(model, None, actions))
 }
 
-/// The Stateright properties for those of `asked` that Stateright can judge.
+/// Converts the properties in `asked` that Stateright can decide.
 pub(super) fn properties<M: Judged>(asked: impl Iterator<Item = Question>) -> Vec<Property<M>> {
     asked.filter_map(|asked| Some(Property::always(asked.name(), condition(asked)?))).collect()
 }
@@ -60,8 +60,8 @@ pub(super) fn with_dummy<M: Model>(mut properties: Vec<Property<M>>) -> Vec<Prop
 
 type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
-/// Stateright takes plain functions that capture nothing, so each property needs its own. `None` for properties
-/// of the continuations: Stateright cannot decide AG EF, only our engine can.
+/// The condition of a property as a plain function, since Stateright accepts no closures. `None`
+/// for convergence and availability, which only our engine can decide.
 fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
     macro_rules! holds {
         ($($Property:ident),*) => {

@@ -8,9 +8,11 @@ pub(super) trait Numbered: Model {
     fn is_true(&self, number: usize, state: &Self::State) -> bool;
 }
 
-/// The most properties of one model.
+/// The maximum number of properties in one model.
 pub(super) const MAX_PROPERTIES: usize = 64;
 
+/// Builds a property for each heading. The n-th one calls [`Numbered::is_true`] with n.
+///
 /// # Panics
 /// If there are more than [`MAX_PROPERTIES`].
 pub(super) fn numbered<M: Numbered>(

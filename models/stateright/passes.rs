@@ -10,8 +10,9 @@ use ::stateright::{Expectation, Model as _};
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
-/// Decides `asked` on the actors. With an `order`, Stateright's checker goes first. Our engine then searches the same actors
-/// for what that cannot find: livelocks, and violations of `can-converge` and `available-*`.
+/// Decides `asked` on the actors. If `order` is set, Stateright's checker runs first. Our engine
+/// then searches the same actors for what Stateright cannot find: livelocks, and violations of
+/// `can-converge` and `available-*`.
 pub(crate) fn on_actors(
     cluster: &ClusterModel,
     asked: &[Property],
@@ -34,7 +35,8 @@ pub(crate) fn on_actors(
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
     let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
     first.refuted.append(&mut second.refuted);
-    // Without a limit, a search stops early if it has found every run that it looks for. One whole search shows a `holds`.
+    // A search stops early once it has found every run that it looks for. `holds` needs only one of
+    // the two to be exhaustive.
     let is_early = first.stopped.is_some() && second.stopped.is_some();
     Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),
@@ -45,8 +47,8 @@ pub(crate) fn on_actors(
     }
 }
 
-/// Searches the actors breadth-first for a violation of each property of a user, and for each goal. Returns the run that
-/// was found for each, and whether the search shows that there are no others.
+/// Searches the actors breadth-first for a violation of each user-defined property, and for each
+/// goal. Returns the run found for each, and whether the search was complete and sound.
 pub(crate) fn own_on_actors(
     cluster: &ClusterModel,
     own: &[Own],

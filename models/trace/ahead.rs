@@ -1,6 +1,7 @@
-//! Explains a violated property of the continuations (`converges`, `can-converge`, `available-*`): the end state alone does not
-//! show the violation, so this file searches the states that can follow it. A trace file needs no stored
-//! verdict. And it finds the point of no return: the step after which a violation can no longer be avoided.
+//! Explains a violation of `converges`, `can-converge` or `available-*`. The last state alone does
+//! not show such a violation, so this file searches the states that can follow it; trace files
+//! therefore need no stored verdict. It also finds the *point of no return*: the step after which a
+//! violation is unavoidable.
 
 use super::Trace;
 use crate::explore::{Known, cut_off, cut_off_within};
@@ -14,8 +15,8 @@ use std::collections::HashSet;
 const MAX_STATES: usize = 200_000;
 
 impl Trace {
-    /// Why the property is false at the end of the trace; `None` if it is not, or if it does not concern
-    /// continuations.
+    /// Why the liveness or availability property is false at the end of the trace. `None` if it is
+    /// not false, or for other properties.
     pub(super) fn ahead(&self) -> Option<&str> {
         let why = || match self.property? {
             Property::Converges => self.never_settles(),
@@ -70,15 +71,16 @@ impl Trace {
             };
             let setup = self.model.setup().len();
             let first = (setup..=self.steps.len()).rev().take_while(is_cut_off).last();
-            // Before a fault, agreement may be out of reach for another reason.
+            // Start no earlier than the last fault: before it, agreement may be unreachable for an
+            // unrelated reason.
             let last_fault = self.steps.iter().rposition(|step| step.action.is_fault());
             return first.map(|first| first.max(last_fault.map_or(0, |step| step + 1)));
         }
         if property.is_about_continuations() {
             return Some(self.steps.len());
         }
-        // Go backwards: the late states have few states ahead. Do not stop at the first avoidable one, because
-        // a fault may allow runs that were impossible before it.
+        // Go backwards, because late states have few successors. Do not stop at the first avoidable
+        // state: a fault may enable runs that were impossible before it.
         let mut first = self.steps.len();
         for step in (0..self.steps.len()).rev() {
             if !self.is_avoidable(self.before(step), property)? {
@@ -88,8 +90,8 @@ impl Trace {
         Some(first)
     }
 
-    /// Whether a run from here to the end keeps the property; `None` if the search reaches [`MAX_STATES`]. It goes
-    /// depth-first, because any good end is enough.
+    /// Whether some fault-free run from `state` ends without violating the property; `None` if the
+    /// search reaches [`MAX_STATES`]. The search is depth-first, because one such run is enough.
     fn is_avoidable(&self, state: &State, property: Property) -> Option<bool> {
         let mut seen = HashSet::from([fingerprint(state)]);
         let mut left = vec![state.clone()];

@@ -1,4 +1,4 @@
-//! A trace as its clients saw it: calls and answers, for the judge of histories.
+//! Converts a trace to the calls and answers that its clients saw, for the history checker.
 
 use super::{Event, Trace};
 use crate::scenario::{Op, Versioning};
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 type Contexts = BTreeMap<(usize, Key), Name>;
 
 impl Trace {
-    /// What a put replaces in this cluster.
+    /// The semantics of this cluster's store: a register or siblings.
     pub fn store(&self) -> Store {
         match self.model.scenario().cluster.versioning {
             Versioning::LastWriterWins => Store::Register,
@@ -20,8 +20,9 @@ impl Trace {
         }
     }
 
-    /// All calls and answers, from the founding of the cluster on. A line is the number of a step. `is_final` says
-    /// whether the final read counts as one after which no write can return.
+    /// All calls and answers since the cluster was founded. An event's `line` is its step number.
+    /// `is_final` says whether the final read counts as made in a quiescent store, so that a write
+    /// it misses is lost.
     pub fn history(&self, is_final: bool) -> Vec<clients::Event> {
         let (mut events, mut contexts) = (Vec::new(), Contexts::new());
         for place in 0..self.steps.len() {

@@ -10,7 +10,7 @@ use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
 use std::fmt;
 
-/// One effect of a step. Its text is one line.
+/// Something that happened in a step. It prints as one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A node's own copy of a key has changed.
@@ -21,13 +21,14 @@ pub enum Event {
     Keeps { node: NodeId, home: NodeId, key: Key, object: Object },
     /// A message leaves a node.
     Sends { from: NodeId, to: NodeId, message: Message },
-    /// A node takes another one for failed.
+    /// A node starts to suspect that a peer has failed.
     Suspects { node: NodeId, peer: NodeId },
-    /// A client has received its answer. All sessions of a client count as one.
+    /// A client has received its answer. `client` is the index of its script, whatever its session.
     Answers { node: NodeId, client: usize, answer: Answer },
-    /// A node starts or ends to coordinate a request. In a picture the arrows show this.
+    /// A node starts or stops coordinating a request. Diagrams omit this, because their arrows show
+    /// it.
     Coordinates(String),
-    /// Everything else, in words.
+    /// Any other event, as text.
     Other(String),
 }
 

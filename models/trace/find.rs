@@ -17,9 +17,9 @@ pub enum Found {
     Inconclusive,
 }
 
-/// Searches a counterexample of `property`. If `property` is `None`, it takes the first property that
-/// the scenario expects to be refuted; if there is none or it holds, it searches all properties of the
-/// scenario. A search for a single property ends at the first violation.
+/// Searches for a counterexample of `property`. If `property` is `None`, it tries the first
+/// property that the scenario expects to be refuted; if there is none or it holds, it tries all
+/// properties of the scenario. A search for a single property stops at the first violation.
 pub fn counterexample(
     scenario: &Scenario,
     property: Option<Property>,
@@ -60,8 +60,9 @@ pub fn counterexample_in(
     Ok(verdict)
 }
 
-/// Searches a shortest run that reaches all of `mechanisms`, in any order. [`Trace::reaches`] names the steps that do.
-/// [`Found::Holds`] means that no single run reaches them all; each may still have a run of its own.
+/// Searches for a shortest run that reaches all of `mechanisms`, in any order. [`Trace::reaches`]
+/// names the steps that do. [`Found::Holds`] means that no single run reaches them all; each may
+/// still be reachable alone.
 pub fn example(
     scenario: &Scenario,
     mechanisms: &[Mechanism],
@@ -90,9 +91,10 @@ pub fn example_in(
     })
 }
 
-/// Searches the shortest way on from a step of a run that breaks `property`, or any property that the scenario asks and
-/// that is not broken yet. With `faults`, so many more may happen, of the usual kinds and the scenario's; otherwise what is left of the scenario's
-/// budgets. The result is the run up to that step, and then the way on.
+/// Searches for the shortest continuation of `run` from `step` that violates `property`. Without a
+/// property, it tries all of the scenario's that are not yet violated. `faults` allows this many
+/// more faults, of the usual kinds and the scenario's; by default the rest of the scenario's budget
+/// applies. The result is the run up to `step`, followed by the continuation.
 pub fn continuation(
     run: &Trace,
     step: usize,
@@ -177,7 +179,7 @@ fn look_in(
     Ok(found)
 }
 
-/// The run that goes on from the actions `taken` on this `way`, if there is one.
+/// Builds the result: the actions `taken`, followed by the counterexample `way` if there is one.
 fn found(
     model: &ClusterModel,
     taken: &[Action],

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 /// The version of the trace format that this crate writes and reads.
 pub const FORMAT: u8 = 2;
 
-/// A trace as a file. It names everything by stable names, never by an index, so that other versions can read
-/// it.
+/// A trace as a file. It refers to everything by stable names, never by index, so that other
+/// versions can read it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TraceFile {
@@ -40,9 +40,9 @@ pub struct ScenarioCopy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StepRecord {
-    /// The action, for machines.
+    /// The action in structured form, which replay matches.
     pub action: ActionName,
-    /// The action, for people.
+    /// The action as text.
     pub text: String,
     pub digests: BTreeMap<String, String>,
 }
@@ -80,17 +80,16 @@ pub enum ActionName {
 pub struct MessageName {
     pub from: String,
     pub to: String,
-    /// The message, for people.
+    /// The message as text.
     pub message: String,
     /// The complete message: its canonical encoding (postcard) in hexadecimal.
     pub content: String,
-    /// The view of the sender, encoded likewise; left out while the founding layout is in force.
+    /// The sender's view of the layout, in the same encoding. Omitted for the founding layout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<String>,
     /// Whether the sender has crashed since it sent the message.
     pub orphan: bool,
-    /// The reapers that have started to wait since the message was sent, as a set of bits; left out if it is
-    /// empty.
+    /// See [`Envelope::dying`]. Omitted if it is 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub dying: u8,
 }
@@ -199,7 +198,7 @@ impl MessageName {
     }
 }
 
-/// A digest of a trace file, under the name of its node.
+/// A node's digest as an entry of the trace file: its name, and the digest in hexadecimal.
 pub(super) fn named((node, digest): (usize, &[u8; 32])) -> (String, String) {
     (format!("n{node}"), hex(digest))
 }

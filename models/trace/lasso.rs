@@ -1,4 +1,4 @@
-//! The shape of a counterexample of `converges`, and its words.
+//! Recognises and describes lassos, the counterexamples of `converges`.
 
 use super::Trace;
 use crate::explore::{fair_run, stem};
@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 pub struct Lasso {
     /// The number of steps before the cycle.
     pub stem: usize,
-    /// The number of steps of the cycle. 0 if the run stays in its last state, because nothing has to happen there.
+    /// The number of steps in the cycle. 0 if the run ends in a state where fairness requires no
+    /// further step.
     pub cycle: usize,
 }
 
@@ -25,7 +26,8 @@ impl Trace {
         Some(Lasso { stem, cycle: self.steps.len() - stem })
     }
 
-    /// This counterexample of `can-converge`, continued by a fair run until it is one of `converges`.
+    /// Extends this counterexample of `can-converge` by a fair run, which makes it a counterexample
+    /// of `converges`.
     #[doc(hidden)]
     pub fn continued_to_lasso(mut self) -> Trace {
         (self.property, self.ahead) = (Some(Property::Converges), Default::default());
@@ -33,7 +35,7 @@ impl Trace {
         self
     }
 
-    /// The step, from 0, with which the cycle begins, and the words that stand before it.
+    /// The index of the first step of the cycle, and the label to print before it.
     pub fn cycle_mark(&self) -> Option<(usize, String)> {
         let lasso = self.lasso().filter(|lasso| lasso.cycle > 0)?;
         Some((lasso.stem, format!("cycle: {} for ever", lasso.repeats())))

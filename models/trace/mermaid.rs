@@ -5,8 +5,8 @@ use super::{Event, Step, Trace};
 use crate::world::{Action, Envelope};
 use std::fmt::Write;
 
-/// The trace as Mermaid's `sequenceDiagram`. The arrow of a message stands at the step in which it arrives, and
-/// names the step in which it was sent.
+/// The trace as a Mermaid `sequenceDiagram`. A message's arrow is drawn at the step in which it
+/// arrives, and names the step that sent it.
 pub fn mermaid(trace: &Trace) -> String {
     let mut text = String::from("sequenceDiagram\n");
     let clients = (0..trace.clients()).map(|client| format!("c{client}"));
@@ -58,8 +58,8 @@ fn begin(trace: &Trace, number: usize, step: &Step) -> String {
     format!("Note over {place}: {number} {}", escaped(&step.text))
 }
 
-/// A result of a step: a new copy, a new suspect, an answer to a client, or a mechanism that is reached. `all` spans
-/// all participants.
+/// The diagram line for a new copy, a new suspect, an answer to a client, or a reached mechanism.
+/// `all` is the span of all participants.
 fn consequence(event: &Event, all: &str) -> Option<String> {
     match event {
         Event::Holds { node, key, object } => {

@@ -77,7 +77,7 @@ pub struct Step {
     pub digests: Vec<[u8; 32]>,
 }
 
-/// A message, from its sending to its end.
+/// One message, from when it is sent until it arrives or is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flight {
     pub from: NodeId,
@@ -85,12 +85,12 @@ pub struct Flight {
     pub message: Message,
     /// The step that sent it, from 0.
     pub sent: usize,
-    /// The steps in which it arrives or is lost. There are several if the message was duplicated, and none if it was
-    /// still in flight at the end of the trace or no longer mattered.
+    /// The steps in which the message arrives or is lost. There are several if it was duplicated,
+    /// and none if it was pruned or is still in flight at the end.
     pub ends: Vec<usize>,
 }
 
-/// The length of a trace, by what is counted.
+/// The length of a trace, counted in several ways.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Length {
     pub actions: usize,
@@ -101,7 +101,8 @@ pub struct Length {
     pub background: usize,
 }
 
-/// The model of a scenario that judges `property`, even if the scenario does not ask for it.
+/// Builds the model of a scenario so that it checks `property`, even if the scenario does not list
+/// it.
 pub fn model_for(
     scenario: &Scenario,
     property: Option<Property>,
@@ -135,8 +136,8 @@ impl Trace {
         trace
     }
 
-    /// A run of at most `steps` actions after the scenario's setup. `choose` returns a number below its argument, and
-    /// so chooses each action. The run ends early if nothing can happen any more.
+    /// A random run of at most `steps` actions after the scenario's setup. `choose(n)` must return
+    /// an index below `n`. The run ends early if no action is possible.
     pub fn random(
         model: &ClusterModel,
         steps: usize,
@@ -247,8 +248,8 @@ impl Trace {
         }
     }
 
-    /// Whether the trace's property is false at its end. For a property of the continuations this searches all
-    /// states that can follow.
+    /// Whether the trace's property is false at its end. For liveness and availability this
+    /// searches the states that can follow.
     pub fn refutes(&self) -> bool {
         self.property.is_some_and(|property| match property.is_about_continuations() {
             true => self.ahead().is_some(),
@@ -256,7 +257,7 @@ impl Trace {
         })
     }
 
-    /// Whether the run breaks its property by its last answer to a client.
+    /// Whether the violation is the trace's last answer to a client.
     pub fn breaks_an_answer(&self) -> bool {
         let is_answer = |property: Property| {
             property.subject() == Subject::Answer || property == Property::Linearizable
@@ -264,7 +265,8 @@ impl Trace {
         self.property.is_some_and(is_answer) && self.refutes()
     }
 
-    /// The number of clients. The final read is made by one more than the scenario has.
+    /// The number of clients in the trace, including the extra client of the final read if that
+    /// occurs.
     pub fn clients(&self) -> usize {
         let reads = |step: &Step| matches!(step.action, Action::FinalRead { .. });
         self.model.plan().clients() + usize::from(self.steps.iter().any(reads))

@@ -1,4 +1,5 @@
-//! Runs that succeed: each mechanism is a *sometimes* property, and a run that reaches it is its example.
+//! Finds examples of success: a run that exercises given mechanisms, like Stateright's `sometimes`
+//! properties.
 //!
 //! A mechanism is reached by a step, not in a state. So the search adds to each state the mechanisms that the run has
 //! reached so far ([`Reaching`]). As in `dynamo check`, the steps of a scenario's setup do not count.
@@ -9,10 +10,11 @@ use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::{Mechanism, Property};
 use crate::world::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
 
-/// The engine searches for violations. [`Reaching`] reports this property as violated at its goal, and no other.
+/// A stand-in property. The engine only searches for violations, so [`Reaching`] reports this
+/// property as violated once its goal is reached.
 const GOAL: Property = Property::NoLostWrite;
 
-/// The packed model. Each state also has the marks of `goal` that the run has reached.
+/// The packed model, with each state extended by the mechanisms of `goal` that the run has reached.
 struct Reaching {
     packed: Packed,
     goal: Marks,
@@ -126,5 +128,5 @@ impl Trace {
     }
 }
 
-/// The beginning of the event that names a mechanism.
+/// The prefix of the event text that reports a reached mechanism.
 pub(super) const REACHED: &str = "reached: ";

@@ -50,8 +50,8 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
         }
         Ok(trace)
     };
-    // The models differ only in messages that have no effect: a search without reductions keeps them all, and earlier
-    // versions kept fewer.
+    // If the replay fails, try other pruning rules: the file may come from a search without
+    // reductions, or from an earlier version that pruned more.
     let others = [model.clone().with_the_dead(), model.clone().burying_unseen()];
     let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
         others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
@@ -67,7 +67,8 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     }
 }
 
-/// Makes the run an example of the mechanisms that its file names. It must reach each of them.
+/// Marks the run as an example of the mechanisms that its file lists. Fails if it does not reach
+/// one of them.
 fn reaching(trace: Trace, names: &[String]) -> Result<Trace, Mismatch> {
     let named: Result<Vec<Mechanism>, _> = names.iter().map(|name| name.parse()).collect();
     let named = named.map_err(|problem| Mismatch::File(problem.to_string()))?;

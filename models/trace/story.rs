@@ -110,7 +110,7 @@ fn ordered(node: NodeId, what: &str) -> String {
     }
 }
 
-/// The sentence for a timer that is no timeout of a request.
+/// The sentence for a timer other than a request timeout.
 fn due(node: NodeId, timer: Timer) -> String {
     match timer {
         Timer::Request(_) => format!("{node} stops waiting."),
@@ -163,7 +163,8 @@ fn arrival(from: NodeId, to: NodeId, message: &Message) -> String {
     }
 }
 
-/// The copies that the acting node changes, and the nodes that it then writes to or reads from.
+/// Sentences on the copies that the acting node changes, and on the nodes that it then writes to or
+/// reads from.
 fn changes(step: &Step) -> impl Iterator<Item = String> {
     let stored = step.events.iter().filter_map(|event| match event {
         Event::Holds { node, .. } => Some(format!("{node} stores the value.")),

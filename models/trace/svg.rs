@@ -11,26 +11,26 @@ use dynamo_protocol::ids::NodeId;
 const MARGIN: f64 = 16.0;
 const HEAD: f64 = 76.0;
 
-/// The distances of a picture.
+/// The spacing of a diagram, in pixels.
 struct Sizes {
-    /// Between two lanes.
+    /// The distance between two lanes.
     lane: f64,
     /// The margin beside the first lane, and between the last lane and the text.
     side: f64,
     /// The height of a line of text.
     line: f64,
-    /// From the top of a row to its arrow.
+    /// The distance from the top of a row to its arrow.
     rise: f64,
-    /// From the arrow of a row to the arrow of the answer.
+    /// The distance from a row's arrow to the arrow of its answer.
     answer: f64,
-    /// Between two rows.
+    /// The gap between two rows.
     gap: f64,
 }
 
 const PAPER: Sizes =
     Sizes { lane: 120.0, side: 60.0, line: 15.0, rise: 18.0, answer: 13.0, gap: 14.0 };
 
-/// For a page that plays the run. Its letters are larger, and the last lane needs room for the words beside it.
+/// The spacing for the web page's player, whose font is larger.
 const SCREEN: Sizes =
     Sizes { lane: 120.0, side: 54.0, line: 20.0, rise: 25.0, answer: 18.0, gap: 18.0 };
 
@@ -52,9 +52,10 @@ pub fn diagram(trace: &Trace) -> String {
     Picture::new(trace, false).draw()
 }
 
-/// The same without words beside the steps, for a page that plays it. Marks and messages are in groups with
-/// `data-step`, the step from 1 in which they happen, and messages also with `data-sent`, the step that sent
-/// them. Each step has a rectangle `row`. The page brings the styles and the [`heads`] of the arrows.
+/// Like [`diagram`] but without the step texts, for the web page's player. Symbols and messages are
+/// in groups with `data-step`, the step in which they happen, counted from 1. Messages also have
+/// `data-sent`, the step that sent them. Each step has a rectangle of class `row`. The page must
+/// supply the styles and the arrow [`heads`].
 pub fn played(trace: &Trace) -> String {
     Picture::new(trace, true).draw()
 }
@@ -134,7 +135,7 @@ impl<'t> Picture<'t> {
         self.out + "</svg>\n"
     }
 
-    /// The x coordinate of a client, or with `clients` added of a node.
+    /// The x coordinate of a lane. Clients come first, then nodes.
     fn lane(&self, lane: usize) -> f64 {
         MARGIN + self.sizes.side + self.sizes.lane * lane as f64
     }
@@ -209,7 +210,7 @@ impl<'t> Picture<'t> {
         self.text("word wrong", MARGIN, top - 3.0, "start", &words);
     }
 
-    /// Draws a rectangle behind each step, so that a page can mark the step.
+    /// Draws a rectangle behind each step, so that the player can highlight it.
     fn row_rectangles(&mut self) {
         for number in 1..self.rows.len() {
             let (y, end, width) = (self.rows[number - 1], self.rows[number], self.width);
@@ -221,7 +222,7 @@ impl<'t> Picture<'t> {
         }
     }
 
-    /// Puts what `draw` draws into a group that names its steps, if a page plays the picture.
+    /// Calls `draw`. For the player, wraps its output in a group tagged with the steps.
     fn group(&mut self, sent: usize, step: usize, draw: impl FnOnce(&mut Self)) {
         if !self.is_played {
             return draw(self);
@@ -273,7 +274,7 @@ impl<'t> Picture<'t> {
         if let Some((node, client, word)) = answer(step) {
             let (from, to) = (self.node(node), self.lane(client));
             let y = y + self.sizes.answer;
-            // The last answer of a run can be what is wrong.
+            // Highlight the last answer if it is the violation.
             let is_wrong = place + 2 == self.rows.len() && self.trace.breaks_an_answer();
             let (class, head) =
                 if is_wrong { ("answer wrong", "fault") } else { ("answer", "call") };
@@ -297,7 +298,7 @@ impl<'t> Picture<'t> {
                      <path d=\"M{x:.1} {top:.1}V{y:.1}H{right:.1}\" fill=\"none\"/></g>"
                 ));
                 let name = first_word(&timer.to_string()).to_owned();
-                // Beside the last lane there is no room for a long word.
+                // Put the label on the left in the last lane, which has no room on its right.
                 let is_last = node.0 as usize + 1 == self.trace.nodes();
                 let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
                 self.text("word", x, top, anchor, &name);

@@ -38,7 +38,7 @@ impl Trace {
         }
     }
 
-    /// What is left of the keys of `lost`, which were acknowledged.
+    /// Describes the lost acknowledged puts, and what remains of their keys.
     fn loss(&self, lost: Puts) -> String {
         let plan = self.model.plan();
         let of_keys = (0..plan.keys().len()).map(|key| plan.puts_of(key));
@@ -54,7 +54,7 @@ impl Trace {
         }
     }
 
-    /// The fewest disks whose loss would lose an acknowledged write.
+    /// Describes a minimal set of disks whose loss would lose an acknowledged write.
     fn danger(&self) -> Option<String> {
         let lost = |removed| self.model.lost(self.last(), removed);
         let mut removals = self.model.removals(self.last());
@@ -80,7 +80,7 @@ impl Trace {
         })
     }
 
-    /// The error in the answer that the last step gave.
+    /// Describes what is wrong with the answer of the last step.
     fn wrong_answer(&self, property: Property, step: &Step) -> Option<String> {
         let (client, answer) = step.events.iter().find_map(|event| match event {
             Event::Answers { client, answer, .. } => Some((*client, answer)),

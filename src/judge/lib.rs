@@ -1,4 +1,4 @@
-//! The properties that Dynamo is judged by, and the *history* that they are judged against.
+//! Dynamo's correctness properties, and the *histories* that they are checked against.
 //!
 //! A history records which writes each client had read when it wrote. It is built from the clients' requests
 //! and answers, never from the store's own clocks: a wrong clock must not be able to hide itself.
@@ -8,15 +8,17 @@
 //!
 //! The history has two implementations:
 //!
-//! - [`small::Ghost`]: at most 32 writes, as sets of bits. It implements the definitions literally. The model
-//!   checker keeps one in every state, so it must be small and quick to copy, compare and hash.
-//! - [`long::History`]: any number of writes of many keys. It keeps only what a later judgement can need, so it
-//!   can judge a simulated week. The simulator and `dynamo torture` use it.
+//! - [`small::Ghost`]: at most 32 writes, as bit sets. It implements the definitions literally. The
+//!   model checker keeps one in every state, so it must be small and quick to copy, compare and
+//!   hash.
+//! - [`long::History`]: any number of writes of many keys. It keeps only what later checks can
+//!   need, so it scales to a simulated week. The simulator and `dynamo torture` use it.
 //!
-//! Both give the same judgements: `tests/agreement.rs` runs random histories through both.
+//! Both give the same verdicts: `tests/agreement.rs` runs random histories through both.
 //!
-//! [`clients`] judges a store of which only the answers to clients are known. It forgets writes that no answer can
-//! depend on any more, so it has a history of its own. `tests/clients.rs` compares it with these two.
+//! [`clients`] is a black-box checker that sees only the clients' calls and answers. It forgets
+//! writes that no answer can depend on any more, so it has its own history. `tests/clients.rs`
+//! compares it with the other two.
 
 #![no_std]
 

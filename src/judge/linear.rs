@@ -1,15 +1,15 @@
 //! Decides whether a history is linearizable: whether its operations fit one order that respects real time.
 //!
-//! The object of a key is a set of writes. A put replaces the writes that its client had read; under
-//! last-writer-wins it replaces all. A get returns the set. Each key is judged by itself, because
-//! linearizability is a local property (Herlihy and Wing, 1990).
+//! The sequential specification of a key is a set of writes. A put replaces the writes that its
+//! client had read; under last-writer-wins it replaces all. A get returns the set. Each key is
+//! checked separately, because linearizability is a local property (Herlihy and Wing, 1990).
 
 use crate::small::{Ghost, Operation, Phase, Puts};
 use alloc::{collections::BTreeSet, vec::Vec};
 
 pub struct Judge<'a> {
     pub ghost: &'a Ghost,
-    /// Maps an operation to the number of its put; `None` if the operation is no put of this key.
+    /// Maps an operation to the number of its put; `None` if the operation is not a put.
     pub put_of: &'a dyn Fn(usize) -> Option<usize>,
     pub of_key: &'a dyn Fn(usize) -> bool,
     /// Whether a put replaces the whole set (last-writer-wins).
@@ -51,7 +51,7 @@ impl Judge<'_> {
         })
     }
 
-    /// The set after an operation, or `None` if a get returned anything else than the present set.
+    /// The set after an operation; `None` if a get returned something other than the current set.
     fn apply(&self, operation: usize, phase: Phase, set: Puts) -> Option<Puts> {
         match (phase, (self.put_of)(operation)) {
             // A reaped tombstone is invisible: a get may or may not have returned it.

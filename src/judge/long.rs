@@ -1,9 +1,9 @@
 //! A history of any number of writes of many keys.
 //!
-//! Writes are numbered in the order in which they were called. An acknowledged write *replaces* all writes that
-//! it covers, except itself. The *frontier* of a key is its acknowledged writes that are not replaced. A write
-//! that covers the frontier covers every acknowledged write. So a judgement looks at few writes, however long
-//! the history is.
+//! Writes are numbered in the order in which they were called. An acknowledged write *replaces* all
+//! writes that it covers, except itself. The *frontier* of a key is its acknowledged writes that
+//! are not replaced. A write that covers the frontier covers every acknowledged write. So a check
+//! looks at few writes, however long the history is.
 
 use alloc::{boxed::Box, collections::BTreeSet, vec, vec::Vec};
 
@@ -53,9 +53,9 @@ impl History {
         History { keys: vec![Keyed::default(); keys], ..History::default() }
     }
 
-    /// Records that a client calls a write, and returns its number. `read` is the writes of the key that the
-    /// client had read. They must have been called before; later ones are allowed only if
-    /// [`History::covered_by`] is the only question asked of this history.
+    /// Records that a client calls a write, and returns its number. `read` lists the writes of the
+    /// key that the client had read. They must have been called earlier, unless only
+    /// [`History::covered_by`] is used on this history.
     pub fn call(&mut self, key: u32, read: &[Write]) -> Write {
         self.writes.push(Past { key, read: read.into(), ..Past::default() });
         self.writes.len() as Write - 1

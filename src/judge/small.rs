@@ -60,7 +60,7 @@ impl Puts {
     }
 }
 
-/// `v1 v3`, or `nothing`.
+/// Prints `v1 v3`, or `nothing`.
 impl fmt::Display for Puts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.is_empty() { "nothing" } else { "" })?;
@@ -71,7 +71,8 @@ impl fmt::Display for Puts {
     }
 }
 
-/// The true history so far, reduced to what a later judgement needs.
+/// The true history of a run, reduced to what the properties need. It is ghost state: the protocol
+/// cannot see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ghost {
     /// For each put that was called: all puts that it overwrote, directly or through others.
@@ -80,10 +81,10 @@ pub struct Ghost {
     pub acknowledged: Puts,
     /// The reaped tombstones. They leave no copy, but still cover the puts that they covered.
     pub reaped: Puts,
-    /// The puts that acknowledged puts overwrote and that were missing from all stores at some time. Only kept
-    /// to judge `no-resurrection`.
+    /// The puts that an acknowledged put overwrote, and that were missing from all stores at some
+    /// time. Kept only for `no-resurrection`.
     pub gone: Puts,
-    /// Every operation with its place in real time. Only kept to judge `linearizable`.
+    /// Every operation with its real-time order. Kept only for `linearizable`.
     pub history: Option<Vec<Operation>>,
 }
 

@@ -1,4 +1,5 @@
-//! The addresses of the workers, and the connections between them. Each worker calls those before it in the list.
+//! The addresses of the workers, and the TCP connections between them. Each worker connects to
+//! those before it in the list.
 
 use super::Timely;
 use anyhow::{Context as _, bail, ensure};
@@ -24,7 +25,7 @@ const SILENCE: Duration = Duration::from_secs(30);
 
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A caller sends this, then its number and the number of workers.
+/// The first bytes on a connection. The connecting worker's index and the number of workers follow.
 const GREETING: &[u8; 12] = b"dynamo check";
 
 impl Hosts {
@@ -66,7 +67,8 @@ impl Hosts {
         Ok(Hosts(hosts))
     }
 
-    /// Listens as worker `index`, and connects it with all others. `may_wait` is asked again and again meanwhile.
+    /// Listens as worker `index`, and connects to all other workers. While it waits for one, it
+    /// keeps calling `may_wait` with that worker's name, and gives up on an error.
     pub fn join(
         &self,
         index: usize,
@@ -138,7 +140,8 @@ fn resolve(address: &str) -> io::Result<SocketAddr> {
     address.to_socket_addrs()?.next().ok_or(io::ErrorKind::NotFound.into())
 }
 
-/// Debian maps a machine's own name to 127.0.1.1, where no other machine can reach it.
+/// The address to listen on. Debian maps a machine's own name to 127.0.1.1, which other machines
+/// cannot reach, so that becomes 0.0.0.0.
 fn reachable(name: &str, address: SocketAddr) -> SocketAddr {
     let is_own_name = address.ip() == IpAddr::from([127, 0, 1, 1]) && name != address.to_string();
     if is_own_name { (Ipv4Addr::UNSPECIFIED, address.port()).into() } else { address }
@@ -151,7 +154,8 @@ fn call(address: &str, index: usize, size: usize) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
-/// The next caller, with its number and its number of workers. A caller without the greeting is dropped.
+/// Accepts a connection, and returns it with the peer's index and its number of workers. Fails if
+/// the greeting is wrong.
 fn answer(listener: &TcpListener) -> io::Result<(TcpStream, usize, usize)> {
     let (mut socket, _) = listener.accept()?;
     socket.set_nonblocking(false)?;

@@ -1,8 +1,10 @@
-//! The workers of a search as processes on many machines, which timely dataflow connects (`dynamo check --workers`).
+//! Distributes a search over processes on many machines, connected by timely dataflow
+//! (`dynamo check --workers`).
 //!
-//! The dataflow routes each parcel to its worker. Each exchange of the search is one timestamp, and timely's progress
-//! tracking says when all its parcels have arrived. Timely has no fault tolerance: if a connection breaks, its threads
-//! panic. Here that becomes [`SpillError::Lost`], and the search continues later from its checkpoint.
+//! The dataflow routes each message (*parcel*) to its worker. Each all-to-all exchange of the
+//! search is one timestamp, and timely's progress tracking says when all its parcels have arrived.
+//! Timely has no fault tolerance: if a connection breaks, its threads panic. Here that becomes
+//! [`SpillError::Lost`], and the search can be resumed from its checkpoint.
 
 mod hosts;
 mod local;
@@ -28,7 +30,7 @@ use timely::dataflow::operators::{Exchange, Input, Inspect, Probe};
 use timely::dataflow::{InputHandle, ProbeHandle};
 use timely::worker::Worker;
 
-/// Receiver, number of the exchange, sender, and content.
+/// A message between workers: (receiver, number of the exchange, sender, content).
 type Parcel = (usize, u64, usize, ByteBuf);
 
 pub struct Timely {
@@ -41,17 +43,17 @@ pub struct Timely {
 struct Dataflow {
     input: InputHandle<u64, CapacityContainerBuilder<Vec<Parcel>>>,
     probe: ProbeHandle<u64>,
-    /// A worker that is ahead already sends the parcels of the next exchange.
+    /// Received parcels. They can include some for the next exchange, from a worker that is ahead.
     arrived: Rc<RefCell<Vec<Parcel>>>,
     worker: Worker,
     threads: CommsGuard,
 }
 
-/// A worker that waits looks this often whether a connection is broken.
+/// How often a waiting worker checks for broken connections.
 const LOOK_EVERY: Option<Duration> = Some(Duration::from_secs(1));
 
 impl Timely {
-    /// `sockets` has a connection to each other worker, and `None` at `index`.
+    /// Starts the dataflow. `sockets` has a connection to each other worker, and `None` at `index`.
     fn over(sockets: Vec<Option<TcpStream>>, index: usize) -> anyhow::Result<Timely> {
         silence_broken_connections();
         let (size, hooks) = (sockets.len(), Hooks::default());
@@ -76,7 +78,8 @@ impl Timely {
         })
     }
 
-    /// Waits until all workers have all that they need. Without this, the others take this one for lost.
+    /// Shuts down cleanly, once all workers have received everything. Without this call, the others
+    /// report this worker as lost.
     pub fn finish(mut self) {
         let Some(Dataflow { input, mut worker, threads, .. }) = self.dataflow.take() else {
             return;
@@ -96,7 +99,8 @@ impl Timely {
     }
 }
 
-/// Timely's own clean-up would wait for workers that wait for this one. The end of the process closes the connections.
+/// Leaks the dataflow, because timely's own clean-up could deadlock with workers that wait for this
+/// one. The connections close when the process exits.
 impl Drop for Timely {
     fn drop(&mut self) {
         std::mem::forget(self.dataflow.take());

@@ -1,5 +1,6 @@
-//! Workers on this machine: the command starts itself once for each further worker. It opens all listening sockets first,
-//! and hands each child its own as standard input, so no port can be taken meanwhile.
+//! Runs workers on this machine: the command starts a copy of itself for each further worker. It
+//! binds all listening sockets first, and passes each child its own as standard input, so no other
+//! process can take a port in between.
 
 use super::{Hosts, Timely};
 use anyhow::{Context as _, bail};
@@ -9,15 +10,16 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::process::{Child, Command, Stdio};
 use std::{env, io};
 
-/// Gives a child the addresses of all workers.
+/// The environment variable that tells a child the addresses of all workers.
 const ADDRESSES: &str = "DYNAMO_WORKERS";
 
-/// The other workers. They are killed when this is dropped.
+/// The child processes of the other workers. Dropping this kills them.
 #[derive(Default)]
 pub struct Children(Vec<Child>);
 
 impl Children {
-    /// Starts workers 1 to `size - 1`, with `more` arguments than this process has, and joins them as worker 0.
+    /// Starts workers 1 to `size - 1` with this process's arguments plus `more`, and joins them as
+    /// worker 0.
     pub fn start(size: usize, more: &[&OsStr]) -> anyhow::Result<(Timely, Children)> {
         let listeners = (0..size).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)));
         let mut listeners = listeners.collect::<io::Result<Vec<_>>>().context("cannot listen")?;
@@ -38,7 +40,7 @@ impl Children {
         Ok((hosts.connect(0, &listeners[0], &mut may_wait)?, children))
     }
 
-    /// Joins the team as one of these children.
+    /// Joins the team from within a child process.
     pub fn join(index: usize) -> anyhow::Result<Timely> {
         let addresses = env::var(ADDRESSES).ok().context("--worker needs --workers with a file")?;
         let listener = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?);
@@ -54,7 +56,8 @@ impl Children {
         )
     }
 
-    /// Waits for their end, and returns the exit codes. Each ends by itself if any worker is lost.
+    /// Waits for the children to exit, and returns their exit codes. Each exits by itself if any
+    /// worker is lost.
     pub fn wait(mut self) -> Vec<i32> {
         self.0.iter_mut().filter_map(|child| child.wait().ok()?.code()).collect()
     }

@@ -24,7 +24,7 @@ const LIVENESS: Property = Property::new(0, PropertyKind::Liveness);
 /// A Stateright model with all its properties: see [`Search::model`].
 pub struct ModelQuery<'a, M: Model> {
     model: &'a M,
-    /// The name of an action's duty, under weak fairness.
+    /// Under weak fairness, maps an action to the identifier of its duty.
     fairness: Option<fn(&M::Action) -> u64>,
 }
 
@@ -36,14 +36,16 @@ where
 {
     /// A search of a Stateright model that checks all its properties. Its result is a [`Report`].
     ///
-    /// `eventually` holds if every run has a state with the condition. Unlike Stateright's checker, the search also finds
-    /// runs that go round a cycle for ever. It assumes no fairness, unless you call [`Search::weakly_fair`].
-    /// Each `eventually` takes a further pass over the states, and the limits count for each pass.
+    /// `eventually` holds if every run reaches a state that meets the condition. Unlike
+    /// Stateright's checker, this search also finds runs that loop for ever. It assumes no fairness
+    /// unless you call [`Search::weakly_fair`]. Each `eventually` takes another pass over the
+    /// states, and the limits apply to each pass separately.
     pub fn model(model: &'a M) -> Self {
         Search::of(ModelQuery { model, fairness: None })
     }
 
-    /// Checks `eventually` under weak fairness: an action that stays possible from some state on is taken again and again.
+    /// Checks `eventually` under weak fairness: an action that stays enabled is taken infinitely
+    /// often.
     pub fn weakly_fair(mut self) -> Self
     where
         M::Action: Hash,
@@ -113,7 +115,8 @@ where
     }
 }
 
-/// Runs one pass. The root of the space is not a state of the model, so the counts and the limit of states leave it out.
+/// Runs one pass. The artificial root is not a state of the model, so it is excluded from the
+/// counts and the state limit.
 fn pass<'a, M: Model, E>(
     space: &ModelSpace<'a, M>,
     asked: &[Property],

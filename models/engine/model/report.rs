@@ -13,7 +13,7 @@ pub struct Report<State, Action> {
     /// The counts of the search for `always` and `sometimes`. `unique` is Stateright's `unique_state_count`, and
     /// `generated` its `state_count`.
     pub progress: Progress,
-    /// Why that search did not count all states.
+    /// Why that search stopped early, if it did.
     pub stopped: Option<Stopped>,
     /// Why a checkpoint could not be written, if one was wanted.
     pub unkept: Option<String>,
@@ -36,9 +36,9 @@ pub struct Finding<State, Action> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// For a `sometimes`: a state has the condition.
+    /// The property holds. For a `sometimes`: some state meets the condition.
     Holds,
-    /// For a `sometimes`: no state has the condition.
+    /// The property is violated. For a `sometimes`: no state meets the condition.
     Refuted,
     /// Not decided, for this reason.
     Inconclusive(&'static str),
@@ -50,7 +50,7 @@ impl<State, Action> Report<State, Action> {
         self.findings.iter().all(|finding| finding.verdict == Verdict::Holds)
     }
 
-    /// `None` if the model has no property of this name.
+    /// The finding for the property with this name, if the model has one.
     pub fn finding(&self, name: &str) -> Option<&Finding<State, Action>> {
         self.findings.iter().find(|finding| finding.name == name)
     }

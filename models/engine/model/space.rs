@@ -1,4 +1,5 @@
-//! A Stateright model as a [`Space`]. A space has one initial state, so a root stands before those of the model.
+//! Adapts a Stateright model to [`Space`]. A space has only one initial state, so an artificial
+//! root precedes the model's initial states.
 
 use crate::{Duty, Goal, Marks, Property, Space, Violated, stem};
 use stateright::{Expectation, Model, Path};
@@ -23,8 +24,8 @@ pub struct ModelSpace<'a, M: Model> {
 pub enum Node<S> {
     Root,
     State(S),
-    /// All states beyond the boundary, for `eventually` only. It counts as the goal: a run that the boundary cuts short
-    /// is not a counterexample.
+    /// Stands for all states beyond the model's boundary, for `eventually` only. It counts as a
+    /// goal state: a run that the boundary cuts short is not a counterexample.
     Outside,
 }
 
@@ -36,14 +37,15 @@ pub enum Step<A> {
 }
 
 impl<'a, M: Model> ModelSpace<'a, M> {
-    /// All states of the model. A `sometimes` is checked as the invariant that its condition never holds.
+    /// The space of all states of the model. A `sometimes` is checked as the invariant that its
+    /// condition never holds.
     pub(super) fn checking(model: &'a M, checked: Vec<stateright::Property<M>>) -> Self {
         let mut initial = model.init_states();
         initial.retain(|state| model.within_boundary(state));
         ModelSpace { model, initial, checked, until: None, fairness: None }
     }
 
-    /// The runs of the model up to their first state with `condition`.
+    /// The space of the model's runs, each cut off at its first state that meets `condition`.
     pub(super) fn until(
         model: &'a M,
         condition: Condition<M>,
@@ -59,7 +61,7 @@ where
     M::State: Clone + Hash + PartialEq + Send + Sync,
     M::Action: Clone + PartialEq,
 {
-    /// The steps that the model offers. It may still ignore some of them.
+    /// The steps that the model lists for a state. Its `next_state` may still reject some of them.
     fn offered(&self, node: &Node<M::State>) -> Vec<Step<M::Action>> {
         match node {
             Node::Root => (0..self.initial.len()).map(Step::Start).collect(),
@@ -72,7 +74,7 @@ where
         }
     }
 
-    /// `None` if the step is not part of the space.
+    /// The state after a step; `None` if the model rejects the step or its result.
     fn after(
         &self,
         node: &Node<M::State>,
@@ -161,7 +163,8 @@ where
         discovered.map(|(number, _)| Property::invariant(number)).collect()
     }
 
-    /// Without fairness all actions are one duty: a run goes on while it can, by any action.
+    /// Without fairness all actions share one duty, which only says that a run continues while any
+    /// action is enabled.
     fn duty(&self, _: &Self::State, step: &Self::Action) -> Option<Duty> {
         Some(Duty::Recurring(match (step, self.fairness) {
             (Step::Take(action), Some(name)) => name(action),

@@ -1,6 +1,8 @@
-//! Decides reachability without a graph of the steps. The layers hold the states that are not known to reach the goal, the
-//! runs the fingerprints of those that are. A state moves from its layer to a run if it is at the goal, or if a step without a
-//! fault leads into a run. The search sweeps over the layers, from the deepest and back, until none changes. What is left is cut off.
+//! Decides reachability on disk, without a state graph. The layers hold the states not yet known to
+//! reach the goal; the runs (`owner.rs`) hold the fingerprints of those that do. A state moves from
+//! its layer to a run if it is a goal state, or if a non-fault step leads into a run. The search
+//! sweeps up and down the layers, starting at the deepest, until nothing changes. The remaining
+//! states cannot reach the goal.
 
 use super::ledger::{Ledger, Phase};
 use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
@@ -12,7 +14,8 @@ use crate::{Goal, Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow::{Break, Continue};
 
-/// The layer that is next, and the direction. Steps lead to deeper states as well as to less deep ones.
+/// The next layer to examine, and the direction. Both directions are needed, because steps lead to
+/// deeper and to shallower states.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Sweep {
     depth: usize,
@@ -35,7 +38,8 @@ impl Sweep {
     }
 }
 
-/// Examines the next layer that can change, or ends the search. Changes the ledger only if that is finished.
+/// Examines the next layer that can change, or ends the search. Leaves the ledger unchanged if it
+/// is interrupted.
 pub(super) fn level<S: Space>(
     space: &S,
     worker: &mut Worker,
@@ -130,7 +134,7 @@ fn move_to_a_run<S: Space>(
     Ok(())
 }
 
-/// The first state that is left refutes reachability.
+/// Ends the backward phase. The first remaining state, if any, is a counterexample to reachability.
 fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
     if let Some(depth) = ledger.layers.iter().position(|layer| layer.states > 0) {
         let (layer, mut first) = (&ledger.layers[depth], None::<Path>);

@@ -1,5 +1,6 @@
-//! The files of one worker: shelves, and the ledgers that name them. Each question, worker and size of the team has a
-//! folder of its own, so workers may share a file system, but need not.
+//! The files of one worker: segment files, and the ledgers that refer to them. Each combination of
+//! search, worker and team size has its own folder, so workers may share a file system, but need
+//! not.
 
 use super::SpillError;
 use super::ledger::Ledger;
@@ -11,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Where a search keeps its files.
+/// The folder in which a search on disk keeps its files.
 #[derive(Clone, Debug)]
 pub struct Spill {
     folder: PathBuf,
@@ -19,17 +20,17 @@ pub struct Spill {
     pub(super) sizes: Sizes,
 }
 
-/// No result depends on these.
+/// Tuning parameters. They do not affect results.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sizes {
     /// The least time between two checkpoints.
     pub(super) pause: Duration,
-    /// The largest shelf that stays in memory.
+    /// The size up to which a segment list stays in memory.
     pub(super) shelf_bytes: u64,
-    /// The most memory for the queries of a level.
+    /// The memory limit for the duplicate queries of a level.
     pub(super) inbox_bytes: u64,
     pub(super) chunk_states: u64,
-    /// The queries that an owner answers between two looks at the limits.
+    /// The number of queries that an owner answers between two checks of the limits.
     pub(super) pass_queries: u64,
 }
 
@@ -50,18 +51,20 @@ const TINY: Sizes = Sizes {
 };
 
 impl Spill {
-    /// `key` stands for everything that the result depends on.
+    /// Keeps the files of a search below `folder`. `key` must identify everything that the result
+    /// depends on: a search with the same key resumes.
     pub fn new(folder: &Path, key: &str) -> Spill {
         Spill { folder: folder.into(), key: key.into(), sizes: USUAL }
     }
 
-    /// For tests. Treats a small search like a large one: it has many chunks, writes files, and a checkpoint after each level.
+    /// For tests: makes a small search behave like a large one, with many chunks, real files, and a
+    /// checkpoint after each level.
     #[must_use]
     pub fn eager(self) -> Spill {
         Spill { sizes: TINY, ..self }
     }
 
-    /// The files of one of several searches that answer a question together.
+    /// The files for one of several passes of the same query.
     pub(crate) fn part(&self, name: &str) -> Spill {
         Spill { key: format!("{}{name}", self.key), ..self.clone() }
     }
@@ -84,7 +87,7 @@ impl Folder {
         let lock = lock.map_err(io("write in", &spill.folder))?;
         match lock.try_lock() {
             Err(TryLockError::WouldBlock) => Err(SpillError::Taken(path)),
-            // Some file systems of clusters have no locks.
+            // Continue on other errors: some cluster file systems do not support locks.
             _ => Ok(Folder { path, sizes: spill.sizes, _lock: lock }),
         }
     }
@@ -100,7 +103,7 @@ impl Folder {
         names.map_err(io("read", &self.path))
     }
 
-    /// The number of levels in each checkpoint.
+    /// The checkpoints in this folder, each identified by its number of levels.
     pub(super) fn checkpoints(&self) -> Result<Vec<u32>, SpillError> {
         let levels = |name: &String| name.strip_prefix(LEDGER)?.parse().ok();
         Ok(self.names()?.iter().filter_map(levels).collect())
@@ -113,7 +116,7 @@ impl Folder {
         whole.and_then(|(it, _)| postcard::from_bytes(it).ok()).ok_or(SpillError::Damaged(path))
     }
 
-    /// After a crash the ledger is whole, or not there.
+    /// Writes a ledger atomically: after a crash it is either complete or absent.
     pub(super) fn save(&self, ledger: &Ledger) -> Result<(), SpillError> {
         let (draft, path) = (self.path("draft"), self.path(&format!("{LEDGER}{}", ledger.levels)));
         let mut bytes = encode(ledger);
@@ -128,7 +131,8 @@ impl Folder {
         save().map_err(io("write", &path))
     }
 
-    /// Removes all files but those of this checkpoint. Other ledgers go first, so that none is without its shelves.
+    /// Removes all files except those of this checkpoint. Old ledgers go first, so that a crash
+    /// leaves none that refers to a missing file.
     pub(super) fn keep_only(&self, ledger: &Ledger) -> Result<(), SpillError> {
         let own = format!("{LEDGER}{}", ledger.levels);
         let shelves = ledger.shelves();

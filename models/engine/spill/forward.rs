@@ -1,4 +1,5 @@
-//! A level of the search: judges and expands the states of one depth, and writes those of the next.
+//! One level of the search on disk: evaluates and expands the states of one depth, and writes those
+//! of the next.
 
 use super::backward::Sweep;
 use super::ledger::{Counts, Findings, Layer, Ledger, Phase};
@@ -19,7 +20,7 @@ pub(super) struct Explorer<'a, S> {
     survey: Survey,
 }
 
-/// The steps that are collected before [`Recent`] looks at them.
+/// How many steps are batched before [`Recent`] filters them.
 const STEPS_AT_A_TIME: usize = 256;
 
 /// The findings and counts of one chunk.
@@ -37,7 +38,7 @@ struct News {
     has_too_many_actions: bool,
 }
 
-/// The states to expand: those of a depth, perhaps only up to one of them.
+/// The states to expand: those at `depth`, up to the path `last` if it is set.
 #[derive(Clone, Copy)]
 struct Level<'a> {
     depth: usize,
@@ -52,7 +53,7 @@ impl<'a, S: Space> Explorer<'a, S> {
         Explorer { space, known, recent: Recent::default(), survey: Survey::default() }
     }
 
-    /// Makes the layer and the run of the initial state.
+    /// Writes the first layer and the first fingerprint run, which hold only the initial state.
     pub(super) fn start(&self, worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
         let mut inbox = Inbox::new(worker, ledger.name("visited"));
         let (mut outbox, mut chunk) = (Outbox::new(worker.team.size()), Chunk::default());
@@ -71,7 +72,8 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// Takes the newest layer. Changes the ledger only if the level is finished, but `findings` at once.
+    /// Expands the newest layer. Updates `findings` as it goes, but the ledger only once the level
+    /// is complete.
     pub(super) fn level(
         &mut self,
         worker: &mut Worker,
@@ -87,7 +89,7 @@ impl<'a, S: Space> Explorer<'a, S> {
             ledger.finish(false);
             return Ok(());
         };
-        // Every state that is counted is also judged now.
+        // Check the state limit here, where every counted state has also been evaluated.
         worker.heed(worker.limits)?;
         let (run, winners) = sift(worker, ledger, depth, inbox, &mut counts)?;
         let next =
@@ -116,8 +118,9 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// The counts of the search in memory when every property is refuted. That search ends with the state whose steps find
-    /// the last violation or mark, and this one is further by then. So it takes that level again, up to this state.
+    /// Computes the counts that the in-memory search would report when every property is refuted.
+    /// That search stops at the state whose steps find the last violation or mark, but this one has
+    /// gone further. So it repeats that level, up to that state.
     fn count_up_to_the_end(
         &mut self,
         worker: &mut Worker,
@@ -140,7 +143,8 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(counts)
     }
 
-    /// The first phase. `None` if every property is refuted before the end of a whole level.
+    /// Phase 1 of a level (see the parent module). `None` if every property is refuted before a
+    /// whole level is finished.
     fn expand(
         &mut self,
         worker: &mut Worker,
@@ -222,7 +226,8 @@ impl<'a, S: Space> Explorer<'a, S> {
 }
 
 impl News {
-    /// News must be added in the order of their chunks: the first violation is then that of the search in memory.
+    /// Adds a chunk's results to the totals. Call it in chunk order, so that the first violation is
+    /// the same as in the in-memory search.
     fn add_to(
         self,
         counts: &mut Counts,
@@ -254,7 +259,8 @@ impl News {
     }
 }
 
-/// The second phase. Returns the run of the new states, and counts them.
+/// Phase 2 of a level: removes duplicates and counts the new states. Returns their fingerprints and
+/// the steps that found them.
 fn sift(
     worker: &mut Worker,
     ledger: &Ledger,
@@ -272,7 +278,8 @@ fn sift(
     Ok((run, winners))
 }
 
-/// The third phase: each worker makes the paths that its steps have won, and sends them to the workers of their chunks.
+/// Phase 3 of a level: each worker builds the paths of the new states that it found first, and
+/// sends them to the workers that own their chunks.
 fn next_layer(
     worker: &mut Worker,
     ledger: &Ledger,

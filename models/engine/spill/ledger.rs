@@ -1,4 +1,5 @@
-//! A worker's progress between two levels: everything that a checkpoint needs. The ledgers of a team differ in their shelves.
+//! A worker's progress between two levels: everything that a checkpoint needs. The ledgers of a
+//! team differ only in their segment lists.
 
 use super::backward::Sweep;
 use super::owner::BUCKET_BITS;
@@ -11,13 +12,14 @@ use std::time::Duration;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Ledger {
-    /// How often the search has taken a layer, forward or backward. Names of files begin with this number.
+    /// How many layers the search has processed, forward or backward. File names begin with this
+    /// number.
     pub(super) levels: u32,
     pub(super) phase: Phase,
-    /// The states of each depth. Those that are not needed any more have an empty shelf.
+    /// The states at each depth. The paths of layers that are no longer needed are dropped.
     pub(super) layers: Vec<Layer>,
-    /// Fingerprints that this worker owns, a segment for each bucket. Forward: the states of each depth. Backward: the
-    /// states that reach the goal.
+    /// The fingerprints that this worker owns, one segment for each bucket. In the forward phase:
+    /// the states of each depth. In the backward phase: the states that reach the goal.
     pub(super) runs: Vec<Shelf>,
     pub(super) counts: Counts,
     pub(super) findings: Findings,
@@ -30,7 +32,7 @@ pub(super) enum Phase {
     Start,
     Forward,
     Backward(Sweep),
-    /// If the space is not exhausted, every property is refuted.
+    /// The search has ended: the space is exhausted, or every property is refuted.
     Done {
         is_exhausted: bool,
     },
@@ -38,14 +40,14 @@ pub(super) enum Phase {
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Layer {
-    /// The states of all workers.
+    /// The number of states in the layer, over all workers.
     pub(super) states: u64,
     /// Each worker has this many chunks, some of them empty. Chunk `c` is segment `c / size` of worker `c % size`.
     pub(super) rounds: usize,
     pub(super) paths: Shelf,
     /// The counts before the first of its states is expanded.
     pub(super) before: Counts,
-    /// Backward: [`Ledger::undecided`] when the layer was last examined.
+    /// In the backward phase: the value of [`Ledger::undecided`] when the layer was last examined.
     pub(super) examined_at: Option<u64>,
 }
 
@@ -56,7 +58,7 @@ pub(super) struct Counts {
     pub(super) depth: u32,
     pub(super) agreed: u64,
     pub(super) agreed_on_something: u64,
-    /// The most configurations that one worker has known (`known.rs`).
+    /// The largest size of any worker's nested-search cache (`known.rs`).
     pub(super) known: u64,
 }
 
@@ -66,14 +68,15 @@ pub(super) struct Findings {
     /// The properties that are not refuted.
     pub(super) open: Vec<Property>,
     pub(super) refuted: Vec<(Property, Path)>,
-    /// The first state on the cycle of a lasso. It counts when the space is exhausted, as in the search in memory.
+    /// The first state found on the cycle of a lasso. It is reported only once the space is
+    /// exhausted, as in the in-memory search.
     pub(super) diverging: Option<Path>,
-    /// The state whose steps were the last to reach a mark that the space wants.
+    /// The state whose steps reached the last of the marks in `Space::wanted`.
     pub(super) marked_at: Path,
 }
 
 impl Findings {
-    /// Refutes all properties of a kind that speaks of the goal, if there is a counterexample.
+    /// Records `path`, if there is one, as the counterexample of all properties of this kind.
     pub(super) fn refute(&mut self, kind: PropertyKind, path: Option<Path>) {
         let properties = kind.among(&self.asked).into_iter();
         self.refuted.extend(properties.filter_map(|property| Some((property, path.clone()?))));
@@ -108,13 +111,13 @@ impl Ledger {
         format!("{}-{what}", self.levels)
     }
 
-    /// Ends the search, and gives up its files.
+    /// Ends the search, and releases its files for deletion.
     pub(super) fn finish(&mut self, is_exhausted: bool) {
         (self.layers, self.runs) = Default::default();
         self.phase = Phase::Done { is_exhausted };
     }
 
-    /// The states that are not known to reach the goal.
+    /// The number of states not yet known to reach the goal.
     pub(super) fn undecided(&self) -> u64 {
         self.layers.iter().map(|layer| layer.states).sum()
     }

@@ -4,15 +4,17 @@
 //! No whole state is stored or sent. A state is its *path*, the indexes of the actions that first led to it, and the
 //! states of a level are in the order of their paths (`paths.rs`). A level takes three phases:
 //!
-//! 1. The workers take its chunks in turn. Each makes the states of a chunk again, judges them, and sends the fingerprint
-//!    of each successor to the worker that owns it, with a *ticket* that names the step (`forward.rs`).
-//! 2. Each owner compares these fingerprints with those of all earlier levels, which it reads from its disk (delayed
-//!    duplicate detection, `owner.rs`). Of the tickets for a new state it sends back the first.
+//! 1. The workers share the level's chunks. Each rebuilds the states of a chunk and evaluates their
+//!    properties. It sends each successor's fingerprint to the worker that owns it, with a *ticket*
+//!    that identifies the step (`forward.rs`).
+//! 2. Each owner compares these fingerprints with those of all earlier levels, which it reads from
+//!    its disk (delayed duplicate detection, `owner.rs`). For each new state it sends back the
+//!    first ticket.
 //! 3. These tickets give the paths of the next level, which is cut into equal chunks again.
 //!
-//! For liveness each worker searches the fair cycles near its states, in memory (`lasso.rs`). Reachability takes the same
-//! phases again, level by level, until no more states are found to reach the goal (`backward.rs`).
-//! Between two levels the files are a checkpoint (`folder.rs`).
+//! For liveness, each worker searches in memory for fair cycles near its states (`lasso.rs`).
+//! Reachability repeats the same phases, level by level, until no more states are found to reach
+//! the goal (`backward.rs`). Between two levels the files form a checkpoint (`folder.rs`).
 
 mod backward;
 mod folder;
@@ -38,7 +40,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{io, thread};
 
-/// The most workers: each needs a bucket of fingerprints.
+/// The maximum number of workers. Each needs at least one bucket of fingerprints.
 pub const MOST_WORKERS: usize = owner::BUCKETS;
 
 #[derive(Debug, thiserror::Error)]
@@ -96,7 +98,7 @@ pub(crate) fn explore_in_threads<S: Space>(
         let errors = others.into_iter().filter_map(|other| {
             other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         });
-        // A worker that fails leaves the team, and the others only know that it is lost.
+        // Report the root cause: when one worker fails, the others only see `Lost`.
         errors.filter(|error| !matches!(error, SpillError::Lost)).last().map_or(found, Err)
     })
 }
@@ -119,7 +121,8 @@ pub(crate) fn explore_in_team<S: Space>(
     known.keep_to(limits, began);
     let mut explorer = forward::Explorer::new(space, known);
     let (earlier, mut kept) = (ledger.elapsed, began);
-    // The findings of an unfinished level are true, but not part of the checkpoint.
+    // Keep the findings separately: those of an unfinished level are reported, but not saved in the
+    // checkpoint.
     let mut findings = ledger.findings.clone();
     let stopped = loop {
         worker.progress = ledger.progress(space.bytes());
@@ -207,12 +210,12 @@ impl Worker<'_> {
         parcels.enumerate().map(decode).collect()
     }
 
-    /// The value of every worker, in their order.
+    /// Sends `mine` to all workers, and returns every worker's value, by worker index.
     fn gather<T: Serialize + DeserializeOwned>(&mut self, mine: &T) -> Result<Vec<T>, SpillError> {
         self.swap(&vec![mine; self.team.size()])
     }
 
-    /// Stops all workers if one has met a limit other than that of states.
+    /// Stops all workers if one has hit a limit other than the state limit.
     fn heed_limits(&mut self) -> Result<(), Halt> {
         self.heed(Limits { states: None, ..self.limits })
     }
@@ -227,8 +230,9 @@ impl Worker<'_> {
             .map_or(Ok(()), |met| Err(Halt::Stopped(met)))
     }
 
-    /// The newest checkpoint that all workers have. A new search writes one at once: so a worker without any has lost its
-    /// folder, and the others must not give up theirs for that.
+    /// Loads the newest checkpoint that all workers have, or starts a new search. A new search
+    /// writes a checkpoint at once. So a worker without one has lost its folder, and the others
+    /// fail instead of discarding their progress.
     fn resume(&mut self, spill: &Spill, asked: &[Property]) -> Result<Ledger, SpillError> {
         let all = self.gather(&(spill.key.clone(), self.folder.checkpoints()?))?;
         if let Some(stranger) = all.iter().position(|(key, _)| *key != spill.key) {
@@ -250,7 +254,7 @@ impl Worker<'_> {
         Ok(ledger)
     }
 
-    /// Writes a checkpoint. The one before stays until all workers have the new one.
+    /// Writes a checkpoint. The previous one stays until all workers have the new one.
     fn keep(&mut self, ledger: &mut Ledger) -> Result<(), SpillError> {
         let sent = std::mem::take(&mut self.sent_bytes);
         ledger.exchanged_bytes += self.gather(&sent)?.into_iter().sum::<u64>();

@@ -9,15 +9,17 @@ use super::{Halt, SpillError, Worker};
 use crate::KINDS;
 use hashbrown::HashTable;
 
-/// The bucket is further bits of the fingerprint, which take no room on disk.
+/// The number of fingerprint bits that select the bucket. They extend the 64 stored bits, and take
+/// no space on disk.
 pub(super) const BUCKET_BITS: u8 = 10;
 pub(super) const BUCKETS: usize = 1 << BUCKET_BITS;
 
-/// A step of a level. The order of tickets is that of the search in memory: by state, then by action.
+/// Identifies a step of a level. Tickets sort in the order of the in-memory search: by state, then
+/// by action.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
-/// The steps that a chunk can have.
+/// The maximum number of steps in a chunk.
 const STEPS: u64 = CHUNK * MOST_ACTIONS as u64;
 
 impl Ticket {
@@ -45,7 +47,8 @@ pub(super) fn place_and_action(step: u32) -> (usize, u16) {
     (step as usize / MOST_ACTIONS, (step as usize % MOST_ACTIONS) as u16)
 }
 
-/// Whether a fingerprint is known: its lower 64 bits, then the ticket with the bucket's place at its owner.
+/// A request to look up a fingerprint: its lower 64 bits, then the ticket and the bucket's index at
+/// its owner.
 type Query = [u8; 16];
 
 fn parts(query: &Query) -> (u64, Ticket, usize) {
@@ -71,16 +74,18 @@ impl Outbox {
     }
 }
 
-/// Fingerprints that a worker has asked about, each at the place of its upper bits. It need not ask again: the first
-/// query had the earlier ticket. This saves about half of all queries.
+/// A direct-mapped cache of the fingerprints that this worker has recently queried. Repeating a
+/// query is useless, because the first one had the earlier ticket. This saves about half of all
+/// queries.
 pub(super) struct Recent(Vec<u64>);
 
-/// A multiple of the number of buckets, so that a place includes the bucket.
+/// The number of cache slots. It is a multiple of the number of buckets, so that a slot determines
+/// the bucket.
 const RECENT: usize = 1 << 15;
 
 impl Recent {
-    /// Asks about those of `steps` that are not recent, and clears them. The first loop has no branch, so that the
-    /// processor waits for many places at a time.
+    /// Drains `steps`, and queries those that are not in the cache. The first loop is branch-free,
+    /// so that the CPU can overlap its cache misses.
     pub(super) fn ask(&mut self, steps: &mut Vec<(u128, Ticket)>, outbox: &mut Outbox) {
         let mut kept = 0;
         for place in 0..steps.len() {
@@ -105,9 +110,9 @@ impl Default for Recent {
 /// Which tickets an owner sends back.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reply {
-    /// The first for each fingerprint that is in no run.
+    /// The first ticket of each new fingerprint.
     FirstOfNew,
-    /// All for fingerprints that are in a run. No new run is written.
+    /// All tickets of known fingerprints. No new run is written.
     AllOfKnown,
     Never,
 }
@@ -122,13 +127,13 @@ pub(super) struct Inbox {
 }
 
 impl Inbox {
-    /// `name` is that of the run that it writes.
+    /// An empty inbox. `name` is the file name for the new fingerprints.
     pub(super) fn new(worker: &Worker, name: String) -> Inbox {
         let buckets = vec![Vec::new(); BUCKETS.div_ceil(worker.team.size())];
         Inbox { name, spilled: Vec::new(), buckets, in_memory: 0, all: 0 }
     }
 
-    /// Sends this worker's queries of a round, and takes those of all workers.
+    /// Sends this worker's queries of a round, and receives those addressed to it.
     pub(super) fn swap(&mut self, worker: &mut Worker, outbox: Outbox) -> Result<(), SpillError> {
         for parcel in worker.exchange(outbox.0)? {
             let queries: &[Query] = parcel.as_chunks().0;
@@ -148,8 +153,8 @@ impl Inbox {
         Ok(())
     }
 
-    /// Compares all queries with `runs`. `hear` gets the tickets that come back to this worker. Returns the run of the
-    /// fingerprints that are new.
+    /// Looks up all queries in `runs`, and passes the tickets that come back to this worker to
+    /// `hear`. Returns the new fingerprints as a run.
     pub(super) fn answer(
         mut self,
         worker: &mut Worker,
@@ -208,7 +213,8 @@ impl Inbox {
     }
 }
 
-/// The memory for queries. The rest is better used by the system, to cache the runs.
+/// The memory limit for queries. It is low, because the operating system makes better use of the
+/// rest by caching the runs.
 fn most_bytes(worker: &Worker) -> u64 {
     let threads = worker.limits.threads.map_or(worker.team.size(), usize::from) as u64;
     let share = worker.limits.process.map_or(u64::MAX, |it| it.limit_bytes / 8 / threads);

@@ -1,5 +1,5 @@
-//! States as paths. Sorted paths share most of their beginning, so a state takes about three bytes, and two steps make it
-//! again from the one before.
+//! Stores states as paths from the initial state. Sorted paths share long prefixes, so a state
+//! takes about three bytes, and about two steps rebuild it from the previous one.
 
 use super::SpillError;
 use super::folder::Folder;
@@ -13,10 +13,11 @@ pub(super) type Path = Vec<u16>;
 
 pub(super) const MOST_ACTIONS: usize = 1 << 10;
 
-/// The most states in a chunk.
+/// The maximum number of states in a chunk.
 pub(super) const CHUNK: u64 = 1 << 16;
 
-/// Paths of equal length. Each is the number of steps that it shares with the one before, and then its other steps.
+/// Prefix-compressed paths of equal length. Each is stored as the length of the prefix that it
+/// shares with the previous path, then its remaining steps.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Chunk {
     words: Vec<u16>,
@@ -46,7 +47,8 @@ impl Chunk {
         self.last.clear();
     }
 
-    /// Calls `visit` with the place of each path, the path, and the number of steps that it shares with the one before.
+    /// Calls `visit` with each path's index, the path, and the length of the prefix that it shares
+    /// with the previous one.
     #[inline]
     pub(super) fn paths(
         &self,
@@ -63,7 +65,7 @@ impl Chunk {
         }
     }
 
-    /// Calls `visit` with the place, the path and the state of each path.
+    /// Rebuilds each state, and calls `visit` with its index, its path and the state.
     #[inline]
     pub(super) fn states<S: Space>(
         &self,

@@ -11,9 +11,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Shelf {
-    /// The name of its file in the worker's folder, if it has one.
+    /// The name of the file in the worker's folder that holds the segments, if there is one.
     pub(super) file: Option<String>,
-    /// All segments, if it has no file.
+    /// The segments themselves, if there is no file.
     bytes: Vec<u8>,
     /// Where each segment ends, and its checksum.
     segments: Vec<(u64, u64)>,
@@ -24,7 +24,8 @@ impl Shelf {
         self.segments.last().map_or(0, |(end, _)| *end)
     }
 
-    /// A segment; empty if there is none at this place. `buffer` is used if it is in a file.
+    /// Reads the segment with this index, through `buffer` if it is in a file. A missing segment is
+    /// empty.
     pub(super) fn read<'a>(
         &'a self,
         folder: &Folder,
@@ -54,7 +55,7 @@ impl Shelf {
     }
 }
 
-/// A shelf that is being written.
+/// Writes a segment list.
 pub(super) struct Writer {
     name: String,
     shelf: Shelf,
@@ -82,7 +83,7 @@ impl Writer {
         file.write_all(&before).and_then(|()| file.write_all(segment)).map_err(io("write", &path))
     }
 
-    /// The shelf, for a checkpoint: it survives a power cut.
+    /// Finishes the list and syncs it to disk, so that a checkpoint can refer to it.
     pub(super) fn durable(self, folder: &Folder) -> Result<Shelf, SpillError> {
         if let Some(file) = &self.file {
             file.sync_all().map_err(io("write", &folder.path(&self.name)))?;

@@ -11,7 +11,8 @@ pub trait Team {
     /// The number of workers, at most [`super::MOST_WORKERS`].
     fn size(&self) -> usize;
 
-    /// Sends a parcel to each worker, and waits for one from each. Both lists are in the order of the workers.
+    /// Sends one byte string to each worker, and waits for one from each. Both lists are indexed by
+    /// worker.
     fn exchange(&mut self, parcels: Vec<Vec<u8>>) -> Result<Vec<Vec<u8>>, SpillError>;
 }
 

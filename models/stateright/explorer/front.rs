@@ -1,4 +1,5 @@
-//! Stands between the browser and Stateright's server. It refuses requests of other sites, and corrects the answers.
+//! A proxy between the browser and Stateright's server. It refuses cross-site requests, and
+//! corrects the responses.
 
 use super::ExplorerError;
 use super::ports::Reserved;
@@ -13,18 +14,18 @@ use std::thread::sleep;
 use std::time::Duration;
 use tiny_http::{Header, Request, Response, Server};
 
-/// How often the Explorer is called until it listens, and the pause between two calls.
+/// How often to retry connecting while Stateright's server starts, and the pause between tries.
 const CALLS: u32 = 500;
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The changes to Stateright's answers.
+/// Changes to the responses of Stateright's server.
 pub(super) trait Corrections {
     /// JavaScript that runs before Stateright's `app.js`, in the same file.
     fn script(&self) -> String {
         String::new()
     }
 
-    /// Corrects the answer to `/.status`.
+    /// Corrects the response to `/.status`.
     fn status(&self, status: &mut Value);
 
     /// Corrects the view of one state. `path` is the index of an initial state, then the index of each action. `None`
@@ -81,7 +82,7 @@ fn relay(server: &Server, explorer: SocketAddr, corrections: &dyn Corrections) {
         let answer = ask(&request, explorer).map(|(head, body)| {
             response(&head, corrected(corrections, request.url(), &body).unwrap_or(body))
         });
-        // The reader may have left.
+        // Ignore errors: the browser may have closed the connection.
         let _ = request.respond(answer.unwrap_or_else(|error| {
             Response::from_string(format!("The Explorer does not answer: {error}"))
                 .with_status_code(502)
@@ -89,7 +90,8 @@ fn relay(server: &Server, explorer: SocketAddr, corrections: &dyn Corrections) {
     }
 }
 
-/// Whether a request comes from this page. A page of another site can make a browser ask here.
+/// Whether `Host` and `Origin` name this server. Another site could otherwise make the browser send
+/// requests here.
 fn is_own(request: &Request, port: u16) -> bool {
     let value = |name: &'static str| {
         let header = request.headers().iter().find(|header| header.field.equiv(name));
@@ -104,7 +106,7 @@ fn is_own(request: &Request, port: u16) -> bool {
     from && value("Host").is_some_and(|host| is_ours(&host))
 }
 
-/// The head and the body of the Explorer's answer.
+/// Forwards a request to Stateright's server, and returns the header and the body of the response.
 fn ask(request: &Request, explorer: SocketAddr) -> io::Result<(String, Vec<u8>)> {
     let mut calls = 0;
     let mut stream = loop {
@@ -132,7 +134,7 @@ fn response(head: &str, body: Vec<u8>) -> Response<io::Cursor<Vec<u8>>> {
     }
 }
 
-/// The corrected body of the answer to `url`. `None` if it stays as it is.
+/// The corrected response body for `url`; `None` if it needs no change.
 fn corrected(corrections: &dyn Corrections, url: &str, body: &[u8]) -> Option<Vec<u8>> {
     if url == "/app.js" {
         return Some([corrections.script().as_bytes(), body].concat());

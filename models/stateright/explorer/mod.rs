@@ -45,7 +45,7 @@ pub enum ExplorerError {
     Action(String),
 }
 
-/// A model that both the Explorer and our own engine can explore. Both encodings are.
+/// A model that both the Explorer and our own engine can explore. All encodings implement it.
 pub trait Explorable:
     Model<
         State: Debug + Hash + Clone + PartialEq + Send + Sync,
@@ -89,7 +89,7 @@ pub struct Opening {
     pub path: String,
 }
 
-/// An [`Explorable`] behind a pointer.
+/// The object-safe form of [`Explorable`].
 pub trait Browsable: Send {
     fn search(
         &self,
@@ -142,7 +142,7 @@ pub fn serve<M: Explorable>(model: M, address: SocketAddr) -> ExplorerError {
     }
 }
 
-/// The corrections for a bare model.
+/// The corrections to Stateright's responses for a model without precomputed verdicts.
 struct OnDemand<M>(M);
 
 impl<M: Explorable> Corrections for OnDemand<M> {
@@ -150,8 +150,9 @@ impl<M: Explorable> Corrections for OnDemand<M> {
         hide_the_dummy(status);
     }
 
-    /// Stateright 0.31 marks the states before, at and after the counterexample that its search has found, and every
-    /// other state as safe. Here a state has a warning exactly if the property is false in it.
+    /// Shows a warning exactly in the states where the property is false. Stateright 0.31 would
+    /// flag the states before, at and after its own counterexample, and show every other state as
+    /// safe.
     fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
         hide_the_dummy(view);
         let violated = self.0.violated(&follow(&self.0, &path[1..])?.1);

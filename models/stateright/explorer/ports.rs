@@ -1,7 +1,7 @@
-//! The two ports of the Explorer: the one that the browser asks, and the one of Stateright's server behind it.
+//! Reserves the Explorer's two ports: the proxy's, and that of Stateright's server behind it.
 //!
-//! A port must stay bound from the moment at which it is chosen. If it is released and bound again, the system may
-//! give it to another process in between. The browser then gets the answers of that process.
+//! A port must stay bound from the moment it is chosen. If it is released and bound again, the
+//! system may give it to another process in between, and the browser would talk to that process.
 
 use super::ExplorerError;
 use std::io;
@@ -18,7 +18,8 @@ pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
     listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })
 }
 
-/// A port for Stateright's server, which takes no listener and does not report the port that it has bound.
+/// A reserved port for Stateright's server, which accepts no listener and does not report the port
+/// that it binds.
 ///
 /// An open connection keeps the port in use, so the system does not hand it out as a free one. A listener that asks
 /// for the port by its number still gets it (`SO_REUSEADDR`).

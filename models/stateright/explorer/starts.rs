@@ -1,8 +1,9 @@
 //! The model that Stateright's server gets. It has one initial state for the scenario, and one for each run that the
 //! page links to.
 //!
-//! The runs of one scenario belong to different models: `linearizable` needs the history in the state, and a
-//! counterexample may need another placement of the keys. The initial state also says what the diagram marks.
+//! The runs of one scenario can belong to different models: `linearizable` needs the history in the
+//! state, and a counterexample may need another placement of the keys. The initial state also
+//! selects what the diagram highlights.
 
 use super::{Encodes, follow};
 use crate::explore::{Marks, Space};
@@ -16,13 +17,13 @@ use serde_json::{Value, json};
 /// The reason why a run is shown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// The empty run, from which the reader explores.
+    /// The empty run, from which the user explores freely.
     Scenario,
     Refutes(Property),
     Reaches(Mechanism),
-    /// A property of a user, by its name.
+    /// A counterexample of the user-defined property with this name.
     RefutesOwn(&'static str),
-    /// A goal of a user, by its name.
+    /// A run that reaches the user-defined goal with this name.
     ReachesOwn(&'static str),
     /// A run from a file, with the property that it refutes.
     Saved(Option<Property>),
@@ -45,7 +46,7 @@ pub(super) struct Start<M> {
 pub(super) struct Starts<M>(pub(super) Vec<Start<M>>);
 
 impl Purpose {
-    /// An entry in one of Stateright's lists of properties. `page.js` reads `more`.
+    /// An entry in Stateright's JSON list of properties. `more` holds extra fields for `page.js`.
     pub(super) fn entry(self, link: Option<String>, more: Value) -> Value {
         let (expectation, name) = self.heading();
         json!([expectation, name, link, more])
@@ -95,12 +96,14 @@ impl Purpose {
 }
 
 impl<M: Encodes> Start<M> {
-    /// Writes into a view of Stateright the readable texts of a state, and what is true in it.
+    /// Rewrites Stateright's JSON view of a state with readable text and the truth of each
+    /// property.
     pub(super) fn correct(&self, indexes: &[usize], view: &mut Value) -> Option<()> {
         let (actions, state) = follow(&self.model, indexes)?;
         let action = actions.last().map_or(self.purpose.label(), Action::to_string);
         view["action"] = self.cluster.readable(&action).into();
-        // The page takes states with the same text for the same state, and the text leaves out details.
+        // Append the fingerprint: the page treats states with equal text as equal, and the text
+        // omits details.
         let text = format!("{state:?}\nfingerprint: {:016x}", fingerprint(&state));
         view["state"] = self.cluster.readable(text.trim_start()).into();
         view["outcome"] = Value::Null;
@@ -111,8 +114,9 @@ impl<M: Encodes> Start<M> {
         Some(())
     }
 
-    /// Whether each property is true after `actions`; that of the start comes first. A property of the continuations is
-    /// known only at the end of its counterexample, and is left out elsewhere.
+    /// The truth of each property after `actions`, starting with the one that this run refutes.
+    /// Liveness and availability are known only at the end of their counterexample, and are omitted
+    /// elsewhere.
     fn truths(&self, actions: &[Action], state: &<M as Model>::State) -> Vec<(Property, bool)> {
         let (own, violated) = (self.purpose.refuted(), self.model.violated(state));
         let others = self.cluster.asked().filter(|&property| Some(property) != own);
@@ -137,7 +141,8 @@ impl<M: Encodes> Start<M> {
         Purpose::Refutes(property).entry(None, more)
     }
 
-    /// The entry at the end of the run, for what the model's state does not record.
+    /// The extra entry at the end of the run, for mechanisms and user-defined properties, which the
+    /// state does not record.
     fn last_entry(&self) -> Option<Value> {
         let (icon, summary, verb) = match self.purpose {
             Purpose::Reaches(_) | Purpose::ReachesOwn(_) => ("✓", "Reached here", "reached"),
@@ -152,7 +157,8 @@ impl<M: Encodes> Start<M> {
         )
     }
 
-    /// The diagram marks the first property that is false in the state, and the steps that reach the mechanisms.
+    /// Draws the run, highlighting the first violated property and the steps that reach the
+    /// mechanisms.
     fn diagram(&self, actions: &[Action], state: &<M as Model>::State) -> String {
         let refuted = self.truths(actions, state).into_iter().find(|(_, is_true)| !is_true);
         let trace = Trace::new(&self.cluster, refuted.map(|(property, _)| property), actions);
@@ -177,7 +183,7 @@ impl<M: Encodes> Model for Starts<M> {
         Some((*start, self.0[*start].model.step(state, &action, &mut Marks::default())))
     }
 
-    /// [`Start::correct`] writes the text of a state.
+    /// Returns nothing: [`Start::correct`] supplies the text of a state.
     fn format_step(&self, _: &Self::State, _: Action) -> Option<String> {
         None
     }

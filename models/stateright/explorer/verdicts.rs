@@ -34,7 +34,7 @@ pub struct Explorer<M> {
     encode: fn(ClusterModel) -> M,
     starts: Starts<M>,
     lines: Vec<Line>,
-    /// The start whose run the page shows first.
+    /// The index in `starts` of the run that the page shows first.
     opening: usize,
 }
 
@@ -42,7 +42,7 @@ pub struct Explorer<M> {
 struct Line {
     subject: Purpose,
     verdict: String,
-    /// The start of the run that the line links to.
+    /// The index in `starts` of the run that this line links to.
     start: Option<usize>,
 }
 
@@ -100,7 +100,7 @@ impl<M: Encodes> Explorer<M> {
         let refuted = trace.property.filter(|_| trace.refutes());
         self.opening = self.add_start(Purpose::Saved(refuted), trace)?;
         let (start, length) = (Some(self.opening), self.length(self.opening));
-        // The run decides its property, even if the check did not.
+        // A saved counterexample refutes its property, even if the check was inconclusive.
         if let Some(subject) = refuted.map(Purpose::Refutes)
             && !self.lines.iter().any(|line| line.subject == subject && line.start.is_some())
         {
@@ -161,7 +161,7 @@ impl<M: Encodes> Explorer<M> {
         self.lines.push(Line { subject, verdict, start });
     }
 
-    /// Returns the index of the new start. Its initial state is the one after the scenario's setup.
+    /// Adds a run and returns its index. The run starts in the state after the scenario's setup.
     fn add_start(&mut self, purpose: Purpose, trace: &Trace) -> Result<usize, ExplorerError> {
         let (cluster, model) = (trace.model.clone(), (self.encode)(trace.model.clone()));
         let steps = trace.steps.iter().skip(cluster.setup().len());
@@ -175,7 +175,7 @@ impl<M: Encodes> Explorer<M> {
         Ok(self.starts.0.len() - 1)
     }
 
-    /// The path to the end of a start's run.
+    /// The URL path to the last state of the run with this index.
     fn link(&self, start: usize) -> String {
         joined(&[&[start], &self.starts.0[start].indexes[..]].concat())
     }
@@ -185,7 +185,7 @@ impl<M: Encodes> Explorer<M> {
     }
 }
 
-/// The signs are not emoji: many Linux systems have no font for those.
+/// A status as text. The symbols are not emoji, because many Linux systems lack a font for those.
 fn verdict(status: Status) -> &'static str {
     match status {
         Status::Holds => "✓ Holds",

@@ -1,4 +1,4 @@
-//! Judges one answer to a read.
+//! Checks one answer to a read.
 
 use super::findings::Findings;
 use super::key::{Answer, Key};
@@ -48,7 +48,8 @@ impl Told<'_> {
         }
     }
 
-    /// Whether a returned value was surely replaced before the read began, or never written. This breaks `regular`.
+    /// Whether the read returned a value that was certainly replaced before it began, or never
+    /// written. Records that as a violation of `regular`.
     fn is_outdated(&self, begun: &Begun, findings: &mut Findings) -> bool {
         let writes = &self.key.writes;
         if let Some((past, newer)) = writes.stale(begun, self.returned) {
@@ -123,7 +124,7 @@ pub(super) fn sentence(
     format!("In line {line}, client {client} reads {} from {key}: {what}.", list(values))
 }
 
-/// `v1 and v2`, or `nothing`.
+/// Formats values as `v1 and v2`, or `nothing`.
 pub(super) fn list(values: &[Name]) -> String {
     match values {
         [] => "nothing".into(),

@@ -12,20 +12,21 @@ use alloc::{
     vec::Vec,
 };
 
-/// A final read is compared with at most this many possible sums. Beyond that, only the least and the greatest count.
+/// The maximum number of possible sums to enumerate for a final read. Beyond it, only the lowest
+/// and highest sums are checked.
 const MOST_SUMS: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Counter {
     initial: i128,
-    /// The acknowledged adds with the moments of their answers, in ascending order.
+    /// The acknowledged adds as (time of acknowledgement, amount), sorted by time.
     acknowledged: Vec<(u64, i64)>,
     sums: Range,
-    /// The adds without an answer, by the moments of their calls.
+    /// The amounts of the unanswered adds, by the time of their call.
     unanswered: BTreeMap<u64, i64>,
 }
 
-/// The sums of the negative and of the positive ones of some adds.
+/// The lowest and the highest sum that a subset of some adds can have.
 #[derive(Clone, Copy, Debug, Default)]
 struct Range {
     least: i128,
@@ -39,7 +40,7 @@ impl Range {
     }
 }
 
-/// The number that a counter shows. No value is 0.
+/// Parses the value that a read of a counter returned. An absent value counts as 0.
 pub(super) fn number(values: &[Name]) -> Result<i64, String> {
     match values {
         [] => Ok(0),
@@ -91,7 +92,8 @@ impl Counter {
                 .into();
         }
         let expected = if least == most { sum.to_string() } else { format!("{least} to {most}") };
-        // Leaving out adds moves the sum by at most `by_loss`. An add of the other sign moves it if it counts twice.
+        // Lost adds can explain an error of at most `by_loss`. An add of the opposite sign that
+        // counts twice can explain it too.
         let (side, error, by_loss, may_repeat) = match value < least {
             true => ("low", least - value, sure.most, sure.least + open.least < 0),
             false => ("high", value - most, -sure.least, sure.most + open.most > 0),
@@ -115,7 +117,8 @@ impl Counter {
     }
 }
 
-/// Whether some of the adds have this sum. Also true if they have more than [`MOST_SUMS`] sums.
+/// Whether a subset of the adds sums to `wanted`. Also true if there are more than [`MOST_SUMS`]
+/// possible sums.
 fn may_sum_to<'a>(adds: impl Iterator<Item = &'a i64>, wanted: i128) -> bool {
     let mut sums = BTreeSet::from([0]);
     for add in adds {

@@ -3,14 +3,13 @@
 use super::{Name, Operation as Asked};
 use alloc::{format, string::ToString, vec, vec::Vec};
 
-/// The effect of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// Removes these values, or all, and adds one. A delete adds none.
+    /// Removes the listed values, or all if `None`, and adds one. A delete adds none.
     Put { removes: Option<Vec<Name>>, adds: Option<Name> },
-    /// Replaces the only value, if it is this one.
+    /// Compare-and-set: replaces the single value if it equals `from`.
     Swap { from: Name, to: Name },
-    /// Extends the only value.
+    /// Appends text to the single value.
     Append(Name),
     /// Adds to a number.
     Add(i64),
@@ -30,7 +29,8 @@ impl Effect {
         }
     }
 
-    /// The effect of a write whose context is its own name: it changes that element of a set.
+    /// The effect of a write on a set; `None` if it is not one. A set write has its own name as its
+    /// context.
     pub(super) fn on_set(operation: &Asked) -> Option<Effect> {
         let (Asked::Write { name, context } | Asked::Delete { name, context }) = operation else {
             return None;
@@ -46,7 +46,7 @@ impl Effect {
         }
     }
 
-    /// The value that it leaves, if that is the same whatever was there before.
+    /// The value that this write leaves behind, if that does not depend on the previous value.
     pub(super) fn adds(&self) -> Option<&Name> {
         match self {
             Effect::Put { adds, .. } => adds.as_ref(),
@@ -56,12 +56,12 @@ impl Effect {
         }
     }
 
-    /// Whether it matters in which order this and another write take effect, although no read comes between them.
+    /// Whether the final value can depend on the order of this write and another one.
     pub(super) fn is_ordered(&self) -> bool {
         !matches!(self, Effect::Put { removes: Some(_), .. } | Effect::Add(_))
     }
 
-    /// The values after it; `None` if it cannot take effect on these.
+    /// Applies the write to `values`; `None` if it cannot take effect on them.
     pub(super) fn on(&self, values: &[Name]) -> Option<Vec<Name>> {
         match self {
             Effect::Put { removes: None, adds } => Some(adds.iter().cloned().collect()),

@@ -17,9 +17,9 @@ pub struct Finding {
 pub enum Verdict {
     Holds,
     Refuted,
-    /// A limit came first.
+    /// The checker hit a limit, or the history is ambiguous.
     Inconclusive,
-    /// The history does not contain what it takes.
+    /// The history lacks what this property needs, such as a final read.
     NotJudged,
 }
 
@@ -32,7 +32,7 @@ const NO_FINAL_READ: &str =
 impl Findings {
     pub(super) fn new(store: Store) -> Findings {
         let mut judged = Vec::from([
-            // Not judged before there is a final read.
+            // Stays `NotJudged` until there is a final read.
             Property::NoLostWrite,
             Property::ReadYourWrites,
             Property::MonotonicReads,
@@ -54,7 +54,8 @@ impl Findings {
         Findings(findings)
     }
 
-    /// Judges only the order of all operations: a read shows appended texts as one, and not which writes they were.
+    /// Restricts the check to linearizability. Used for appends, because a read returns the
+    /// concatenated text and not the individual writes.
     pub(super) fn keep_order_only(&mut self) {
         self.0.retain(|finding| finding.property == Property::Linearizable);
     }
@@ -63,7 +64,7 @@ impl Findings {
         self.0.iter_mut().find(|finding| finding.property == property)
     }
 
-    /// Records that an answer breaks a property. `why` is asked for the first one only.
+    /// Records that an answer violates a property. `why` is called only for the first violation.
     pub(super) fn violated(&mut self, property: Property, why: impl FnOnce() -> String) {
         let Some(finding) = self.of(property) else { return };
         finding.violations += 1;
@@ -87,7 +88,8 @@ impl Findings {
         }
     }
 
-    /// All findings. An order of all operations includes every weaker promise about answers.
+    /// All findings. If linearizability holds, so do the weaker properties of answers that were
+    /// inconclusive.
     pub(super) fn all(mut self) -> Vec<Finding> {
         const IMPLIED: [Property; 3] =
             [Property::ReadYourWrites, Property::MonotonicReads, Property::Regular];

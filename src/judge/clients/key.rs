@@ -1,4 +1,4 @@
-//! Judges the answers of one key.
+//! Checks the answers for one key.
 
 use super::answer::{Told, list, sentence};
 use super::counter::{self, Counter};
@@ -17,7 +17,7 @@ use alloc::{
     vec::Vec,
 };
 
-/// How many of its own writes to a key a session must read: the latest that none of its later ones replaced.
+/// How many of a session's latest unreplaced writes to a key are tracked for `read-your-writes`.
 const OWN_WRITES: usize = 16;
 
 /// How many contexts of a key are remembered for each client.
@@ -28,12 +28,13 @@ pub(super) struct Key {
     pub(super) name: Name,
     pub(super) store: Store,
     pub(super) writes: Writes,
-    /// `None` when linearizability has been decided, or cannot be.
+    /// The linearizability search; `None` once it has found a violation or given up.
     order: Option<Order>,
     pub(super) sessions: BTreeMap<Name, Session>,
     /// The open reads, by client.
     reads: BTreeMap<Name, Begun>,
-    /// Whether it is unknown what some write replaced. Then the key is not judged further.
+    /// Whether the checker has lost track of what some write replaced. It then stops checking this
+    /// key.
     is_lost: bool,
     content: Content,
     /// A logical clock. It counts calls and answers.
@@ -43,9 +44,9 @@ pub(super) struct Key {
 /// The kind of value that a key has.
 #[derive(Debug)]
 enum Content {
-    /// Nothing was written, and no read has returned a context.
+    /// Not known yet: nothing was written, and no read has returned a context.
     Undecided,
-    /// A register or siblings. `writes` has them.
+    /// A register or siblings, tracked in `Key::writes`.
     Versions,
     Set(Set),
     Counter(Counter),
@@ -54,14 +55,15 @@ enum Content {
 #[derive(Debug, Default)]
 pub(super) struct Session {
     pub(super) own: Vec<Number>,
-    /// The writes that its latest read returned.
+    /// The writes that the session's latest read returned.
     pub(super) seen: Vec<Number>,
-    /// Its latest contexts, and the writes that each read returned. They outlive the session.
+    /// The client's latest contexts, each with the writes that its read returned. They outlive the
+    /// session.
     contexts: VecDeque<(Name, Vec<Number>)>,
 }
 
 impl Session {
-    /// The writes that a later judgement asks for.
+    /// The writes that later checks still need, which must not be forgotten.
     fn needs(&self) -> impl Iterator<Item = Number> {
         let read = self.contexts.iter().flat_map(|(_, read)| read);
         self.own.iter().chain(&self.seen).chain(read).copied()
@@ -186,7 +188,7 @@ impl Key {
         (write, effect)
     }
 
-    /// The writes that a client had read when it writes with this context.
+    /// The writes that a client had read when it sent a write with this context.
     fn read_by(
         &mut self,
         line: u64,
@@ -220,7 +222,7 @@ impl Key {
         }
     }
 
-    /// Takes the answer to an open operation.
+    /// Records and checks the answer to a pending operation.
     pub(super) fn end(
         &mut self,
         open: Open,
@@ -295,7 +297,8 @@ impl Key {
         if *answer.what == What::Stored { Outcome::Done } else { Outcome::Never }
     }
 
-    /// Records what is wrong with a read of a set or a counter. No order explains such a read, so the search stops.
+    /// Records the violations of a set or counter read. Such a read also refutes linearizability,
+    /// so that search stops.
     fn report(
         &mut self,
         answer: Answer<'_>,
@@ -313,7 +316,7 @@ impl Key {
         }
     }
 
-    /// Adds an acknowledged write to those that its client must read.
+    /// Records an acknowledged write for its client's `read-your-writes` check.
     fn remember(&mut self, client: &Name, write: Number) {
         let own = &mut self.sessions.entry(client.clone()).or_default().own;
         own.retain(|older| !self.writes.covers(write, *older));
@@ -323,7 +326,8 @@ impl Key {
         }
     }
 
-    /// Forgets what a client must read, because its session has ended.
+    /// Ends a client's session, which drops its `read-your-writes` and `monotonic-reads`
+    /// obligations.
     pub(super) fn end_session(&mut self, client: &Name) {
         if let Content::Set(set) = &mut self.content {
             set.end_session(client);
@@ -402,7 +406,8 @@ impl Key {
         }
     }
 
-    /// Judges what waits for answers that will not come.
+    /// Finishes the linearizability search at the end of the history, treating pending operations
+    /// as unanswered.
     pub(super) fn finish(&mut self, findings: &mut Findings) {
         if let Some(order) = &mut self.order {
             let judged = order.advance(0);

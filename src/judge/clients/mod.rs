@@ -1,9 +1,9 @@
-//! Judges a store by what its clients saw: their calls and the answers, in the order in which they happened.
-//! The store is a black box, and its clocks are not trusted.
+//! A black-box history checker. It sees only the clients' calls and answers, in the order in which
+//! they happened, and does not trust the store's clocks.
 //!
-//! Give each [`Event`] to [`Judge::take`], then ask for the [`Judge::findings`]. The memory depends on the
-//! number of keys and clients, not on the number of operations: a write is forgotten when no answer can depend
-//! on it any more. Sets and counters keep a few words for each write.
+//! Pass each [`Event`] to [`Judge::take`], then call [`Judge::findings`]. Memory grows with the
+//! number of keys and clients, not of operations: a write is forgotten once no answer can depend on
+//! it. Sets and counters keep a few words for each write.
 //!
 //! | module | what it is |
 //! |---|---|
@@ -39,16 +39,16 @@ use key::{Answer, Key, Open};
 
 /// The name of a key, a client, a context or a write.
 ///
-/// Two writes of one key may only have the same name in a register. If values can repeat, [`Name::unique`] tells
-/// their writes apart.
+/// Two writes of one key may share a name only in a register. If values can repeat, use
+/// [`Name::unique`] to tell their writes apart.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name(Arc<str>);
 
-/// What stands between the two parts of a name.
+/// The separator between the value and the id in [`Name::unique`].
 const BETWEEN: char = '\u{1f}';
 
 impl Name {
-    /// The name of the write that `id` names. People only see the value.
+    /// A name for the write of `value` that `id` makes unique. Messages show only the value.
     pub fn unique(value: &str, id: &str) -> Name {
         Name(format!("{value}{BETWEEN}{id}").into())
     }
@@ -72,23 +72,24 @@ impl fmt::Display for Name {
     }
 }
 
-/// What a put replaces.
+/// The semantics of the store under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Store {
-    /// The versions that its client had read. Concurrent puts become siblings, and a get returns them all.
+    /// A put replaces the versions that its client had read. Concurrent puts become siblings, and a
+    /// get returns them all.
     ///
     /// A key is a set if the context of each write and delete is its own name: it adds or removes that element.
     Siblings,
-    /// The only value.
+    /// A put replaces the single value.
     Register,
-    /// Nothing: each write adds to a number, which is 0 at the start by default.
+    /// Each write adds to a number, which starts at 0 by default.
     Counter,
 }
 
-/// A call or an answer. Each client has one call at a time.
+/// A call or an answer. Each client has at most one pending call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Where the event stands in the history. Violations are reported with it.
+    /// The event's position in the history, for reporting violations.
     pub line: u64,
     pub client: Name,
     pub what: What,
@@ -102,15 +103,16 @@ pub enum What {
     Returned(Vec<Name>, Option<Name>),
     /// The operation did not take effect, and never will.
     Refused,
-    /// Nobody knows whether the operation took effect, or still will. The client's session ends.
+    /// The outcome is unknown: the operation may have taken effect, or still may. The client's
+    /// session ends.
     Unknown,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
     Read {
-        /// Whether the store had come to rest before: no faults, no writes, all replicas equal. Only such a
-        /// read can tell a lost write from a late one.
+        /// Whether the store was quiescent before the read: no faults, no writes, all replicas
+        /// equal. Only such a read can tell a lost write from a late one.
         is_final: bool,
     },
     Write {
@@ -147,7 +149,7 @@ pub struct Judge {
 
 #[derive(Debug, Default)]
 struct Client {
-    /// The key of the open operation.
+    /// The pending operation and its key.
     open: Option<(Name, Open)>,
     /// The keys that this session has used.
     session: BTreeSet<Name>,
@@ -158,7 +160,7 @@ impl Judge {
         Judge::beginning_with(store, None)
     }
 
-    /// Judges a store whose keys have this value at the start.
+    /// A checker for a store whose keys all start with the value `initial`.
     pub fn beginning_with(store: Store, initial: Option<Name>) -> Judge {
         Judge {
             store,
@@ -179,7 +181,8 @@ impl Judge {
         match (open, what) {
             (None, What::Call(key, operation)) => self.call(*line, name, key, operation),
             (Some(open), What::Call(key, operation)) => {
-                // The client went on without an answer.
+                // The client sent a new call without an answer to the last one, whose outcome is
+                // therefore unknown.
                 self.end(open, answer(&What::Unknown))?;
                 self.call(*line, name, key, operation)
             }
@@ -241,7 +244,8 @@ impl Judge {
         self.operations
     }
 
-    /// Whether a read was answered. Nothing else shows what the store holds.
+    /// Whether any read was answered. Without one, the history shows nothing of the store's
+    /// contents.
     pub fn has_reads(&self) -> bool {
         self.has_reads
     }
@@ -250,7 +254,8 @@ impl Judge {
         self.keys.len()
     }
 
-    /// Ends the history and returns a finding for each property that it can be judged by.
+    /// Ends the history, and returns a finding for each property that applies to this kind of
+    /// store.
     pub fn findings(mut self) -> Vec<Finding> {
         for key in self.keys.values_mut() {
             key.finish(&mut self.findings);

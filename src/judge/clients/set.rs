@@ -1,8 +1,8 @@
 //! Checks the reads of a set, one element at a time.
 //!
-//! Each element is a register that is present or absent: an add and a remove are its writes. A write is *replaced* by a
-//! write that is called after its acknowledgement. A write without an answer may take effect at any time, so nothing
-//! replaces it. Each element begins with a remove at moment 0.
+//! Each element is a register that is present or absent; adds and removes are its writes. A write
+//! is *replaced* by any write that is called after its acknowledgement. An unanswered write may
+//! take effect at any time, so nothing replaces it. Each element begins with a remove at time 0.
 
 use super::Name;
 use crate::Property;
@@ -17,7 +17,7 @@ use alloc::{
 #[derive(Debug, Default)]
 pub(super) struct Set {
     elements: BTreeMap<Name, Element>,
-    /// The writes without an answer by the moments of their calls: element, whether it is an add, and line.
+    /// The unanswered writes by the time of their call, as (element, is an add, line).
     open: BTreeMap<u64, (Name, bool, u64)>,
     sessions: BTreeMap<Name, BTreeMap<Name, Known>>,
 }
@@ -35,23 +35,26 @@ struct Write {
     line: u64,
 }
 
-/// The adds or the removes of one element. Both lists ascend in `called` and in `acknowledged`.
+/// The adds or the removes of one element. Both lists are sorted by `called` and also by
+/// `acknowledged`.
 #[derive(Debug, Default)]
 struct Writes {
-    /// The acknowledged writes that were called after all that were acknowledged before them.
+    /// The acknowledged writes with a later call than every write acknowledged before them. For
+    /// `latest_before`.
     youngest: Vec<Write>,
-    /// The acknowledged writes that were called before all that were acknowledged after them.
+    /// The acknowledged writes with an earlier call than every write acknowledged after them. For
+    /// `surviving`.
     oldest: Vec<Write>,
-    /// The calls of the writes without an answer.
+    /// The call times of the unanswered writes.
     unanswered: BTreeSet<u64>,
 }
 
 /// What a session knows of an element.
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
-    /// Its latest acknowledged write, and whether that is an add.
+    /// The session's latest acknowledged write, and whether that is an add.
     own: Option<(Write, bool)>,
-    /// It has read a write that was called at this moment or later.
+    /// The session has read a write that was called at this time or later.
     seen: u64,
 }
 
@@ -69,7 +72,7 @@ impl Writes {
         self.youngest[..self.youngest.partition_point(|it| it.acknowledged < moment)].last()
     }
 
-    /// The earliest call of a write that is not replaced by a write called at this moment.
+    /// The earliest call time among the writes that a write called at `moment` does not replace.
     fn surviving(&self, moment: u64) -> Option<u64> {
         let first = self.oldest.get(self.oldest.partition_point(|it| it.acknowledged < moment));
         first.map(|it| it.called).into_iter().chain(self.unanswered.first().copied()).min()

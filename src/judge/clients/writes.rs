@@ -1,13 +1,13 @@
-//! The writes of one key, as far as an answer can still depend on them.
+//! Tracks the writes of one key that an answer can still depend on.
 //!
-//! A write that an acknowledged write has replaced is forgotten after a while, so the memory does not grow
-//! with the history. Writes are numbered in the order of their calls, and forgotten from the oldest on. So a
-//! value that is unknown here is older than all younger writes, or nobody has written it.
+//! A write that an acknowledged write has replaced is eventually forgotten, so memory does not grow
+//! with the history. Writes are numbered in call order, and forgotten oldest first. So a value that
+//! is unknown here is either no newer than the newest forgotten write, or was never written.
 
 use super::Name;
 use alloc::{collections::VecDeque, vec, vec::Vec};
 
-/// A write of one key. Numbers grow with the calls.
+/// The number of a write of one key, in call order.
 pub(super) type Number = u32;
 
 /// The name of "no value" in a register.
@@ -25,11 +25,11 @@ pub(super) struct Past {
     pub(super) name: Name,
     is_delete: bool,
     pub(super) line: u64,
-    /// The writes that it replaces, directly or through others; in ascending order.
+    /// The writes that this one replaces, directly or transitively, sorted.
     covers: Vec<Number>,
-    /// Whether a forgotten delete covered it.
+    /// Whether a delete that is now forgotten covered this write.
     is_deleted: bool,
-    /// The acknowledged write that replaced it, and the moment.
+    /// When this write was replaced, and by which acknowledged write.
     replaced: Option<(u64, Name)>,
 }
 
@@ -42,20 +42,21 @@ pub(super) struct Writes {
     frontier: Vec<Number>,
     /// A logical clock. It counts acknowledgements and starts of reads, to order them.
     moment: u64,
-    /// The youngest forgotten write, and the latest moment at which a forgotten write was replaced.
+    /// The newest forgotten write, and the latest time at which a forgotten write was replaced.
     forgotten: Option<(Number, u64)>,
-    /// With more writes than this, it is time to forget some.
+    /// The size of `kept` above which replaced writes are forgotten next.
     room: usize,
 }
 
-/// The acknowledged writes when a read began.
+/// A snapshot of the acknowledged writes, taken when a read begins.
 #[derive(Clone, Debug)]
 pub(super) struct Begun {
     moment: u64,
     pub(super) frontier: Vec<Number>,
 }
 
-/// The writes that a read returned. Of a register, it is one of these writes: all have the returned value.
+/// The writes that a read returned. For a register these are all writes of the returned value, one
+/// of which was read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Returned {
     pub(super) known: Vec<Number>,
@@ -125,7 +126,8 @@ impl Writes {
         self.end_delete(write);
     }
 
-    /// Counts a delete of siblings as replaced when it has ended: it leaves nothing that a read must return.
+    /// Marks a finished delete in a sibling store as replaced, because it leaves nothing that a
+    /// read must return.
     pub(super) fn end_delete(&mut self, write: Number) {
         let (moment, is_register) = (self.moment, self.is_register);
         let delete = self.get_mut(write).filter(|past| past.is_delete && !is_register);
@@ -147,7 +149,7 @@ impl Writes {
         Begun { moment: self.moment, frontier: self.frontier.clone() }
     }
 
-    /// The writes of these values.
+    /// Finds the writes that produced the values of a read.
     pub(super) fn returned(&self, names: &[Name]) -> Returned {
         let nothing = [Name::from(NOTHING)];
         let names = if self.is_register && names.is_empty() { &nothing } else { names };
@@ -180,8 +182,8 @@ impl Writes {
         old.first().map(|(past, (_, newer))| (*past, newer))
     }
 
-    /// Why a read that began then must not return a value that is unknown here. `None` if it may: the value may
-    /// have been replaced and forgotten since.
+    /// Why a read that began at `begun` must not return an unknown value. `None` if it may, because
+    /// the value could have been replaced and forgotten during the read.
     pub(super) fn against_unknown(&self, begun: &Begun) -> Option<&'static str> {
         match self.forgotten {
             None => Some("which nobody had written"),
@@ -192,8 +194,9 @@ impl Writes {
         }
     }
 
-    /// The first of `wanted` that the read misses: it returned neither this write nor one that may come after
-    /// it. A delete leaves nothing that a read could return, so each delete may have taken effect.
+    /// The first of `wanted` that the read misses: it returned neither this write nor one that may
+    /// have replaced it. A read cannot return a delete, so any delete is assumed to have taken
+    /// effect if that excuses the read.
     pub(super) fn missed(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let is_known = |write: &&Number| !returned.known.contains(write);
         let wanted: Vec<&Past> =
@@ -215,7 +218,8 @@ impl Writes {
             }
         };
         let missed: Vec<&Past> = wanted.into_iter().filter(is_missed).collect();
-        // An unknown value covers nothing that is younger than all forgotten writes.
+        // An unknown value cannot cover a write that is newer than all forgotten ones, so missing
+        // that write is certainly wrong.
         let is_sure = |past: &&&Past| {
             returned.unknown.is_none() || self.forgotten.is_none_or(|(old, _)| past.number > old)
         };
@@ -251,22 +255,23 @@ impl Writes {
         writes
     }
 
-    /// The replaced writes that are not younger than all forgotten ones. A write of unknown age may cover them.
+    /// The replaced writes that are older than the newest forgotten one. A forgotten write may
+    /// cover them.
     pub(super) fn forgotten_neighbours(&self) -> impl Iterator<Item = Number> {
         let youngest = self.forgotten.map(|(number, _)| number);
         let near = self.kept.iter().filter(move |past| Some(past.number) < youngest);
         near.filter(|past| past.replaced.is_some()).map(|past| past.number)
     }
 
-    /// The values that a write removes: those that it covers and that nobody has replaced yet.
+    /// The values that a write removes: those that it covers and that are not yet replaced.
     pub(super) fn removed_by(&self, write: Number) -> Vec<Name> {
         let covers = self.get(write).map_or(&[][..], |past| &past.covers);
         let covered = covers.iter().filter_map(|older| self.get(*older));
         covered.filter(|past| past.replaced.is_none()).map(|past| past.name.clone()).collect()
     }
 
-    /// Forgets replaced writes if there are many. `pinned` are writes that a later judgement asks for, and
-    /// `open` are the reads without an answer.
+    /// Forgets replaced writes once there are too many. It keeps the `pinned` writes, which later
+    /// checks need, and those that the `open` reads could return.
     pub(super) fn tidy<'a>(
         &mut self,
         pinned: impl Fn() -> Vec<Number>,

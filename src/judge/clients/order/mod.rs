@@ -1,13 +1,16 @@
-//! Decides while a history is read whether the operations of one key are linearizable.
+//! An incremental linearizability checker for the operations of one key.
 //!
-//! The search is that of Wing and Gong (1993) as Lowe (2017) refined it: an operation takes effect between its call and
-//! its return, so when it returns, open writes take effect until it has. One order that fits is enough. If an answer does
-//! not fit it, the search goes back to the last choice, and a [`Configuration`] that has failed once is not tried again.
+//! The algorithm is that of Wing and Gong (1993), as refined by Lowe (2017). An operation takes
+//! effect between its call and its return. So at each return, the search applies pending writes
+//! until that operation has taken effect. One valid order is enough. If an answer contradicts the
+//! current order, the search backtracks to the last choice. A [`Configuration`] that has failed
+//! once is not tried again.
 //!
-//! Where a read alone shows the value, no earlier choice matters any more, and all before it is forgotten.
+//! A read that overlaps no write fixes the value. No earlier choice matters after it, so the
+//! earlier history is dropped.
 //!
-//! The judge must know the answer to a read before it takes the call. So steps wait until the oldest call has
-//! its answer.
+//! The search needs a read's answer before it can process the call. So steps are queued until the
+//! oldest call has its answer.
 
 mod counters;
 mod sets;
@@ -22,10 +25,12 @@ use alloc::{
 
 pub(super) type Id = u64;
 
-/// The limit of steps that wait for one answer. After that the operation counts as unanswered.
+/// The maximum number of steps queued behind one pending operation. Beyond it, the operation counts
+/// as unanswered.
 const MOST_WAITING: usize = 4096;
 
-/// The limit of configurations tried between two reads that show the value alone. Beyond it, the key is inconclusive.
+/// The maximum number of configurations to try between two reads that fix the value. Beyond it, the
+/// key is inconclusive.
 const MOST_TRIED: usize = 2_000_000;
 
 /// Stands for every value that no read returns.
@@ -40,17 +45,18 @@ pub(super) enum Action {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// It did, before it returned.
+    /// The operation took effect before it returned.
     Done,
     /// A write that takes effect now, later or never.
     Maybe,
-    /// It did not. Reads without an answer count as this.
+    /// The operation had no effect. This includes unanswered reads.
     Never,
 }
 
 #[derive(Debug)]
 pub(super) enum End {
-    /// No order fits this operation: its line and action, and some of the values that were possible.
+    /// No order explains this operation. Holds its line, its action, and some of the values that
+    /// were possible.
     NoOrder(u64, Action, Vec<Vec<Name>>),
     TooMany,
     /// An answer came after [`MOST_WAITING`] other steps.
@@ -66,7 +72,7 @@ struct Operation {
 }
 
 impl Operation {
-    /// The values that it needs to find.
+    /// The values that this operation must observe.
     fn wants(&self) -> &[Name] {
         match &self.action {
             Some(Action::Read(values)) => values,
@@ -90,12 +96,12 @@ struct Configuration {
     done: Vec<Id>,
 }
 
-/// A return at which several writes could take effect next.
+/// A backtracking point: a return at which several writes could take effect next.
 #[derive(Debug)]
 struct Choice {
     place: usize,
     before: Configuration,
-    /// The writes that were not tried yet, the best last.
+    /// The writes not tried yet, with the most promising last.
     left: Vec<Id>,
 }
 
@@ -104,24 +110,26 @@ pub(super) struct Order {
     waiting: VecDeque<Step>,
     operations: BTreeMap<Id, Operation>,
     next: Id,
-    /// The steps since the last read that showed the value alone, and how many of them the present order covers.
+    /// The steps since the last read that fixed the value. `place` is how many of them the current
+    /// order covers.
     taken: Vec<Step>,
     place: usize,
     configuration: Configuration,
     choices: Vec<Choice>,
     failed: BTreeSet<(usize, Configuration)>,
-    /// The return that no order has passed yet, and the values that were possible there.
+    /// The furthest return that no order has passed, and the values that were possible there. Used
+    /// to report a violation.
     furthest: (usize, BTreeSet<Vec<Name>>),
-    /// Open reads, and open writes that will be acknowledged.
+    /// The pending reads, and the pending writes that will be acknowledged.
     reads: BTreeSet<Id>,
     writes: BTreeSet<Id>,
-    /// Writes that may take effect, by the value that they add.
+    /// The unanswered writes, which may or may not take effect, by the value that they add.
     maybes: BTreeMap<Option<Name>, BTreeSet<Id>>,
-    /// The open reads during which no write was open.
+    /// The pending reads that have overlapped no write so far.
     alone: BTreeSet<Id>,
-    /// Whether some writes extend the value. Then the whole history is needed first.
+    /// Whether some writes append. The search then waits for the whole history.
     appends: bool,
-    /// The values that reads return and swaps expect, if writes extend the value.
+    /// With appends: all values that reads return and swaps expect.
     wanted: BTreeSet<Name>,
     is_set: bool,
     /// Whether the key is a counter, and whether a negative add was called.
@@ -170,7 +178,8 @@ impl Order {
         self.advance(MOST_WAITING)
     }
 
-    /// Takes steps until one waits for its answer. If more than `most` steps wait, it gets none.
+    /// Processes queued steps up to the first call that has no answer yet. If more than `most`
+    /// steps are queued, that call counts as unanswered.
     pub(super) fn advance(&mut self, most: usize) -> Result<(), End> {
         if self.appends {
             if most > 0 {
@@ -220,7 +229,8 @@ impl Order {
         Ok(())
     }
 
-    /// Lets a write take effect, so that this operation can return; if none helps, goes back to an earlier choice.
+    /// Applies one pending write so that operation `id` may be able to return. Backtracks if no
+    /// write is left to try.
     fn let_return(&mut self, id: Id) -> Result<(), End> {
         if self.place >= self.furthest.0 {
             if self.place > self.furthest.0 {
@@ -229,7 +239,8 @@ impl Order {
             self.furthest.1.insert(self.configuration.values.clone());
         }
         let before = self.configuration.clone();
-        // Before the first choice the search cannot come back, and a large set would fill the memory.
+        // Skip memoisation before the first choice: the search never returns there, and a large set
+        // would fill the memory.
         let is_first = self.choices.is_empty() && self.failed.is_empty();
         let is_new = is_first || self.failed.insert((self.place, before.clone()));
         if self.failed.len() > MOST_TRIED {
@@ -303,7 +314,8 @@ impl Order {
         });
     }
 
-    /// Lets every open read take effect that returns the present values. This excludes no order.
+    /// Linearizes every pending read that returns the current values. Doing so eagerly loses no
+    /// valid order.
     fn read(&mut self) {
         let configuration = &mut self.configuration;
         for id in &self.reads {
@@ -316,17 +328,20 @@ impl Order {
         }
     }
 
-    /// The writes that may take effect next, so that operation `id` can return; the best last.
+    /// The writes that may take effect next, so that operation `id` can return. The most promising
+    /// comes last.
     ///
-    /// The order of writes matters in a register, and where a read comes between them: then another write is tried if an
-    /// open read has returned it. The same holds for every write without an answer.
+    /// An acknowledged write is a candidate if its order matters, as in a register, or if a pending
+    /// read returns it. An unanswered write is a candidate only if a pending operation needs its
+    /// value.
     fn candidates(&self, id: Id) -> Vec<Id> {
         let is_open = |id: &&Id| self.configuration.done.binary_search(id).is_err();
         let mut needed: BTreeSet<Option<&Name>> = BTreeSet::new();
         for read in self.reads.iter().filter(is_open) {
             if let Some(Action::Read(values)) = &self.operations[read].action {
                 needed.extend(values.iter().map(Some));
-                // A read may need a delete, for it can lack a value, or a write whose result depends on others.
+                // A read may also need a write that adds no fixed value: a delete, an append or an
+                // add.
                 needed.insert(None);
             }
         }
@@ -343,7 +358,7 @@ impl Order {
         for value in &needed {
             let mut tried: Vec<&Effect> = vec![];
             for id in self.maybes.get(&value.cloned()).into_iter().flatten().filter(is_open) {
-                // Of equal writes, one is enough.
+                // Try only one of several equal writes.
                 if let Some(effect) = self.effect(*id).filter(|effect| !tried.contains(effect)) {
                     tried.push(effect);
                     next.push(*id);
@@ -351,7 +366,7 @@ impl Order {
             }
         }
         next.extend(self.writes.iter().filter(is_open).filter(is_tried).rev());
-        // The operation itself, or the write that it has read.
+        // Prefer the operation itself, or a write that it has read.
         let returned = match &self.operations[&id].action {
             Some(Action::Read(values)) => &values[..],
             _ => &[],
@@ -393,7 +408,8 @@ impl Order {
         true
     }
 
-    /// Replaces a value that no read returns, however it is extended: all such values are alike.
+    /// With appends, replaces a value that is not a prefix of any read's result by [`UNSEEN`]. All
+    /// such values are equivalent, which shrinks the search.
     fn simplified(&self, values: Vec<Name>) -> Vec<Name> {
         let is_wanted = |value: &Name| {
             let mut from = self.wanted.range(value.clone()..);
@@ -405,14 +421,15 @@ impl Order {
         }
     }
 
-    /// Forgets the past after a read if no write was open during it, nor during a read that is still open. Then every
-    /// order leads here.
+    /// Drops the processed history after a read that overlapped no write, if the other pending
+    /// reads overlapped none either. Every valid order then leads to the current configuration.
     fn forget(&mut self, step: Step) {
         let has_writes = !self.writes.is_empty() || !self.maybes.is_empty();
         match step {
             Step::Call(_) if has_writes => self.alone.clear(),
             Step::Call(id) if self.reads.contains(&id) => _ = self.alone.insert(id),
-            // A read that has seen writes may have taken effect before them or after.
+            // Another pending read that overlaps a write could still force backtracking, so there
+            // must be none.
             Step::Return(id) if self.alone.remove(&id) && self.alone.len() == self.reads.len() => {
                 for step in core::mem::take(&mut self.taken) {
                     let (Step::Call(id) | Step::Return(id)) = step;

@@ -1,13 +1,15 @@
-//! The writes of a set that the search tries. Writes of different elements commute, so one order of them is enough.
+//! Chooses which writes of a set the linearizability search tries. Writes of different elements
+//! commute, so one order of them is enough.
 
 use super::{Action, Effect, Id, Name, Order};
 use alloc::vec::Vec;
 
 impl Order {
-    /// The writes that may take effect next, so that operation `id` can return; the best last.
+    /// The writes that may take effect next, so that operation `id` can return. The most promising
+    /// comes last.
     ///
-    /// They are the writes of its own element, and for each open read those of the first element that the read does not
-    /// fit. Every other write can wait.
+    /// They are the writes of the operation's own element and, for each pending read, those of the
+    /// first element on which the read and the set differ. Every other write can wait.
     pub(super) fn candidates_of_set(&self, id: Id) -> Vec<Id> {
         let is_open = |id: &&Id| self.configuration.done.binary_search(id).is_err();
         let acknowledged = |element: &Name| -> Vec<Id> {
@@ -18,7 +20,7 @@ impl Order {
         reads.sort_by_key(|read| *read == id);
         let mut next = Vec::new();
         for flip in reads.into_iter().filter_map(|read| self.first_flip(read)) {
-            // Of equal writes without an answer, one is enough.
+            // Try only one of several equal unanswered writes.
             let maybes = self.maybes.get(&flip.adds().cloned()).into_iter().flatten();
             next.extend(maybes.filter(is_open).find(|it| self.effect(**it) == Some(&flip)));
             next.extend(flip.element().map(acknowledged).unwrap_or_default());
@@ -35,7 +37,7 @@ impl Order {
         self.effect(write)?.element()
     }
 
-    /// The write that mends the first difference between the set and the answer to a read.
+    /// The write that would remove the first difference between the set and a read's answer.
     fn first_flip(&self, read: Id) -> Option<Effect> {
         let Some(Action::Read(wanted)) = &self.operations[&read].action else { return None };
         let values = &self.configuration.values;
