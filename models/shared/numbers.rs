@@ -1,4 +1,4 @@
-//! Numbers as texts show them.
+//! Formats numbers for messages and reports.
 
 /// A number with its noun: "1 fault", "2 faults".
 pub fn counted(count: usize, what: &str) -> String {

@@ -1,9 +1,10 @@
 //! The placements of a scenario's keys: the preference lists that its ring has, up to symmetry.
 //!
-//! Without zones and weights all nodes are alike, and they are numbered along the first key's list. With zones or
-//! weights a verdict can depend on where the key lies. So the scenario is checked once for each placement, with its key
-//! `k` replaced by a key such as `k~7` that lies there. That is an ordinary scenario: its traces replay. A key with a `~`
-//! is not moved again.
+//! Without zones and weights all nodes are interchangeable, and they are numbered along the first
+//! key's preference list. With zones or weights a verdict can depend on where the key lies on the
+//! ring. So the scenario is checked once for each placement, with its key `k` replaced by a key
+//! such as `k~7` that hashes there. The result is an ordinary scenario whose traces replay. A key
+//! with a `~` is not moved again.
 //!
 //! Two lists are the same placement if a renaming of nodes turns one into the other. The renaming keeps the nodes that
 //! the scenario names. For `durable-f` and `available-*` it also keeps which nodes share a zone. Of several keys, one
@@ -15,18 +16,21 @@ use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{PreferenceList, Ring};
 use std::collections::BTreeSet;
 
-/// The number of keys that are tried to find one in each placement. A placement that has less of the ring may be missed.
+/// How many key names are tried to find one for each placement. A placement that covers a tiny part
+/// of the ring may be missed.
 const MAX_KEYS_TRIED: u32 = 1 << 22;
 
 /// The scenarios that together cover all placements.
 pub(crate) struct Placements {
-    /// The first one is the scenario itself. The others ask only the properties for which their placement is new.
+    /// The original scenario first. Each other one checks only the properties for which its
+    /// placement makes a difference.
     pub(crate) scenarios: Vec<Scenario>,
-    /// The number of placements in which no key was found.
+    /// The number of placements for which no key was found.
     pub(crate) missed: usize,
 }
 
-/// A preference list up to symmetry: for each node its number if the scenario names it, and the number of its zone.
+/// A preference list up to symmetry. For each node: its id if the scenario refers to it, and the
+/// index of its zone.
 type Shape = Vec<(Option<NodeId>, usize)>;
 
 impl Placements {
@@ -60,7 +64,7 @@ impl Placements {
             let is_new = without_zones.insert(shape(scenario, ring.preference_list(&bytes), false));
             let mut moved = moved(scenario, key, &name);
             moved.expect.retain(|(property, _)| is_new || counts_zones(*property));
-            // A past or a setup says where copies lie, and so rules out some placements.
+            // A past or a setup fixes where copies lie, which rules out some placements.
             if name != key && (scenario.begins_empty() || ClusterModel::new(&moved).is_ok()) {
                 self.scenarios.push(moved);
             }
@@ -72,18 +76,19 @@ impl Placements {
     }
 }
 
-/// A key without the `~7` that moves it.
+/// A key without its placement suffix, such as `~7`.
 pub(crate) fn stem(key: &str) -> &str {
     let is_number = |text: &str| text.parse::<u32>().is_ok_and(|it| it.to_string() == text);
     key.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(key, |(stem, _)| stem)
 }
 
-/// Whether the property speaks of `f` zones that fail.
+/// Whether the property is about `f` failing zones.
 fn counts_zones(property: Property) -> bool {
     matches!(property, Property::DurableF | Property::AvailableWrites | Property::AvailableReads)
 }
 
-/// The scenario with another name for a key. The mechanisms of `reaches` are demanded of the first placement only.
+/// The scenario with one key renamed. It drops `reaches`, which applies to the first placement
+/// only.
 fn moved(scenario: &Scenario, key: &str, name: &str) -> Scenario {
     let mut moved = Scenario { reaches: Vec::new(), ..scenario.clone() };
     let steps = moved.clients.iter_mut().flatten();
@@ -108,7 +113,8 @@ fn shape(scenario: &Scenario, list: PreferenceList<'_>, has_zones: bool) -> Shap
     let has_fallbacks = has_others && scenario.asks_sloppily();
     let forwards = steps().any(|it| it.is_put() && !it.contact.map_or(!has_others, is_owner));
     let (mut owners, mut others) = (list.primaries().to_vec(), Vec::from_iter(list.fallbacks()));
-    // The order says which owner gets a forwarded put, which one writes durably, and which fallback stands in for which.
+    // Sort the nodes only where their order is irrelevant. The order decides which owner gets a
+    // forwarded put, which one writes durably, and which fallback stands in for which owner.
     if !(has_fallbacks || forwards || cluster.durability == Durability::OneDurable) {
         owners.sort_by_key(|node| (name(*node), zone(*node)));
     }

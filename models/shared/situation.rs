@@ -1,5 +1,6 @@
-//! Situations: the kind of an input with the kinds of its effects, without names and values. They compare a run of real
-//! nodes with the state space of a scenario.
+//! A *situation* is the kind of a node's input together with the kinds of its effects, without
+//! names or values. Situations show whether a scenario's state space covers what real nodes have
+//! done.
 
 use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::Scenario;
@@ -18,7 +19,8 @@ pub struct Situation {
 }
 
 impl Situation {
-    /// The situation of a step of one node; `None` if only the clock or an operator has spoken.
+    /// The situation of one step of a node. `None` for inputs from the clock, the operator, an
+    /// import or the rollback check.
     pub fn of(input: &Input, effects: &Effects) -> Option<Situation> {
         let input = match input {
             Input::Start(Start::Bootstrap { .. }) => "first start".into(),
@@ -73,7 +75,8 @@ fn kind(effect: &Effect) -> Option<String> {
     }
 }
 
-/// The first word of a text that begins with a kind. The rest, which can be long, is not made.
+/// The first word of a value's `Display` text, which names its kind. The rest can be long, and is
+/// never formatted.
 fn first_word(text: &impl fmt::Display) -> String {
     struct Word(String);
     impl fmt::Write for Word {
@@ -84,7 +87,7 @@ fn first_word(text: &impl fmt::Display) -> String {
         }
     }
     let mut word = Word(String::new());
-    // The error only ends the text early.
+    // An error here only means that formatting stopped after the first word.
     let _ = write!(word, "{text}");
     word.0
 }
