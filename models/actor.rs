@@ -127,7 +127,9 @@ impl Actor for NodeActor {
                 state.node.store_mut().is_full = is_full;
                 Vec::new()
             }
-            LocalEvent::Verify(life, latest) => vec![Input::Verify { life, latest }],
+            LocalEvent::Verify(incarnation, latest) => {
+                vec![Input::Verify { life: incarnation, latest }]
+            }
             LocalEvent::Mark => vec![Input::Mark],
             LocalEvent::Suspect(peer) => vec![Input::Suspect(peer)],
             LocalEvent::Commands(commands) => commands.into_iter().map(Input::Operator).collect(),

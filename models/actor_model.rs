@@ -15,8 +15,8 @@ use super::history::{History, reaped};
 use super::properties::Claim;
 use super::{Msg, OwnedTimer};
 use crate::explore::{Agreement, Duty, Known, Marks, Space};
+use crate::hashed::Hashed;
 use crate::scenario::{FaultCounts, Property, Scenario};
-use crate::seal::Sealed;
 use crate::world::{
     Action, ClusterModel, Envelope, Event, Handled, Host, Hosts, ModelError, Process, State,
     Violated, client_of,
@@ -32,8 +32,8 @@ use std::fmt;
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::sync::Arc;
 
-type Actors = ActorModel<NodeActor, (), Sealed<History>>;
-type ActorsState = ActorModelState<NodeActor, Sealed<History>>;
+type Actors = ActorModel<NodeActor, (), Hashed<History>>;
+type ActorsState = ActorModelState<NodeActor, Hashed<History>>;
 type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
 
 /// The actor encoding of a scenario. It is a [`stateright::Model`]: call `checker()` on it.
@@ -75,7 +75,7 @@ impl ActorCluster {
     /// The actors of a cluster model, with its bounds and reductions.
     pub fn new(cluster: ClusterModel) -> ActorCluster {
         let nodes = (0..cluster.scenario().cluster.nodes).map(|node| address(NodeId(node.into())));
-        let actors = ActorModel::new((), Sealed::new(History::of(&cluster)))
+        let actors = ActorModel::new((), Hashed::new(History::of(&cluster)))
             .actors(NodeActor::all(&cluster, &nodes.collect()))
             .init_network(Network::new_unordered_nonduplicating([]));
         ActorCluster { claims: Claim::all_of(&cluster), goal: Marks::default(), cluster, actors }
@@ -90,7 +90,7 @@ impl ActorCluster {
     fn founded(&self) -> ActorState {
         let cluster = self.cluster.founded();
         let (nodes, config) = (cluster.nodes.len(), self.cluster.config());
-        let node = |(id, host): (u64, &Sealed<Host>)| {
+        let node = |(id, host): (u64, &Hashed<Host>)| {
             let empty = || Node::new(config.clone(), NodeId(id), host.disk().clone());
             Arc::new(NodeState::of(host.up().cloned().unwrap_or_else(empty)))
         };
@@ -186,7 +186,7 @@ impl Hosts for Step<'_> {
             }
             Event::Flush => local(LocalEvent::Flush),
             Event::Full(is_full) => local(LocalEvent::Full(*is_full)),
-            Event::Verify(life, latest) => local(LocalEvent::Verify(*life, *latest)),
+            Event::Verify(incarnation, latest) => local(LocalEvent::Verify(*incarnation, *latest)),
             Event::Suspect(peer) => local(LocalEvent::Suspect(*peer)),
             Event::Mark => local(LocalEvent::Mark),
             Event::Commands(commands) => local(LocalEvent::Commands(commands.clone())),

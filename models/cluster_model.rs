@@ -24,10 +24,10 @@ use super::memo::{Event, Handled, Memo};
 use super::shown::Views;
 use super::state::ONE_WAY;
 use super::{Action, Disk, Host, Plan, State, Variant, Violated, network};
+use crate::hashed::Hashed;
 use crate::scenario::{
     Batches, Faults, Placement, Problem, Property, Scenario, Schedule, Settings, Subject,
 };
-use crate::seal::Sealed;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Note};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -45,8 +45,8 @@ pub struct ClusterModel {
     /// For each client, the one that must start first (symmetry reduction).
     pub(super) begins_after: Vec<Option<usize>>,
     /// Whether pruning is off, so that messages that can no longer have an effect stay in flight.
-    pub(super) keeps_the_dead: bool,
-    pub(super) buries_unseen: bool,
+    pub(super) is_unpruned: bool,
+    pub(super) prunes_unchecked: bool,
     pub(super) setup: Arc<Vec<Action>>,
     /// Overrides the initial state, see [`ClusterModel::continued`].
     pub(super) reached: Option<Arc<State>>,
@@ -93,8 +93,8 @@ impl ClusterModel {
             plan: Arc::new(plan),
             with_history: false,
             begins_after: Vec::new(),
-            keeps_the_dead: false,
-            buries_unseen: false,
+            is_unpruned: false,
+            prunes_unchecked: false,
             setup: Arc::default(),
             reached: None,
             memo: Arc::new(Memo::of(variant)),
@@ -144,7 +144,7 @@ impl ClusterModel {
     /// The phrase on reductions for the description of a verdict's bounds. Empty in the default
     /// case.
     pub fn leaves_out(&self) -> &'static str {
-        match (self.keeps_the_dead, self.is_symmetric()) {
+        match (self.is_unpruned, self.is_symmetric()) {
             (true, _) => ", nothing left out",
             (false, true) => ", clients that are alike begin in their order",
             (false, false) => "",
@@ -154,18 +154,7 @@ impl ClusterModel {
     /// The options that distinguish models of one scenario in a checkpoint key: history, symmetry
     /// reduction, and no pruning.
     pub(crate) fn flags(&self) -> [bool; 3] {
-        [self.has_history(), self.is_symmetric(), self.keeps_the_dead]
-    }
-
-    #[deprecated(note = "has no effect: `check::decide` reduces by itself")]
-    #[must_use]
-    pub fn reduced(self) -> ClusterModel {
-        self
-    }
-
-    #[deprecated(note = "always false: `check::decide` reduces by itself")]
-    pub fn is_reduced(&self) -> bool {
-        false
+        [self.has_history(), self.is_symmetric(), self.is_unpruned]
     }
 
     pub fn asked(&self) -> impl Iterator<Item = Property> + '_ {
@@ -254,7 +243,7 @@ impl ClusterModel {
     /// The second half of a step: prunes dead messages and checks `no-resurrection`. Store
     /// invariants are left to [`ClusterModel::judge_stores`], which runs only for new states.
     pub(super) fn tidy_up(&self, before: &State, after: &mut State) {
-        self.bury_the_dead(after);
+        self.prune(after);
         self.judge_resurrection(before, after);
     }
 
@@ -289,13 +278,17 @@ impl ClusterModel {
                 self.go_down(after, *node, &Event::LoseDisk, driver)
             }
             Action::Flush(node) => {
-                self.befall(after, *node, &Event::Flush, driver);
+                self.apply_machine_event(after, *node, &Event::Flush, driver);
                 // With unnoticed rollbacks a flush is a backup. The node then raises its rollback
                 // counter, which makes the backup detectably old.
                 return self.faults().unnoticed.then_some((*node, Event::Mark));
             }
-            Action::Fill(node) => self.befall(after, *node, &Event::Full(true), driver),
-            Action::MakeRoom(node) => self.befall(after, *node, &Event::Full(false), driver),
+            Action::Fill(node) => {
+                self.apply_machine_event(after, *node, &Event::Full(true), driver)
+            }
+            Action::MakeRoom(node) => {
+                self.apply_machine_event(after, *node, &Event::Full(false), driver)
+            }
             Action::Repeat { client, node } => return Some(self.repeat(after, *client, *node)),
             Action::Partition(far) => after.far_side = *far,
             Action::OneWayPartition(unheard) => after.far_side = *unheard | ONE_WAY,
@@ -329,7 +322,7 @@ impl ClusterModel {
     }
 
     /// The result of an event at a host, from the cache if it is there; `None` if the event is impossible.
-    pub(super) fn handled(&self, host: &Sealed<Host>, event: &Event) -> Option<Arc<Handled>> {
+    pub(super) fn handled(&self, host: &Hashed<Host>, event: &Event) -> Option<Arc<Handled>> {
         self.memo.handle(&self.config, host, event)
     }
 

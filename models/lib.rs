@@ -18,7 +18,7 @@
 //! | [`explore`] | the searches of `dynamo-engine`, with Dynamo's properties and faults |
 //! | [`check`] | decides each property of a scenario by the cheapest search that can |
 //! | `families` | generated scenarios, tried by seeded runs |
-//! | [`seal`] | values that cache their hash |
+//! | [`hashed`] | values that cache their hash |
 //! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
 //! | [`situation`] | what a node was given and did, to compare real runs with a state space |
 //! | [`numbers`] | numbers as texts show them |
@@ -32,6 +32,7 @@
 //! | [`museum`] | known bugs of Dynamo-like stores, each as a scenario that shows it |
 
 pub mod check;
+mod compat;
 pub mod explore;
 #[doc(hidden)]
 pub mod families;
@@ -45,10 +46,12 @@ pub mod stateright;
 pub mod trace;
 pub mod world;
 
+#[doc(hidden)]
+pub use compat::seal;
 pub use dynamo_engine::clock;
 pub use questions::{incident, moment, shrink, theorems, ways};
 use shared::placements;
-pub use shared::{numbers, seal, situation};
+pub use shared::{hashed, numbers, situation};
 
 /// A hash of the sources of the core, of the engine and of this crate. Stored results are reused only if this hash is the
 /// same: other sources may have given other results.

@@ -31,21 +31,21 @@ pub(crate) enum Claim {
     Reaches(Mechanism),
     /// One run reaches all mechanisms of [`ActorCluster::goal`].
     Goal,
-    Own(Own),
+    User(UserProperty),
 }
 
 /// A user-defined property or goal.
 #[derive(Clone)]
-pub(crate) struct Own {
+pub(crate) struct UserProperty {
     pub(crate) name: &'static str,
     pub(crate) is_goal: bool,
     pub(crate) condition: Arc<dyn Fn(&Snapshot<'_>) -> bool + Send + Sync>,
 }
 
-impl Own {
+impl UserProperty {
     /// Why these properties cannot be checked together; `None` if they can.
-    pub(crate) fn refusal(all: &[Own]) -> Option<&'static str> {
-        let is_taken = |(place, own): (usize, &Own)| {
+    pub(crate) fn refusal(all: &[UserProperty]) -> Option<&'static str> {
+        let is_taken = |(place, own): (usize, &UserProperty)| {
             own.name.parse::<Property>().is_ok()
                 || own.name.parse::<Mechanism>().is_ok()
                 || all[..place].iter().any(|other| other.name == own.name)
@@ -77,8 +77,8 @@ impl Claim {
             Claim::Holds(property) => (Expectation::Always, property.name()),
             Claim::Reaches(mechanism) => (Expectation::Sometimes, mechanism.name()),
             Claim::Goal => (Expectation::Sometimes, "goal"),
-            Claim::Own(Own { name, is_goal: true, .. }) => (Expectation::Sometimes, name),
-            Claim::Own(Own { name, .. }) => (Expectation::Always, name),
+            Claim::User(UserProperty { name, is_goal: true, .. }) => (Expectation::Sometimes, name),
+            Claim::User(UserProperty { name, .. }) => (Expectation::Always, name),
         }
     }
 }
@@ -95,7 +95,7 @@ impl Numbered for ActorCluster {
             Claim::Holds(property) => !self.violated(state).has(*property),
             Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
             Claim::Goal => state.reached.include(self.goal),
-            Claim::Own(own) => (own.condition)(&Snapshot { state }),
+            Claim::User(own) => (own.condition)(&Snapshot { state }),
         }
     }
 }
@@ -111,7 +111,7 @@ impl ActorCluster {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> ActorCluster {
-        self.with(Own { name, is_goal: false, condition: Arc::new(condition) })
+        self.with(UserProperty { name, is_goal: false, condition: Arc::new(condition) })
     }
 
     /// Adds a goal: a condition that must be true in some state. It panics like
@@ -122,19 +122,19 @@ impl ActorCluster {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> ActorCluster {
-        self.with(Own { name, is_goal: true, condition: Arc::new(condition) })
+        self.with(UserProperty { name, is_goal: true, condition: Arc::new(condition) })
     }
 
-    pub(super) fn with(mut self, own: Own) -> ActorCluster {
+    pub(super) fn with(mut self, own: UserProperty) -> ActorCluster {
         let earlier = self.claims.iter().filter_map(|claim| match claim {
-            Claim::Own(own) => Some(own.clone()),
+            Claim::User(own) => Some(own.clone()),
             _ => None,
         });
-        if let Some(why) = Own::refusal(&Vec::from_iter(earlier.chain([own.clone()]))) {
+        if let Some(why) = UserProperty::refusal(&Vec::from_iter(earlier.chain([own.clone()]))) {
             panic!("`{}`: {why}", own.name);
         }
         self.keep_answers();
-        self.claims.push(Claim::Own(own));
+        self.claims.push(Claim::User(own));
         self
     }
 

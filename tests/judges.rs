@@ -5,7 +5,7 @@
 #![cfg(feature = "lab")]
 
 use dynamo_judge::long::{Begun, History, Write};
-use dynamo_models::check::{How, Verdict, check};
+use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
 use dynamo_models::world::{Action, ClusterModel, Host, Phase, Puts, State};
@@ -355,7 +355,7 @@ fn the_history_agrees_with_the_model() {
         let limits = Limits { states: Some(3_000), ..Limits::default() };
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let asked = Scenario { expect, ..scenario.clone() };
-        let report = check(&asked, &How::from(limits), &mut |_| true).expect("a cluster");
+        let report = check(&asked, &Options::from(limits), &mut |_| true).expect("a cluster");
         let watched = Watched::new(&scenario, Untold::Nothing);
         for judgement in report.judgements {
             if let Verdict::Refuted(trace) = judgement.verdict {

@@ -2,12 +2,12 @@
 
 use super::storage::Storage;
 use super::{
-    CheckError, How, Judgement, Method, Report, can_judge_depth_first, key, passes, placed,
+    CheckError, Judgement, Method, Options, Report, can_judge_depth_first, key, passes, placed,
 };
 use crate::explore::{Exploration, Limits, Progress, Spill, Team, explore_in_team};
 use crate::scenario::{Property, Scenario, Switch};
 #[cfg(feature = "stateright")]
-use crate::stateright::{self, Order, Own, Snapshot};
+use crate::stateright::{self, Order, Snapshot, UserProperty};
 use crate::world::{Action, ClusterModel, Disk, Variant};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
@@ -62,12 +62,12 @@ impl Engine {
 #[must_use]
 pub struct Check<'a> {
     scenario: &'a Scenario,
-    how: How,
+    options: Options,
     encoding: Encoding,
     engine: Option<Engine>,
     variant: Variant,
     #[cfg(feature = "stateright")]
-    own: Vec<Own>,
+    own: Vec<UserProperty>,
     overflow: Option<&'a Path>,
     disk: Option<&'a Path>,
     team: Option<&'a mut dyn Team>,
@@ -81,7 +81,7 @@ impl<'a> Check<'a> {
     pub fn new(scenario: &'a Scenario) -> Check<'a> {
         Check {
             scenario,
-            how: How::default(),
+            options: Options::default(),
             encoding: Encoding::default(),
             engine: None,
             variant: Variant::default(),
@@ -108,28 +108,28 @@ impl<'a> Check<'a> {
     /// Limits states, time and memory. A property that is undecided when a limit is hit is
     /// inconclusive.
     pub fn limits(mut self, limits: Limits) -> Self {
-        self.how.limits = limits;
+        self.options.limits = limits;
         self
     }
 
     /// Turns the state-space reductions on or off. With [`Switch::Off`] the search explores every
     /// run, which takes many more states.
     pub fn reductions(mut self, reductions: Switch) -> Self {
-        self.how.reductions = reductions;
+        self.options.reductions = reductions;
         self
     }
 
     /// Writes checkpoints of an in-memory search to `folder`, and resumes from a checkpoint found
     /// there.
     pub fn checkpoints(mut self, folder: &Path) -> Self {
-        self.how.checkpoints = Some(folder.into());
+        self.options.checkpoints = Some(folder.into());
         self
     }
 
     /// Sets limits, reductions and the folder for checkpoints at once.
     #[doc(hidden)]
-    pub fn how(self, how: &How) -> Self {
-        Check { how: how.clone(), ..self }
+    pub fn options(self, options: &Options) -> Self {
+        Check { options: options.clone(), ..self }
     }
 
     /// Runs a variant of the protocol: every node calls `handle` in place of [`Node::handle`].
@@ -153,7 +153,11 @@ impl<'a> Check<'a> {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.own.push(Own { name, is_goal: false, condition: std::sync::Arc::new(condition) });
+        self.own.push(UserProperty {
+            name,
+            is_goal: false,
+            condition: std::sync::Arc::new(condition),
+        });
         self
     }
 
@@ -165,7 +169,11 @@ impl<'a> Check<'a> {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.own.push(Own { name, is_goal: true, condition: std::sync::Arc::new(condition) });
+        self.own.push(UserProperty {
+            name,
+            is_goal: true,
+            condition: std::sync::Arc::new(condition),
+        });
         self
     }
 
@@ -198,12 +206,13 @@ impl<'a> Check<'a> {
 
     pub fn run(mut self) -> Result<Report, CheckError> {
         self.refuse_conflicts()?;
-        let (scenario, how) = (self.scenario, self.how.clone());
-        let mut each =
-            |placed: &Scenario, how: &How, is_only| self.run_placed(placed, how, is_only);
-        let report = placed::in_each(scenario, &how, &mut each)?;
+        let (scenario, options) = (self.scenario, self.options.clone());
+        let mut each = |placed: &Scenario, options: &Options, is_only| {
+            self.run_placed(placed, options, is_only)
+        };
+        let report = placed::in_each(scenario, &options, &mut each)?;
         #[cfg(feature = "stateright")]
-        let report = report.with_own(&self.own, &how, &mut self.progress)?;
+        let report = report.with_own(&self.own, &options, &mut self.progress)?;
         Ok(report)
     }
 
@@ -217,7 +226,7 @@ impl<'a> Check<'a> {
 
     fn refuse_conflicts(&self) -> Result<(), CheckError> {
         let (engine, is_cluster) = (self.chosen_engine(), self.encoding == Encoding::Cluster);
-        let is_saved = self.how.checkpoints.is_some() || self.disk.is_some();
+        let is_saved = self.options.checkpoints.is_some() || self.disk.is_some();
         let conflicts = [
             (
                 is_saved && (engine != Engine::Dynamo || !is_cluster),
@@ -239,10 +248,11 @@ impl<'a> Check<'a> {
         let is_ours = matches!(engine, Engine::Dynamo | Engine::DynamoDfs);
         #[cfg(feature = "stateright")]
         let is_ours = {
-            Own::refusal(&self.own).map_or(Ok(()), |why| Err(CheckError::Unsupported(why)))?;
+            UserProperty::refusal(&self.own)
+                .map_or(Ok(()), |why| Err(CheckError::Unsupported(why)))?;
             is_ours && self.own.is_empty()
         };
-        if !is_ours && self.how.limits.memory_bytes.is_some() {
+        if !is_ours && self.options.limits.memory_bytes.is_some() {
             return Err(CheckError::Memory);
         }
         Ok(())
@@ -253,27 +263,27 @@ impl<'a> Check<'a> {
     fn run_placed(
         &mut self,
         scenario: &Scenario,
-        how: &How,
+        options: &Options,
         is_only: bool,
     ) -> Result<Report, CheckError> {
-        let models = passes::models(scenario, &self.variant, how)?;
+        let models = passes::models(scenario, &self.variant, options)?;
         let (encoding, engine) = (self.encoding, self.chosen_engine());
         if (encoding, engine) != (Encoding::Cluster, Engine::Dynamo) || self.team.is_some() {
             let can_judge = |property| engine.can_judge(encoding, property);
             let search = |model: &ClusterModel, asked: &[Property], limits| {
                 self.search(model, asked, limits)
             };
-            return passes::one_by_one(&models, how, can_judge, search);
+            return passes::one_by_one(&models, options, can_judge, search);
         }
         let in_memory =
-            how.checkpoints.as_deref().map_or(Storage::Memory(self.overflow), Storage::Kept);
+            options.checkpoints.as_deref().map_or(Storage::Memory(self.overflow), Storage::Kept);
         let storage = self.disk.map_or(in_memory, Storage::Spilled);
         let mut early = |one: &Judgement, method| {
             if is_only || one.verdict != super::Verdict::Holds {
                 (self.early)(one, method);
             }
         };
-        passes::in_stages(&models, how, storage, &mut self.progress, &mut early)
+        passes::in_stages(&models, options, storage, &mut self.progress, &mut early)
     }
 
     /// Runs one exhaustive search with the chosen engine.

@@ -62,8 +62,8 @@ impl Report {
     #[cfg(feature = "stateright")]
     pub(super) fn with_own(
         mut self,
-        own: &[crate::stateright::Own],
-        how: &super::How,
+        own: &[crate::stateright::UserProperty],
+        options: &super::Options,
         report: &mut dyn FnMut(&crate::explore::Progress) -> bool,
     ) -> Result<Report, super::CheckError> {
         use crate::{
@@ -76,10 +76,10 @@ impl Report {
         let (mut traces, mut is_limited) = (vec![None; own.len()], false);
         for placed in Placements::of(self.model.scenario())?.scenarios {
             let model = ClusterModel::varied(&placed, self.model.variant().clone())?;
-            let model = if how.reductions.is_on() { model } else { model.with_the_dead() };
-            let time = how.limits.time.map(|time| time.saturating_sub(began.elapsed()));
+            let model = if options.reductions.is_on() { model } else { model.without_pruning() };
+            let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()));
             let (runs, is_whole) =
-                own_on_actors(&model, own, Limits { time, ..how.limits }, report);
+                own_on_actors(&model, own, Limits { time, ..options.limits }, report);
             for (trace, run) in traces.iter_mut().zip(runs).filter(|(trace, _)| trace.is_none()) {
                 *trace = run.map(|actions| Trace::new(&model, None, &actions));
             }

@@ -13,7 +13,6 @@ mod pass;
 mod passes;
 mod placed;
 mod premise;
-pub mod repair;
 mod shorten;
 mod storage;
 
@@ -36,6 +35,10 @@ use crate::trace::varied_model_for;
 use crate::world::{Action, ClusterModel, Kind, ModelError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::check::{How, repair};
 
 /// The result for one property. `Holds` is not a proof: it covers only the stated bounds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,10 +84,10 @@ pub struct Report {
 }
 
 #[derive(Clone, Debug)]
-pub struct How {
+pub struct Options {
     /// Whether to use the state-space reductions that are sound for the scenario: client symmetry
     /// ([`ClusterModel::up_to_symmetry`]), pruning of messages that can no longer have an effect
-    /// (see [`ClusterModel::with_the_dead`]) and, for large scenarios, an abstraction.
+    /// (see [`ClusterModel::without_pruning`]) and, for large scenarios, an abstraction.
     pub reductions: Switch,
     /// The limits of each pass. The time limit is shared by both passes.
     pub limits: Limits,
@@ -92,15 +95,15 @@ pub struct How {
     pub checkpoints: Option<PathBuf>,
 }
 
-impl Default for How {
-    fn default() -> How {
-        How { reductions: Switch::On, limits: Limits::default(), checkpoints: None }
+impl Default for Options {
+    fn default() -> Options {
+        Options { reductions: Switch::On, limits: Limits::default(), checkpoints: None }
     }
 }
 
-impl From<Limits> for How {
-    fn from(limits: Limits) -> How {
-        How { limits, ..How::default() }
+impl From<Limits> for Options {
+    fn from(limits: Limits) -> Options {
+        Options { limits, ..Options::default() }
     }
 }
 
@@ -135,44 +138,44 @@ pub enum Outcome {
 /// Shorthand for a plain [`Check`] with these options.
 pub fn check(
     scenario: &Scenario,
-    how: &How,
+    options: &Options,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    Check::new(scenario).how(how).progress(report).run()
+    Check::new(scenario).options(options).progress(report).run()
 }
 
 /// Shorthand for [`Check`] with [`Check::overflow`] and [`Check::early_verdicts`].
 pub fn check_watched(
     scenario: &Scenario,
-    how: &How,
+    options: &Options,
     overflow: Option<&Path>,
     report: &mut dyn FnMut(&Progress) -> bool,
     found: &mut dyn FnMut(&Judgement, Method),
 ) -> Result<Report, CheckError> {
-    let check = Check::new(scenario).how(how).progress(report).early_verdicts(found);
+    let check = Check::new(scenario).options(options).progress(report).early_verdicts(found);
     overflow.into_iter().fold(check, Check::overflow).run()
 }
 
 /// Shorthand for [`Check`] with [`Check::on_disk`] and [`Check::team`].
 pub fn check_spilled(
     scenario: &Scenario,
-    how: &How,
+    options: &Options,
     folder: &Path,
     team: Option<&mut dyn Team>,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    let check = Check::new(scenario).how(how).on_disk(folder).progress(report);
+    let check = Check::new(scenario).options(options).on_disk(folder).progress(report);
     team.into_iter().fold(check, |check, team| check.team(team)).run()
 }
 
 /// Shorthand for [`Check`] with [`Engine::DynamoDfs`]. It writes no checkpoint.
 pub fn check_depth_first(
     scenario: &Scenario,
-    how: &How,
+    options: &Options,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
-    let how = How { checkpoints: None, ..how.clone() };
-    Check::new(scenario).how(&how).engine(Engine::DynamoDfs).progress(report).run()
+    let options = Options { checkpoints: None, ..options.clone() };
+    Check::new(scenario).options(&options).engine(Engine::DynamoDfs).progress(report).run()
 }
 
 /// Whether the depth-first search can check a property. Convergence needs the state graph, which

@@ -2,7 +2,7 @@
 
 use super::pass::{Pass, STAGES, Stage};
 use super::storage::Storage;
-use super::{CheckError, Decision, How, Judgement, Method, Report, Strategy};
+use super::{CheckError, Decision, Judgement, Method, Options, Report, Strategy};
 use crate::clock::Instant;
 use crate::explore::{Exploration, Limits, Progress};
 use crate::scenario::{Property, Scenario};
@@ -12,29 +12,30 @@ use crate::world::{Action, ClusterModel, ModelError, Variant};
 pub(super) fn models(
     scenario: &Scenario,
     variant: &Variant,
-    how: &How,
+    options: &Options,
 ) -> Result<[ClusterModel; 2], ModelError> {
     let model = ClusterModel::varied(scenario, variant.clone())?;
-    let model = if how.reductions.is_on() { model.up_to_symmetry() } else { model.with_the_dead() };
+    let model =
+        if options.reductions.is_on() { model.up_to_symmetry() } else { model.without_pruning() };
     Ok([model.clone(), model.with_history()])
 }
 
 /// Runs each stage for both passes before the next stage, so that a long search does not use up the time of a short one.
 pub(super) fn in_stages(
     models: &[ClusterModel; 2],
-    how: &How,
+    options: &Options,
     storage: Storage<'_>,
     report: &mut dyn FnMut(&Progress) -> bool,
     found: &mut dyn FnMut(&Judgement, Method),
 ) -> Result<Report, CheckError> {
     let began = Instant::now();
     let asked = models.each_ref().map(|model| Vec::from_iter(model.asked()));
-    let strategy = Strategy::of(models[0].scenario(), how.limits);
+    let strategy = Strategy::of(models[0].scenario(), options.limits);
     let mut passes = [0, 1].map(|pass| {
         let (model, asked) = (&models[pass], &asked[pass]);
         (!asked.is_empty()).then(|| Pass::new(model, asked, strategy, storage, began))
     });
-    let stages = if how.reductions.is_on() { STAGES } else { &[Stage::Last] };
+    let stages = if options.reductions.is_on() { STAGES } else { &[Stage::Last] };
     let report_of = |passes: &[Option<Pass<'_>>; 2]| {
         Report::of(&models[0], passes.each_ref().map(|it| it.as_ref().map(Pass::decision)), |_| {
             true
@@ -61,14 +62,14 @@ pub(super) fn in_stages(
         }
         passes[pass].iter_mut().try_for_each(|pass| pass.run(stage, report))?;
     }
-    Ok(report_of(&passes).with_premise(how.limits, report))
+    Ok(report_of(&passes).with_premise(options.limits, report))
 }
 
 /// Runs one search for each pass. `pass` explores a model for the given properties; `can_judge`
 /// says which properties it supports.
 pub(super) fn one_by_one(
     models: &[ClusterModel; 2],
-    how: &How,
+    options: &Options,
     can_judge: impl Fn(Property) -> bool,
     mut pass: impl FnMut(&ClusterModel, &[Property], Limits) -> Result<Exploration<Action>, CheckError>,
 ) -> Result<Report, CheckError> {
@@ -80,9 +81,9 @@ pub(super) fn one_by_one(
     // gets the rest.
     for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
         let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
-        let time = how.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);
-        let found = pass(&models[place], &asked[place], Limits { time, ..how.limits })?;
+        let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);
+        let found = pass(&models[place], &asked[place], Limits { time, ..options.limits })?;
         decisions[place] = Some(Decision::of(found, &asked[place]));
     }
-    Ok(Report::of(&models[0], decisions, can_judge).with_premise(how.limits, &mut |_| true))
+    Ok(Report::of(&models[0], decisions, can_judge).with_premise(options.limits, &mut |_| true))
 }

@@ -1,7 +1,7 @@
 //! Checks a scenario for each placement of its keys on the ring (`placements.rs`), and merges the
 //! reports. A property holds if it holds in all placements.
 
-use super::{CheckError, How, Judgement, Method, Report, Verdict};
+use super::{CheckError, Judgement, Method, Options, Report, Verdict};
 use crate::clock::Instant;
 use crate::explore::{Exploration, Limits};
 use crate::numbers::counted;
@@ -21,30 +21,32 @@ pub(super) struct Placed {
 }
 
 /// Checks one placement. The last argument is true if there is no other placement.
-type Check<'a> = dyn FnMut(&Scenario, &How, bool) -> Result<Report, CheckError> + 'a;
+type Check<'a> = dyn FnMut(&Scenario, &Options, bool) -> Result<Report, CheckError> + 'a;
 
 /// Checks every placement. All of them share the limits.
 pub(super) fn in_each(
     scenario: &Scenario,
-    how: &How,
+    options: &Options,
     check: &mut Check<'_>,
 ) -> Result<Report, CheckError> {
     let began = Instant::now();
     let Placements { scenarios, missed } = Placements::of(scenario)?;
-    let mut all = check(scenario, how, scenarios.len() == 1)?;
+    let mut all = check(scenario, options, scenarios.len() == 1)?;
     all.placed = Placed { count: scenarios.len(), missed, refuting: Vec::new() };
     for mut other in scenarios.into_iter().skip(1) {
         other.expect.retain(|(property, _)| all.holds(*property));
         if other.expect.is_empty() {
             continue;
         }
-        let states = how.limits.states.map(|states| states.saturating_sub(all.unique()));
+        let states = options.limits.states.map(|states| states.saturating_sub(all.unique()));
         // With checkpoints, each placement gets the full time, so that every resumed run makes
         // progress.
-        let spent = if how.checkpoints.is_some() { Default::default() } else { began.elapsed() };
-        let time = how.limits.time.map(|time| time.saturating_sub(spent));
-        let how = How { limits: Limits { states, time, ..how.limits }, ..how.clone() };
-        all.add(check(&other, &how, false)?);
+        let spent =
+            if options.checkpoints.is_some() { Default::default() } else { began.elapsed() };
+        let time = options.limits.time.map(|time| time.saturating_sub(spent));
+        let options =
+            Options { limits: Limits { states, time, ..options.limits }, ..options.clone() };
+        all.add(check(&other, &options, false)?);
     }
     Ok(all)
 }

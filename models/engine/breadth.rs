@@ -2,9 +2,8 @@
 //! of a batch. Then one thread numbers and counts the new states in a fixed order, so results do
 //! not depend on the number of threads.
 
-use crate::checkpoint::{Checkpoint, CheckpointError, Keeper};
+use crate::checkpoint::{Checkpoint, CheckpointError, CheckpointWriter};
 use crate::clock::Instant;
-use crate::crew::Crew;
 use crate::expand::{Expanded, Numbered, expand, number};
 use crate::known::Known;
 use crate::lasso::cycle_at;
@@ -12,6 +11,7 @@ use crate::ledger::{Found, Judged, Ledger};
 use crate::property::{Goal, Property, PropertyKind};
 use crate::resume::{Halt, waiting};
 use crate::space::{Marks, Space};
+use crate::threads::Threads;
 use crate::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use std::mem;
 use std::time::Duration;
@@ -31,11 +31,11 @@ pub(crate) struct BreadthFirst<'a, S: Space> {
     begin: Begin<S>,
     space: &'a S,
     limits: Limits,
-    crew: Crew,
+    threads: Threads,
     report: &'a mut dyn FnMut(&Progress) -> bool,
     /// Whether to stop when all properties are refuted. False if no property was asked.
     stop_when_all_refuted: bool,
-    keeper: Option<Keeper>,
+    writer: Option<CheckpointWriter>,
     ledger: Ledger,
     /// Counterexamples from a batch that was undone (see [`Ledger::forget_batch`]). They are
     /// reported, but not written to the checkpoint.
@@ -73,11 +73,11 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         BreadthFirst {
             space,
             limits,
-            crew: Crew::new(limits.threads),
+            threads: Threads::new(limits.threads),
             report,
             begin: Begin::Start,
             stop_when_all_refuted: !asked.is_empty(),
-            keeper: None,
+            writer: None,
             ledger: Ledger::new(asked),
             beside: Vec::new(),
             called: Instant::now(),
@@ -102,7 +102,7 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
                 self.ledger = ledger;
             }
         }
-        self.keeper = Some(Keeper::new(checkpoint.clone(), kept));
+        self.writer = Some(CheckpointWriter::new(checkpoint.clone(), kept));
         Ok(self)
     }
 
@@ -111,7 +111,7 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
             return Some(Begin::Nowhere(Stopped::AllRefuted));
         }
         let mut goes_on = || (self.report)(&ledger.progress);
-        match waiting(self.space, ledger, self.crew, &mut goes_on) {
+        match waiting(self.space, ledger, self.threads, &mut goes_on) {
             Ok(waiting) => Some(Begin::At(waiting)),
             Err(Halt::Interrupted) => Some(Begin::Nowhere(Stopped::Interrupted)),
             Err(Halt::LeadsElsewhere) => None,
@@ -144,7 +144,7 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
             refuted,
             marks: self.ledger.marks,
             coverage: self.ledger.coverage,
-            unkept: self.keeper.and_then(Keeper::why_not),
+            unkept: self.writer.and_then(CheckpointWriter::why_not),
         }
     }
 
@@ -226,7 +226,7 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
 
     fn expand(&self, batch: &[(u32, S::State)]) -> Vec<Expanded<S::State>> {
         let (space, ledger) = (self.space, &self.ledger);
-        self.crew.share(batch.chunks(PIECE).collect(), |piece| expand(space, ledger, piece))
+        self.threads.share(batch.chunks(PIECE).collect(), |piece| expand(space, ledger, piece))
     }
 
     /// Evaluates the properties of new states in parallel. Each piece gets its own fork of
@@ -247,7 +247,7 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
             let judged: Vec<Judged> = piece.iter().map(|state| judge(state, &mut known)).collect();
             (judged, known)
         };
-        let judged = self.crew.share(fresh.chunks(PIECE).collect(), piece);
+        let judged = self.threads.share(fresh.chunks(PIECE).collect(), piece);
         let (judged, learned): (Vec<_>, Vec<_>) = judged.into_iter().unzip();
         self.ledger.known.learn(learned);
         judged.into_iter().flatten().collect()
@@ -305,13 +305,13 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         // Even if no new state was expanded, the ledger has changed if nested searches cached
         // results or every property is refuted.
         let is_more = all_refuted || self.ledger.known.gave_up().is_some();
-        let is_due = |keeper: &&mut Keeper| match end {
-            true => is_more || keeper.kept != Some(expanded),
-            false => keeper.is_due(),
+        let is_due = |writer: &&mut CheckpointWriter| match end {
+            true => is_more || writer.kept != Some(expanded),
+            false => writer.is_due(),
         };
-        if let Some(keeper) = self.keeper.as_mut().filter(is_due) {
+        if let Some(writer) = self.writer.as_mut().filter(is_due) {
             let before = mem::replace(&mut self.ledger.elapsed, elapsed);
-            keeper.keep(&self.ledger);
+            writer.keep(&self.ledger);
             self.ledger.elapsed = before;
         }
     }

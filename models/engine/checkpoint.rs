@@ -136,7 +136,7 @@ impl Write for Summed {
     }
 }
 
-pub(crate) struct Keeper {
+pub(crate) struct CheckpointWriter {
     checkpoint: Checkpoint,
     /// The number of expanded states in the checkpoint on disk, if there is one.
     pub(crate) kept: Option<u32>,
@@ -145,10 +145,10 @@ pub(crate) struct Keeper {
     failed: Option<String>,
 }
 
-impl Keeper {
-    pub(crate) fn new(checkpoint: Checkpoint, kept: Option<u32>) -> Keeper {
+impl CheckpointWriter {
+    pub(crate) fn new(checkpoint: Checkpoint, kept: Option<u32>) -> CheckpointWriter {
         let last = (Instant::now(), Duration::ZERO);
-        Keeper { checkpoint, kept, last, failed: None }
+        CheckpointWriter { checkpoint, kept, last, failed: None }
     }
 
     pub(crate) fn is_due(&self) -> bool {

@@ -29,14 +29,14 @@ pub(crate) fn explore<S: Space>(
     let started = Instant::now();
     let mut known = Known::default();
     known.keep_to(limits, started);
-    let dive = Dive {
+    let search = DepthFirst {
         space,
         limits,
         report,
         stop_when_all_refuted: !asked.is_empty(),
         open: asked.to_vec(),
         seen: HashTable::new(),
-        way: Vec::new(),
+        stack: Vec::new(),
         known,
         refuted: Vec::new(),
         marks: Marks::default(),
@@ -44,10 +44,10 @@ pub(crate) fn explore<S: Space>(
         progress: Progress::default(),
         started,
     };
-    dive.explore()
+    search.explore()
 }
 
-struct Dive<'a, S: Space> {
+struct DepthFirst<'a, S: Space> {
     space: &'a S,
     limits: Limits,
     report: &'a mut dyn FnMut(&Progress) -> bool,
@@ -55,7 +55,7 @@ struct Dive<'a, S: Space> {
     stop_when_all_refuted: bool,
     open: Vec<Property>,
     seen: HashTable<u64>,
-    way: Vec<Stop<S>>,
+    stack: Vec<Frame<S>>,
     known: Known,
     refuted: Vec<(Property, Vec<S::Action>)>,
     marks: Marks,
@@ -64,13 +64,13 @@ struct Dive<'a, S: Space> {
     started: Instant,
 }
 
-struct Stop<S: Space> {
+struct Frame<S: Space> {
     state: S::State,
     by: Option<S::Action>,
     left: vec::IntoIter<S::Action>,
 }
 
-impl<S: Space> Dive<'_, S> {
+impl<S: Space> DepthFirst<'_, S> {
     fn explore(mut self) -> Exploration<S::Action> {
         let stopped = self.run().or(self.known.gave_up());
         self.measure();
@@ -90,19 +90,19 @@ impl<S: Space> Dive<'_, S> {
         let mut after = initial.clone();
         self.is_new(self.space.fingerprint(&initial) as u64);
         self.enter(initial, None);
-        while let Some(stop) = self.way.last_mut() {
-            let Some(action) = stop.left.next() else {
-                self.way.pop();
+        while let Some(frame) = self.stack.last_mut() {
+            let Some(action) = frame.left.next() else {
+                self.stack.pop();
                 continue;
             };
-            self.space.step_into(&mut after, &stop.state, &action, &mut self.marks);
+            self.space.step_into(&mut after, &frame.state, &action, &mut self.marks);
             self.progress.generated += 1;
             let kind = self.space.kind(&action);
             let is_new = self.is_new(self.space.fingerprint(&after) as u64);
             self.coverage.count(kind, is_new);
-            if let Some(stop) = self.way.last().filter(|_| is_new) {
-                let mut state = mem::replace(&mut after, stop.state.clone());
-                self.space.judge(&stop.state, &mut state);
+            if let Some(frame) = self.stack.last().filter(|_| is_new) {
+                let mut state = mem::replace(&mut after, frame.state.clone());
+                self.space.judge(&frame.state, &mut state);
                 self.enter(state, Some(action));
             }
             let is_done = self.open.is_empty() && self.marks.include(self.space.wanted());
@@ -131,12 +131,12 @@ impl<S: Space> Dive<'_, S> {
         let ahead = self.space.violated_ahead(&state, &self.open, &mut self.known);
         let violated = self.space.violated(&state).with(ahead);
         let left = self.space.actions(&state).into_iter();
-        self.way.push(Stop { state, by, left });
-        self.progress.depth = self.progress.depth.max(self.way.len() as u32 - 1);
+        self.stack.push(Frame { state, by, left });
+        self.progress.depth = self.progress.depth.max(self.stack.len() as u32 - 1);
         let refuted: Vec<Property> =
             self.open.iter().copied().filter(|&property| violated.has(property)).collect();
         for property in refuted {
-            let way = self.way.iter().filter_map(|stop| stop.by.clone()).collect();
+            let way = self.stack.iter().filter_map(|frame| frame.by.clone()).collect();
             self.refuted.push((property, way));
             self.open.retain(|open| *open != property);
         }
@@ -160,7 +160,7 @@ impl<S: Space> Dive<'_, S> {
 
     fn measure(&mut self) {
         let progress = &mut self.progress;
-        progress.queue = self.way.len() as u64;
+        progress.queue = self.stack.len() as u64;
         progress.known = self.known.len() as u64;
         progress.visited_bytes = self.seen.allocation_size() as u64;
         progress.memory_bytes = progress.visited_bytes

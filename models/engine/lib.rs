@@ -34,7 +34,6 @@ mod checkpoint;
 pub mod clock;
 mod continuations;
 mod coverage;
-mod crew;
 mod depth;
 mod expand;
 mod exploration;
@@ -52,13 +51,13 @@ mod resume;
 mod search;
 mod space;
 mod spill;
+mod threads;
 mod visited;
 mod walks;
 
 pub use checkpoint::{Checkpoint, CheckpointError};
 pub use continuations::cut_off_within;
 pub use coverage::{Coverage, KINDS, Taken};
-pub use crew::Crew;
 pub use exploration::{Exploration, Progress, Stopped};
 pub use fairness::Duty;
 pub use hash::{fingerprint, long_fingerprint};
@@ -71,6 +70,7 @@ pub use property::{FAULT_KINDS, Goal, MOST_PROPERTIES, Property, PropertyKind, S
 pub use search::{Query, Search, SpaceQuery};
 pub use space::{Marks, Space};
 pub use spill::{MOST_WORKERS, Spill, SpillError, Team};
+pub use threads::Threads;
 
 /// Bytes of a whole state, on average. Used to estimate memory.
 const STATE_BYTES: u64 = 1024;

@@ -2,9 +2,9 @@
 //! checkpoint contains no whole states.
 
 use crate::breadth::{BATCH, PIECE, Waiting};
-use crate::crew::Crew;
 use crate::ledger::Ledger;
 use crate::space::{Marks, Space};
+use crate::threads::Threads;
 use std::{iter, mem};
 
 pub(crate) enum Halt {
@@ -22,7 +22,7 @@ pub(crate) enum Halt {
 pub(crate) fn waiting<S: Space>(
     space: &S,
     ledger: &Ledger,
-    crew: Crew,
+    threads: Threads,
     goes_on: &mut dyn FnMut() -> bool,
 ) -> Result<Waiting<S>, Halt> {
     let needed = needed(ledger);
@@ -43,7 +43,7 @@ pub(crate) fn waiting<S: Space>(
         let make = |families: &[&[u32]]| -> Option<Vec<Vec<_>>> {
             families.iter().map(|siblings| make(space, ledger, siblings, &parents)).collect()
         };
-        for made in crew.share(siblings.chunks(PIECE).collect(), make) {
+        for made in threads.share(siblings.chunks(PIECE).collect(), make) {
             made.ok_or(Halt::LeadsElsewhere)?.into_iter().for_each(|made| found.extend(made));
         }
         if !goes_on() {

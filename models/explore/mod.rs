@@ -13,14 +13,18 @@ mod adapter;
 mod space;
 
 pub use dynamo_engine::{
-    Checkpoint, CheckpointError, Coverage, Crew, Duty, KINDS, Known, Limits, MOST_WORKERS, Marks,
-    ProcessMemory, Progress, Spill, SpillError, Stopped, Taken, Team,
+    Checkpoint, CheckpointError, Coverage, Duty, KINDS, Known, Limits, MOST_WORKERS, Marks,
+    ProcessMemory, Progress, Spill, SpillError, Stopped, Taken, Team, Threads,
 };
 pub use space::{Agreement, Space};
 
 use crate::scenario::Property;
 use adapter::{Adapter, invariants, named, numbered};
 use dynamo_engine::Search;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::Crew;
 
 /// The result of a search, with Dynamo's properties.
 pub type Exploration<A> = dynamo_engine::Exploration<A, Property>;

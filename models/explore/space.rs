@@ -1,8 +1,8 @@
 //! [`Space`]: a state space with Dynamo's properties and faults. `adapter.rs` hands it to the engine.
 
 use super::{Duty, Known, Marks};
+use crate::hashed::long_fingerprint;
 use crate::scenario::{FaultCounts, Property};
-use crate::seal::long_fingerprint;
 use crate::world::Violated;
 use std::hash::Hash;
 

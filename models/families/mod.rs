@@ -12,8 +12,8 @@ mod runs;
 
 pub use runs::{Sample, sample};
 
+use crate::hashed::fingerprint;
 use crate::scenario::{Fault, Scenario};
-use crate::seal::fingerprint;
 
 /// How many scenarios of each family `dynamo check` tries.
 pub const SCENARIOS: u64 = 160;
@@ -196,9 +196,9 @@ pub const FAMILIES: &[Family] = &[
 ];
 
 /// A seeded random generator that gives the same numbers on every machine.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: usize) -> usize {
         self.0 = fingerprint(&self.0);
         (self.0 % bound as u64) as usize
@@ -223,8 +223,8 @@ impl Dice {
 impl Family {
     /// Generates the scenario for `seed`.
     pub fn scenario(&self, seed: u64) -> Scenario {
-        let dice = &mut Dice(fingerprint(&(self.name, seed)));
-        let (n, r, w) = dice.one_of(&[
+        let rng = &mut Rng(fingerprint(&(self.name, seed)));
+        let (n, r, w) = rng.one_of(&[
             (3, 2, 2),
             (3, 2, 2),
             (3, 2, 2),
@@ -237,20 +237,20 @@ impl Family {
             (2, 1, 1),
             (1, 1, 1),
         ]);
-        let nodes = n + if self.orders.is_empty() { dice.below(3) } else { 2 };
+        let nodes = n + if self.orders.is_empty() { rng.below(3) } else { 2 };
         let text = format!(
             "format = 1\ntitle = 'Generated: {} {seed}'\nbatches = '{}'\n\
              [cluster]\nnodes = {}\nn = {n}\nr = {r}\nw = {w}\nread-repair = '{}'\n{}\n{}\n{}{}[faults]\n{}{}",
             self.name,
-            dice.one_of(&["shipped", "small"]),
+            rng.one_of(&["shipped", "small"]),
             nodes.max(2),
-            dice.one_of(self.repairs),
-            dice.one_of(&["partitions = 5", "partitions = 8", "strategy = 1\ntokens = 2"]),
-            dice.one_of(self.settings),
-            self.clients(dice),
-            self.membership(dice, nodes),
-            self.budgets(dice),
-            dice.one_of(self.disks),
+            rng.one_of(self.repairs),
+            rng.one_of(&["partitions = 5", "partitions = 8", "strategy = 1\ntokens = 2"]),
+            rng.one_of(self.settings),
+            self.clients(rng),
+            self.membership(rng, nodes),
+            self.budgets(rng),
+            rng.one_of(self.disks),
         );
         match Scenario::parse(&text, self.name) {
             Ok(scenario) => guarantees::expecting(scenario),
@@ -258,13 +258,13 @@ impl Family {
         }
     }
 
-    fn clients(&self, dice: &mut Dice) -> String {
-        let keys = &["a", "b", "c", "d", "e"][..dice.one_of(self.keys)];
-        let clients = 1 + dice.below(3);
+    fn clients(&self, rng: &mut Rng) -> String {
+        let keys = &["a", "b", "c", "d", "e"][..rng.one_of(self.keys)];
+        let clients = 1 + rng.below(3);
         let script = |_| {
-            let (mut steps, length) = (Vec::new(), 3 + dice.below(4));
+            let (mut steps, length) = (Vec::new(), 3 + rng.below(4));
             while steps.len() < length {
-                let (key, operations) = (dice.one_of(keys), dice.one_of(self.operations));
+                let (key, operations) = (rng.one_of(keys), rng.one_of(self.operations));
                 steps.extend(operations.split(',').map(|operation| format!("{operation} {key}")));
             }
             format!("[[client]]\nsteps = {steps:?}\n")
@@ -272,22 +272,22 @@ impl Family {
         (0..clients).map(script).collect()
     }
 
-    fn membership(&self, dice: &mut Dice, nodes: usize) -> String {
+    fn membership(&self, rng: &mut Rng, nodes: usize) -> String {
         if self.orders.is_empty() {
             return String::new();
         }
         let founders = nodes - 1;
-        let member = dice.below(founders);
+        let member = rng.below(founders);
         let contact = (member + 1) % founders;
-        let orders = dice.one_of(self.orders).replace('J', &founders.to_string());
+        let orders = rng.one_of(self.orders).replace('J', &founders.to_string());
         let orders = orders.replace('M', &member.to_string());
         let orders = Vec::from_iter(orders.split(',').map(|order| format!("{order}@{contact}")));
         format!("[membership]\nfounders = {founders}\noperators = [{orders:?}]\n")
     }
 
-    fn budgets(&self, dice: &mut Dice) -> String {
-        let mut faults = Vec::from_iter((0..1 + dice.below(5)).map(|_| dice.one_of(self.faults)));
-        faults.extend((0..dice.one_of(&[0, 0, 1, 2])).map(|_| dice.one_of(NETWORK)));
+    fn budgets(&self, rng: &mut Rng) -> String {
+        let mut faults = Vec::from_iter((0..1 + rng.below(5)).map(|_| rng.one_of(self.faults)));
+        faults.extend((0..rng.one_of(&[0, 0, 1, 2])).map(|_| rng.one_of(NETWORK)));
         let line = |fault: &Fault| {
             format!("{} = {}\n", fault.budget(), faults.iter().filter(|it| *it == fault).count())
         };

@@ -6,12 +6,12 @@
 //! testing. Half of the faults hit the node that has just acted, because that is where unfinished
 //! work is.
 
-use super::{Dice, Family};
+use super::{Family, Rng};
 use crate::check::Report;
 use crate::clock::Instant;
 use crate::explore::{Agreement, Known, Limits, Marks, Space as _, fair_steps};
+use crate::hashed::{fingerprint, mixed};
 use crate::scenario::{Property, Scenario};
-use crate::seal::{fingerprint, mixed};
 use crate::world::{
     ClusterModel, Kind, MOST_STATES_AHEAD, Packed, PackedAction, PackedState, Violated,
 };
@@ -35,7 +35,7 @@ impl Family {
     /// assumptions of `world/idle.rs`.
     pub fn sample(&self, seed: u64) -> Sample {
         let model = model_of(&self.scenario(seed));
-        runs_of(&if seed % 4 == 3 { model.with_the_dead() } else { model }, seed)
+        runs_of(&if seed % 4 == 3 { model.without_pruning() } else { model }, seed)
     }
 }
 
@@ -54,8 +54,8 @@ fn runs_of(model: &ClusterModel, seed: u64) -> Sample {
     while sample.runs < RUNS && sample.refuted.is_none() {
         let mut run =
             Run { space: &space, asked: &asked, state: space.initial(), actions: Vec::new() };
-        let dice = &mut Dice(fingerprint(&(seed, sample.runs)));
-        let mut result = run.wander(dice).and_then(|()| run.settle());
+        let rng = &mut Rng(fingerprint(&(seed, sample.runs)));
+        let mut result = run.wander(rng).and_then(|()| run.settle());
         if sample.runs == 0 {
             result = result.and_then(|()| run.look_ahead());
         }
@@ -76,21 +76,21 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn wander(&mut self, dice: &mut Dice) -> Result<(), Property> {
-        let (faults_in, phases_in) = (dice.one_of(&[5, 12, 30]), dice.one_of(&[8, 25, 80]));
-        let (run, mut phase, mut has_read) = (dice.0, dice.0, false);
+    fn wander(&mut self, rng: &mut Rng) -> Result<(), Property> {
+        let (faults_in, phases_in) = (rng.one_of(&[5, 12, 30]), rng.one_of(&[8, 25, 80]));
+        let (run, mut phase, mut has_read) = (rng.0, rng.0, false);
         while self.actions.len() < LONGEST
             && !(has_read && self.space.agreement(&self.state) != Agreement::Apart)
         {
-            if dice.below(phases_in) == 0 {
-                phase = dice.0;
+            if rng.below(phases_in) == 0 {
+                phase = rng.0;
             }
             let (faults, others): (Vec<_>, Vec<_>) =
                 self.space.actions(&self.state).into_iter().partition(|it| self.space.is_fault(it));
-            let action = match !faults.is_empty() && dice.below(faults_in) == 0 {
-                true => self.fault(faults, dice),
+            let action = match !faults.is_empty() && rng.below(faults_in) == 0 {
+                true => self.fault(faults, rng),
                 false if others.is_empty() => break,
-                false => dice.weighted(&others, |action| self.speed(action, run, phase)),
+                false => rng.weighted(&others, |action| self.speed(action, run, phase)),
             };
             has_read |= action.kind == Kind::FinalRead;
             self.take(action)?;
@@ -99,14 +99,14 @@ impl Run<'_> {
     }
 
     /// Picks a fault. Each kind is equally likely, however many actions it has.
-    fn fault(&self, mut faults: Vec<PackedAction>, dice: &mut Dice) -> PackedAction {
+    fn fault(&self, mut faults: Vec<PackedAction>, rng: &mut Rng) -> PackedAction {
         let mut kinds = Vec::from_iter(faults.iter().map(|action| action.kind));
         kinds.sort();
         kinds.dedup();
-        let (kind, last) = (dice.one_of(&kinds), self.actions.last().map(|action| action.node));
+        let (kind, last) = (rng.one_of(&kinds), self.actions.last().map(|action| action.node));
         faults.retain(|action| action.kind == kind);
         let others = faults.len();
-        dice.weighted(&faults, |action| if Some(action.node) == last { others } else { 1 })
+        rng.weighted(&faults, |action| if Some(action.node) == last { others } else { 1 })
     }
 
     /// The random weight of a non-fault action in this run and phase.

@@ -5,7 +5,7 @@
 mod placement;
 mod reconcile;
 
-use crate::check::{CheckError, How, Outcome, Report, Verdict, check};
+use crate::check::{CheckError, Options, Outcome, Report, Verdict, check};
 use crate::explore::{Limits, Progress};
 use crate::scenario::{Enumerated, Exhibit, Property};
 use crate::trace::{self, Trace};
@@ -65,9 +65,9 @@ pub fn show(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Shown, CheckError> {
-    let how = How::from(limits);
-    let broken = check(&exhibit.broken, &how, report)?;
-    let safe = check(&exhibit.safe, &how, report)?;
+    let options = Options::from(limits);
+    let broken = check(&exhibit.broken, &options, report)?;
+    let safe = check(&exhibit.safe, &options, report)?;
     let mut counterexample = match &broken.judgements[0].verdict {
         Verdict::Refuted(actions) => {
             let property = exhibit.property;

@@ -33,7 +33,7 @@ use crate::scenario::{
     Switch, Versioning,
 };
 use crate::trace::{self, Found, model_for};
-use crate::ways::{Aim, How, Search};
+use crate::ways::{Aim, Search, SearchOptions};
 use crate::world::{ClusterModel, ModelError};
 use dynamo_protocol::named;
 
@@ -248,13 +248,13 @@ fn explored_alone(
         let worlds = promise.searched_worlds(cluster, promise.faults(cluster, total));
         worlds.iter().map(|world| model_for(world, Some(property))).collect()
     };
-    let how = How { aim: promise.aim(cluster), reductions: Switch::On, limits };
-    let search = Search::rising(&worlds, &[property], most, how, report)?;
+    let options = SearchOptions { aim: promise.aim(cluster), reductions: Switch::On, limits };
+    let search = Search::rising(&worlds, &[property], most, options, report)?;
     let ways: Vec<FaultCounts> =
         search.minimal(property).into_iter().map(|way| way.spent).collect();
     // One counterexample decides the answer, even if the search then hit a limit.
     let is_open = search.hit_limit && ways.is_empty();
-    let is_example = (how.aim == Aim::Example || search.hit_limit) && needs_fault(&ways);
+    let is_example = (options.aim == Aim::Example || search.hit_limit) && needs_fault(&ways);
     Ok(Explored { broken_by: (!is_open).then_some(ways), is_example, states: search.unique })
 }
 

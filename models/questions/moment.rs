@@ -52,7 +52,7 @@ struct Put {
     /// Its dot, as soon as a node has written it.
     dot: Option<Dot>,
     /// Whether the put was acknowledged, and no reaped tombstone has deleted it since.
-    is_promised: bool,
+    is_acknowledged: bool,
 }
 
 impl Put {
@@ -96,7 +96,8 @@ impl Moment {
             }
             Input::Client { request, .. } if request.key == self.key => {
                 if let Operation::Put { value, context } = request.operation.clone() {
-                    let put = Put { id: request.id, value, context, dot: None, is_promised: false };
+                    let put =
+                        Put { id: request.id, value, context, dot: None, is_acknowledged: false };
                     self.puts.entry(request.id).or_insert(put);
                 }
             }
@@ -110,7 +111,7 @@ impl Moment {
             if let Effect::Reply { id, answer: Answer::Stored { .. } } = effect
                 && let Some(put) = self.puts.get_mut(id)
             {
-                put.is_promised = true;
+                put.is_acknowledged = true;
             }
         }
         if self.puts.len() > self.limit {
@@ -156,7 +157,7 @@ impl Moment {
         {
             // Puts that a reaped tombstone deleted must not count as lost.
             let gone = self.puts.values_mut().filter(|put| put.is_in(&before));
-            gone.for_each(|put| put.is_promised = false);
+            gone.for_each(|put| put.is_acknowledged = false);
         }
         Ok(())
     }
@@ -171,10 +172,11 @@ impl Moment {
     /// acknowledged write has replaced. Some of the latter may be lost.
     fn matter(&self) -> Vec<&Put> {
         let known: Vec<&Put> = self.puts.values().filter(|put| put.dot.is_some()).collect();
-        let (held, is_promised) = (self.held(), |put: &&&Put| put.is_promised);
-        let promised: Vec<&&Put> = known.iter().filter(is_promised).collect();
-        let is_last =
-            |put: &Put| put.is_promised && !promised.iter().any(|other| other.replaces(put));
+        let (held, is_acknowledged) = (self.held(), |put: &&&Put| put.is_acknowledged);
+        let acknowledged: Vec<&&Put> = known.iter().filter(is_acknowledged).collect();
+        let is_last = |put: &Put| {
+            put.is_acknowledged && !acknowledged.iter().any(|other| other.replaces(put))
+        };
         known.iter().filter(|put| held.contains(&put.id) || is_last(put)).copied().collect()
     }
 
@@ -248,7 +250,7 @@ impl Moment {
             }
         }
         let over = (1..value).filter(|other| write.replaces(writes[usize::from(other - 1)]));
-        let (over, unanswered) = (over.collect(), !write.is_promised);
+        let (over, unanswered) = (over.collect(), !write.is_acknowledged);
         let (on, hints) = (on.into_iter().collect(), hints.into_iter().collect());
         PastWrite { value, over, unanswered, on, hints }
     }

@@ -12,7 +12,7 @@ use crate::scenario::{
     Step, Subject, Switch,
 };
 use crate::trace::{Mismatch, Trace, TraceFile, model_for, replay_on_core};
-use crate::ways::{Aim, How, Search, Way};
+use crate::ways::{Aim, Search, SearchOptions};
 use crate::world::{ClusterModel, ModelError};
 use dynamo_protocol::named;
 use dynamo_protocol::policy::Policy;
@@ -20,6 +20,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::Way;
 
 /// A configuration: one row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -213,12 +217,12 @@ impl Configuration {
                 worlds.iter().map(|world| model_for(world, Some(asked[0]))).collect()
             };
             let is_example = effort.gets == Gets::Two && self.has_fallbacks_in(asked);
-            let how = How {
+            let options = SearchOptions {
                 aim: if is_example { Aim::Example } else { Aim::Every },
                 reductions: effort.reductions,
                 limits: effort.limits,
             };
-            let search = Search::rising(&worlds, asked, effort.most, how, report)?;
+            let search = Search::rising(&worlds, asked, effort.most, options, report)?;
             row.states += search.unique;
             row.seconds += search.elapsed.as_secs_f64();
             row.odds += search.odds;
@@ -281,7 +285,7 @@ impl Theorem {
 }
 
 impl Broken {
-    fn of(way: &Way, property: Property) -> Result<Broken, ModelError> {
+    fn of(way: &crate::ways::Way, property: Property) -> Result<Broken, ModelError> {
         let model = model_for(&way.world, Some(property))?;
         let trace = Trace::new(&model, Some(property), &way.trace);
         Ok(Broken { faults: way.spent.iter().collect(), counterexample: TraceFile::of(&trace) })

@@ -7,6 +7,10 @@ use crate::scenario::{Fault, FaultCounts, Property, Scenario, Switch};
 use crate::world::{Action, ClusterModel, ModelError};
 use std::time::Duration;
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::ways::How;
+
 /// A set of faults that breaks a property, with a run that has exactly these faults.
 #[derive(Clone, Debug)]
 pub struct Way {
@@ -44,7 +48,7 @@ pub struct Search {
 
 /// Options of a search.
 #[derive(Clone, Copy, Debug)]
-pub struct How {
+pub struct SearchOptions {
     pub aim: Aim,
     pub reductions: Switch,
     /// The limits of each exploration.
@@ -62,7 +66,7 @@ impl Search {
         worlds: &dyn Fn(u8) -> Result<Vec<ClusterModel>, ModelError>,
         asked: &[Property],
         most: u8,
-        how: How,
+        options: SearchOptions,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Search, ModelError> {
         let mut all = Search::default();
@@ -70,7 +74,7 @@ impl Search {
             let is_open =
                 |property: &Property| all.minimal(*property).iter().all(|way| !way.spent.is_none());
             let open: Vec<Property> = asked.iter().copied().filter(is_open).collect();
-            let search = Search::through(&worlds(total)?, &open, how, report);
+            let search = Search::through(&worlds(total)?, &open, options, report);
             all.unique += search.unique;
             all.elapsed += search.elapsed;
             all.odds += search.odds;
@@ -89,10 +93,10 @@ impl Search {
     pub fn through(
         worlds: &[ClusterModel],
         asked: &[Property],
-        how: How,
+        options: SearchOptions,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Search {
-        let How { aim, reductions, limits } = how;
+        let SearchOptions { aim, reductions, limits } = options;
         let mut search = Search::default();
         let smaller =
             |whole| only_timeouts(whole).filter(|_| aim == Aim::Example && reductions.is_on());

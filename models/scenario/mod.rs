@@ -89,7 +89,7 @@ pub use setup::{MAX_SETUP, SetupStep};
 pub use steps::{Op, Put, Step};
 
 use dynamo_protocol::{named, names::nearest};
-use print::With;
+use print::Style;
 use std::{
     fs::File,
     io::Read,
@@ -253,19 +253,19 @@ impl Scenario {
     /// Prints the scenario as a file: complete, in a fixed order, with aligned comments. Parsing the result
     /// gives an equal scenario.
     pub fn to_toml(&self) -> String {
-        print::file(self, With::Comments)
+        print::file(self, Style::Commented)
     }
 
     /// Like [`Self::to_toml`], but without comments, so that it is short enough for a link.
     pub fn to_bare_toml(&self) -> String {
-        print::file(self, With::Nothing)
+        print::file(self, Style::Bare)
     }
 
     /// The scenario's BLAKE3 hash in hexadecimal. It covers [`Self::to_toml`] without comments, and
     /// without newer keys that have their implied value. Saved traces identify their scenario by
     /// it, so neither a reworded comment nor a new key may change it.
     pub fn content_hash(&self) -> String {
-        blake3::hash(print::file(self, With::Less).as_bytes()).to_hex().to_string()
+        blake3::hash(print::file(self, Style::Hashed).as_bytes()).to_hex().to_string()
     }
 
     pub fn founders(&self) -> u8 {

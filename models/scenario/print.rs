@@ -14,16 +14,16 @@ struct Line {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum With {
+pub(super) enum Style {
     /// Comments, aligned within each block.
-    Comments,
-    Nothing,
+    Commented,
+    Bare,
     /// Neither comments nor implied lines: the input of the content hash.
-    Less,
+    Hashed,
 }
 
 /// The text of the scenario file, with an empty line between blocks.
-pub(super) fn file(scenario: &Scenario, with: With) -> String {
+pub(super) fn file(scenario: &Scenario, style: Style) -> String {
     let mut blocks = vec![head(scenario), reaches(scenario), cluster(scenario), policy(scenario)];
     blocks.extend(clients(scenario));
     blocks.extend([past(scenario), membership(scenario), faults(scenario), expect(scenario)]);
@@ -34,9 +34,9 @@ pub(super) fn file(scenario: &Scenario, with: With) -> String {
         }
         let commented = block.iter().filter(|line| !line.comment.is_empty());
         let width = commented.map(|line| line.text.chars().count()).max().unwrap_or(0);
-        for line in block.iter().filter(|line| with != With::Less || !line.implied) {
+        for line in block.iter().filter(|line| style != Style::Hashed || !line.implied) {
             let _ = match line.comment.as_str() {
-                comment if with == With::Comments && !comment.is_empty() => {
+                comment if style == Style::Commented && !comment.is_empty() => {
                     writeln!(text, "{:width$}  # {comment}", line.text)
                 }
                 _ => writeln!(text, "{}", line.text),

@@ -3,8 +3,8 @@
 use super::actors::{Msg, OwnedTimer, Participant, ParticipantState};
 use super::model::{properties, with_dummy};
 use crate::explore::{Marks, Space};
+use crate::hashed::Hashed;
 use crate::scenario::{Batches, Durability, Fault, Property, Scenario, Schedule};
-use crate::seal::Sealed;
 use crate::world::{
     ClusterModel, Envelope, Host, ModelError, Process, Seen, State, Violated, client_of,
 };
@@ -202,14 +202,14 @@ pub fn observed(model: &ClusterModel, state: &EncodedState) -> State {
                 true => Process::Down(node.store().clone()),
                 false => Process::Up(Node::clone(node)),
             };
-            Some(Sealed::new(Host { process, timers }))
+            Some(Hashed::new(Host { process, timers }))
         }
         ParticipantState::Client(_) => None,
     });
     let message = |message: ::stateright::actor::Envelope<&Msg>| match message.msg {
         Msg::Peer(view, content) => {
             let [from, to] = [message.src, message.dst].map(|id| NodeId(usize::from(id) as u64));
-            Some(Sealed::new(Envelope {
+            Some(Hashed::new(Envelope {
                 from,
                 to,
                 view: *view,

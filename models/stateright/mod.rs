@@ -39,5 +39,5 @@ pub use explorer::{
 };
 pub use model::EXPLORE_EVERYTHING;
 pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};
-pub(crate) use properties::Own;
+pub(crate) use properties::UserProperty;
 pub use properties::{Snapshot, Stored};

@@ -2,7 +2,7 @@
 
 use super::actor_model::ActorCluster;
 use super::checker::{Order, Until, search};
-use super::properties::{Claim, Own};
+use super::properties::{Claim, UserProperty};
 use crate::explore::{Exploration, Limits, Marks, Progress, explore};
 use crate::scenario::Property;
 use crate::world::{Action, ClusterModel};
@@ -51,7 +51,7 @@ pub(crate) fn on_actors(
 /// goal. Returns the run found for each, and whether the search was complete and sound.
 pub(crate) fn own_on_actors(
     cluster: &ClusterModel,
-    own: &[Own],
+    own: &[UserProperty],
     limits: Limits,
     report: Report<'_>,
 ) -> (Vec<Option<Vec<Action>>>, bool) {

@@ -1,7 +1,7 @@
 //! An exploration that resumes from a checkpoint gives the same result as one without interruption. Damaged or
 //! foreign checkpoints are refused.
 
-use dynamo_models::check::{How, Outcome, check};
+use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::clock::Instant;
 use dynamo_models::explore::{
     Agreement, Checkpoint, Exploration, Known, Limits, Marks, Progress, Space, Stopped, explore,
@@ -115,9 +115,9 @@ fn a_higher_limit_goes_on_where_a_lower_one_ended() {
     let how = |states| {
         let limits = Limits { states, ..Limits::default() };
         let checkpoints = Some(folder.path().join("new").join("folder"));
-        How { checkpoints, ..How::from(limits) }
+        Options { checkpoints, ..Options::from(limits) }
     };
-    let whole = check(&scenario, &How::default(), &mut |_| true).expect("a cluster");
+    let whole = check(&scenario, &Options::default(), &mut |_| true).expect("a cluster");
     let mut before = 0;
     for states in [100, 500, 2_000] {
         let by = |states| check(&scenario, &how(Some(states)), &mut |_| true).expect("a cluster");

@@ -1,6 +1,6 @@
 //! The clients of the model forget only what no later step can need.
 
-use dynamo_models::check::{How, Outcome, check};
+use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::scenario::Scenario;
 
 /// If the client forgot the context of its first get, its put would be blind after the second get has failed, and the
@@ -16,6 +16,6 @@ fn a_get_that_fails_leaves_the_context_of_the_one_before() {
         expect = { no-false-concurrency = "holds", bounded-siblings = "holds" }
     "#;
     let scenario = Scenario::parse(text, "test").unwrap_or_else(|error| panic!("{error}"));
-    let report = check(&scenario, &How::default(), &mut |_| true).expect("a model");
+    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a model");
     assert_eq!(report.outcome(), Outcome::AsExpected, "{:?}", report.judgements);
 }

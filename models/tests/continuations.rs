@@ -1,11 +1,11 @@
 //! The properties of the continuations (`can-converge`, `available-writes` and `available-reads`): what refutes
 //! each of them, and a comparison with independent naive searches.
 
-use dynamo_models::check::{How, Outcome, Verdict, check};
+use dynamo_models::check::{Options, Outcome, Verdict, check};
 use dynamo_models::clock::Instant;
 use dynamo_models::explore::{Exploration, Known, Limits, Stopped, cut_off, explore};
+use dynamo_models::hashed::fingerprint;
 use dynamo_models::scenario::{Fault, Membership, Property, Scenario};
-use dynamo_models::seal::fingerprint;
 use dynamo_models::trace::{
     Found, TraceFile, counterexample, mermaid, replay_on_core, shiviz, svg, text,
 };
@@ -34,7 +34,7 @@ fn scenario(cluster: &str, scripts: &[&str], f: u8, faults: &str) -> Scenario {
 fn judged(scenario: &Scenario, property: Property) -> Option<usize> {
     let mut scenario = scenario.clone();
     scenario.expect = vec![(property, None)];
-    let report = check(&scenario, &How::default(), &mut |_| true).expect("a model");
+    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a model");
     match &report.judgements[0].verdict {
         Verdict::Holds => None,
         Verdict::Refuted(trace) => Some(trace.len()),
@@ -158,7 +158,7 @@ fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
         assert_eq!(verdicts.collect::<Vec<_>>(), ["inconclusive", "refuted", "inconclusive"]);
         assert_eq!(report.outcome(), Outcome::Inconclusive);
     }
-    let report = check(&scenario, &How::default(), &mut |_| true).expect("a model");
+    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a model");
     let verdicts = report.judgements.iter().map(|j| j.verdict.name());
     assert_eq!(verdicts.collect::<Vec<_>>(), ["refuted", "refuted", "holds"]);
 }

@@ -1,6 +1,6 @@
 //! Tests `converges`: on random graphs against the definition of a fair run, and on the cluster model.
 
-use dynamo_models::check::{How, Verdict, check};
+use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::explore::{
     Agreement, Duty, Limits, Marks, Space, Spill, explore, explore_spilled,
 };
@@ -202,7 +202,7 @@ fn a_run_that_ends_apart_has_a_point_of_no_return_and_replays_from_there() {
 #[test]
 fn the_final_read_counts_only_without_anti_entropy() {
     let fairness = |name| {
-        let report = check(&named(name), &How::default(), &mut |_| true).expect("a model");
+        let report = check(&named(name), &Options::default(), &mut |_| true).expect("a model");
         let converges = report.judgements.iter().find(|it| it.property == Property::Converges);
         assert_eq!(converges.map(|it| &it.verdict), Some(&Verdict::Holds));
         report.fairness().expect("it is stated")

@@ -9,7 +9,7 @@
 //! Read repair after the answer is left out: it may always come too late.
 
 use dynamo_allocator as _;
-use dynamo_models::explore::{Crew, Limits};
+use dynamo_models::explore::{Limits, Threads};
 use dynamo_models::promises::{Promise, words::Answer};
 use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Quorum, ReadRepair, Settings};
 use dynamo_protocol::policy::Policy;
@@ -376,7 +376,7 @@ fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
 fn a_search_that_shares_no_code_gives_the_same_answers() {
     let sizes = (1..=3).flat_map(|n| (1..=n).flat_map(move |r| (1..=n).map(move |w| (n, r, w))));
     let sizes = sizes.flat_map(|size| [(size, false), (size, true)]);
-    let all = Crew::new(None).share(sizes.collect(), compare).into_iter();
+    let all = Threads::new(None).share(sizes.collect(), compare).into_iter();
     let (compared, broken) = all.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
     println!("{compared} answers compared, {broken} of them refuted");
     assert!(compared > 500 && broken > 150);

@@ -1,6 +1,6 @@
 //! Scenarios with a past: the nodes hold what the scenario says, and the promises are judged as after a real run.
 
-use dynamo_models::check::{How, Judgement, Verdict, check};
+use dynamo_models::check::{Judgement, Options, Verdict, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{Found, TraceFile, copies, counterexample, replay_on_core};
@@ -33,7 +33,7 @@ fn with_past(steps: &str, writes: &str, faults: &str) -> Scenario {
 
 /// The result for each property: whether it holds, or is refuted.
 fn verdicts(scenario: &Scenario) -> Vec<(Property, bool)> {
-    let report = check(scenario, &How::default(), &mut |_| true).expect("a cluster");
+    let report = check(scenario, &Options::default(), &mut |_| true).expect("a cluster");
     assert_eq!(report.limited_by(), None);
     let holds = |it: &Judgement| (it.property, matches!(it.verdict, Verdict::Holds));
     report.judgements.iter().map(holds).collect()

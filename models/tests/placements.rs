@@ -1,7 +1,7 @@
 //! A scenario with zones or weights is checked in every placement of its key.
 
 use crate::verdicts::scenario;
-use dynamo_models::check::{How, Outcome, Report, Verdict, check, check_depth_first};
+use dynamo_models::check::{Options, Outcome, Report, Verdict, check, check_depth_first};
 use dynamo_models::explore::Limits;
 use dynamo_models::promises::zones::answers;
 use dynamo_models::scenario::{Property, Scenario};
@@ -10,7 +10,7 @@ use dynamo_models::world::ClusterModel;
 use std::collections::BTreeMap;
 
 fn checked(scenario: &Scenario) -> Report {
-    check(scenario, &How::default(), &mut |_| true).expect("a cluster")
+    check(scenario, &Options::default(), &mut |_| true).expect("a cluster")
 }
 
 /// Four copies on five nodes in two zones. Some keys have three copies in zone a.
@@ -24,7 +24,7 @@ fn two_zones(zones: &str, expect: &str) -> Scenario {
 fn the_order_of_the_nodes_does_not_hide_a_bad_placement() {
     for zones in ["aaabb", "ababa"] {
         let scenario = two_zones(zones, "durable-f='refuted' available-reads='refuted'");
-        let depth_first = check_depth_first(&scenario, &How::default(), &mut |_| true).unwrap();
+        let depth_first = check_depth_first(&scenario, &Options::default(), &mut |_| true).unwrap();
         for report in [checked(&scenario), depth_first] {
             assert_eq!(report.outcome(), Outcome::AsExpected, "{zones}");
             for judgement in &report.judgements {

@@ -1,6 +1,6 @@
 //! Scenarios with a setup: every trace begins with it, and can be replayed on the core.
 
-use dynamo_models::check::{How, check};
+use dynamo_models::check::{Options, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{Property, Scenario, SetupStep};
 use dynamo_models::trace::{Found, TraceFile, counterexample, replay_on_core};
@@ -55,7 +55,8 @@ fn a_setup_is_printed_as_it_is_read_and_named_with_the_verdict() {
     assert_eq!(Scenario::parse(&scenario.to_toml(), "its text"), Ok(scenario.clone()));
     assert_ne!(scenario.content_hash(), with_setup("").content_hash());
     let limits = Limits { states: Some(10), ..Limits::default() };
-    let report = check(&scenario, &How::from(limits), &mut |_| true).expect("it can be checked");
+    let report =
+        check(&scenario, &Options::from(limits), &mut |_| true).expect("it can be checked");
     let steps = setup.replace('"', "");
     assert!(report.bounds().ends_with(&format!("after a setup that was not varied ({steps})")));
 }

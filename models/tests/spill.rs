@@ -1,7 +1,7 @@
 //! The search on disk finds what the search in memory finds: by any number of workers, and after any interruption.
 
 use crate::{sampled, suite_up_to};
-use dynamo_models::check::{How, check, check_spilled};
+use dynamo_models::check::{Options, check, check_spilled};
 use dynamo_models::explore::{
     Agreement, Exploration, Limits, Marks, Space, Spill, SpillError, Stopped, Team, explore,
     explore_in_team, explore_spilled,
@@ -31,7 +31,7 @@ fn by(threads: usize) -> Limits {
 fn scenarios_have_the_same_result_on_disk() {
     let (folder, mut refuted) = (tempfile::tempdir().unwrap(), 0);
     for (place, (name, scenario)) in sampled(suite_up_to(3_000), 5).enumerate() {
-        let how = How::from(by(1 + place % 4));
+        let how = Options::from(by(1 + place % 4));
         let in_memory = check(&scenario, &how, &mut |_| true).unwrap();
         let on_disk = check_spilled(&scenario, &how, folder.path(), None, &mut |_| true).unwrap();
         let [ours, theirs] =

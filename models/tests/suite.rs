@@ -2,7 +2,7 @@
 //! unnoticed, and every property is refuted in some scenario. A property that cannot fail would prove nothing.
 
 use crate::{GOLDEN, SCENARIOS, is_whole, suite_up_to};
-use dynamo_models::check::{How, Judgement, Outcome, Report, Verdict, check};
+use dynamo_models::check::{Judgement, Options, Outcome, Report, Verdict, check};
 use dynamo_models::explore::Exploration;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_models::world::Action;
@@ -28,7 +28,7 @@ fn check_all(scenarios: &[(String, Scenario)]) -> Vec<Report> {
                     let place = next.fetch_add(1, Ordering::Relaxed);
                     scenarios.get(place).map(|scenario| (place, scenario))
                 } {
-                    let report = check(scenario, &How::default(), &mut |_| true);
+                    let report = check(scenario, &Options::default(), &mut |_| true);
                     let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
                     reports.lock().expect("no panic").push((place, report));
                 }

@@ -1,7 +1,7 @@
 //! Compares the table of theorems with a separate check for each set of faults.
 
 use crate::{is_whole, sampled};
-use dynamo_models::check::{How, Verdict, check};
+use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{Fault, FaultCounts, Faults, Property, Quorum, Switch};
 use dynamo_models::theorems::{
@@ -38,7 +38,7 @@ fn sets() -> Vec<FaultCounts> {
 fn checked(configuration: &Configuration, set: FaultCounts) -> Vec<(Property, Option<usize>)> {
     let mut scenario = configuration.scenario(MOST);
     scenario.faults = Faults { budgets: set, ..Faults::default() };
-    let report = check(&scenario, &How::default(), &mut |_| true).expect("a cluster");
+    let report = check(&scenario, &Options::default(), &mut |_| true).expect("a cluster");
     let length = |verdict: &Verdict| match verdict {
         Verdict::Refuted(trace) => Some(trace.len()),
         Verdict::Holds => None,

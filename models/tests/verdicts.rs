@@ -1,7 +1,7 @@
 //! Scenarios on which an answer of `dynamo promises` or `dynamo check` was wrong once. Each has its true verdicts, and
 //! `promises` agrees with them.
 
-use dynamo_models::check::{How, Outcome, check};
+use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::promises::words::{Answer, down};
 use dynamo_models::promises::{Condition, Promise};
@@ -23,7 +23,7 @@ pub(crate) fn scenario(top: &str, cluster: &str, scripts: &str, rest: &str) -> S
 
 /// Checks the scenario, and returns the answer of `promises` for each of its properties that is a promise.
 fn answers(scenario: &Scenario) -> Vec<(Answer, Expectation)> {
-    let report = check(scenario, &How::default(), &mut |_| true).expect("a cluster");
+    let report = check(scenario, &Options::default(), &mut |_| true).expect("a cluster");
     assert_eq!(report.outcome(), Outcome::AsExpected, "{}", scenario.to_toml());
     let most = scenario.faults.budgets.total();
     let answer = |&(property, expected): &(Property, Option<Expectation>)| {

@@ -5,9 +5,9 @@
 
 use super::Trace;
 use crate::explore::{Known, cut_off, cut_off_within};
+use crate::hashed::fingerprint;
 use crate::numbers::counted;
 use crate::scenario::Property;
-use crate::seal::fingerprint;
 use crate::world::{State, Unanswered};
 use std::collections::HashSet;
 

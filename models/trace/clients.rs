@@ -3,7 +3,7 @@
 use super::{Event, Trace};
 use crate::scenario::{Op, Versioning};
 use crate::world::Action;
-use dynamo_judge::clients::{self, Name, Operation, Store, What};
+use dynamo_judge::clients::{self, EventKind, Name, Operation, Store};
 use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::Answer;
 use std::collections::BTreeMap;
@@ -37,16 +37,16 @@ impl Trace {
                 Action::LoseAnswer { client, .. } => {
                     tell(*client, self.call(place, *client, &contexts));
                     contexts.retain(|(other, _), _| other != client);
-                    tell(*client, What::Unknown);
+                    tell(*client, EventKind::Unknown);
                 }
                 Action::FinalRead { key, .. } => {
                     let key = key.to_string().into();
-                    let what = What::Call(key, Operation::Read { is_final });
+                    let what = EventKind::Call(key, Operation::Read { is_final });
                     tell(self.model.plan().clients(), what);
                 }
                 Action::GiveUp { client, .. } => {
                     contexts.retain(|(other, _), _| other != client);
-                    tell(*client, What::Unknown);
+                    tell(*client, EventKind::Unknown);
                 }
                 _ => {}
             }
@@ -59,7 +59,7 @@ impl Trace {
         events
     }
 
-    fn call(&self, place: usize, client: usize, contexts: &Contexts) -> What {
+    fn call(&self, place: usize, client: usize, contexts: &Contexts) -> EventKind {
         let plan = self.model.plan();
         let number = usize::from(self.before(place).run.clients[client].done);
         let step = plan.step(client, number).expect("a client calls the steps of its script");
@@ -72,7 +72,7 @@ impl Trace {
             Some(name) if step.op == Op::Delete => Operation::Delete { name, context },
             Some(name) => Operation::Write { name, context },
         };
-        What::Call(key.to_string().into(), operation)
+        EventKind::Call(key.to_string().into(), operation)
     }
 
     fn answer(
@@ -81,13 +81,13 @@ impl Trace {
         client: usize,
         answer: &Answer,
         contexts: &mut Contexts,
-    ) -> What {
+    ) -> EventKind {
         let plan = self.model.plan();
         let before = &self.before(place).run.clients[client];
         let number = usize::from(before.done);
         let name = |id: RequestId| plan.put_of_request(id).map(|put| plan.put_name(put).into());
         let returned: Vec<Name> = match answer {
-            Answer::Stored { .. } => return What::Stored,
+            Answer::Stored { .. } => return EventKind::Stored,
             Answer::Found { siblings, .. } => {
                 let values = siblings.iter().filter(|written| written.value.is_some());
                 values.filter_map(|written| name(written.by)).collect()
@@ -95,15 +95,15 @@ impl Trace {
             Answer::NotFound { .. } => vec![],
             _ if plan.ends_session(client, number, answer) => {
                 contexts.retain(|(other, _), _| *other != client);
-                return What::Unknown;
+                return EventKind::Unknown;
             }
-            _ => return What::Refused,
+            _ => return EventKind::Refused,
         };
         let context: Name = format!("step {}", place + 1).into();
         if let Some(step) = plan.step(client, number) {
             let key = plan.keys()[plan.key(step)].clone();
             contexts.insert((client, key), context.clone());
         }
-        What::Returned(returned, Some(context))
+        EventKind::Returned(returned, Some(context))
     }
 }

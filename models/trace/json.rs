@@ -6,6 +6,10 @@ use dynamo_protocol::membership::Phase;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::CORE_VERSION;
+
 /// The version of the trace format that this crate writes and reads.
 pub const FORMAT: u8 = 2;
 

@@ -35,7 +35,7 @@ pub fn mermaid(trace: &Trace) -> String {
 }
 
 fn begin(trace: &Trace, number: usize, step: &Step) -> String {
-    if let Some((client, node, what)) = step.call(trace) {
+    if let Some((client, node, what)) = step.client_call(trace) {
         return format!("c{client}->>{node}: {number} {}", escaped(&what));
     }
     let arrow = |envelope: &Envelope, arrow: &str, what: &str| {

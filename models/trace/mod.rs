@@ -279,7 +279,7 @@ impl Trace {
 
 impl Step {
     /// The client, the node and the request, if the step is a call.
-    fn call(&self, trace: &Trace) -> Option<(usize, NodeId, String)> {
+    pub(crate) fn client_call(&self, trace: &Trace) -> Option<(usize, NodeId, String)> {
         match &self.action {
             Action::Call { client, node, what } | Action::LoseAnswer { client, node, what } => {
                 Some((*client, *node, what.clone()))

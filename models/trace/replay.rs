@@ -52,7 +52,7 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     };
     // If the replay fails, try other pruning rules: the file may come from a search without
     // reductions, or from an earlier version that pruned more.
-    let others = [model.clone().with_the_dead(), model.clone().burying_unseen()];
+    let others = [model.clone().without_pruning(), model.clone().pruning_unchecked()];
     let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
         others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
     })?;

@@ -29,7 +29,7 @@ struct Log {
 impl Log {
     fn step(&mut self, trace: &Trace, step: &Step) {
         let mut carried = step.flight.map(|flight| self.sent[flight].clone());
-        let call = step.call(trace);
+        let call = step.client_call(trace);
         if let Some((client, ..)) = call {
             carried = Some(self.event(&format!("c{client}"), &step.text, None));
         }

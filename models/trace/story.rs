@@ -28,7 +28,7 @@ impl Trace {
     fn begin(&self, step: &Step) -> String {
         match &step.action {
             Action::Call { .. } | Action::LoseAnswer { .. } | Action::FinalRead { .. } => {
-                let (client, node, request) = step.call(self).expect("a call");
+                let (client, node, request) = step.client_call(self).expect("a call");
                 let (op, key) = request.split_once(' ').unwrap_or((&request, ""));
                 let asked = match op {
                     "get" => format!("read {key}"),

@@ -8,6 +8,10 @@ use super::{Event, Flight, Step, Trace};
 use crate::world::Action;
 use dynamo_protocol::ids::NodeId;
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::definitions;
+
 const MARGIN: f64 = 16.0;
 const HEAD: f64 = 76.0;
 
@@ -37,7 +41,7 @@ const SCREEN: Sizes =
 const CHAR: f64 = 7.3;
 const MAX_CHARS: usize = 96;
 
-const STYLE: &str = "\
+pub(crate) const STYLE: &str = "\
 text{font:12px 'DejaVu Sans Mono',Menlo,Consolas,monospace;fill:#222}\
 .title{font-size:14px;font-weight:bold}.small{fill:#666}.name{font-weight:bold}\
 .word{font-size:11px;paint-order:stroke;stroke:#fff;stroke-width:4px}\
@@ -266,7 +270,7 @@ impl<'t> Picture<'t> {
     /// Draws the call, the answer, the fault or the timer of a step.
     fn marks(&mut self, place: usize, step: &Step) {
         let y = self.rows[place];
-        if let Some((client, node, what)) = step.call(self.trace) {
+        if let Some((client, node, what)) = step.client_call(self.trace) {
             let (from, to) = (self.lane(client), self.node(node));
             self.line("call", (from, y), (to, y), Some("call"));
             self.text("word", from + 10.0, y - 5.0, "start", first_word(&what));

@@ -2,8 +2,8 @@
 
 use super::kind::Kind;
 use super::state::Envelope;
+use crate::hashed::Hashed;
 use crate::scenario::Fault;
-use crate::seal::Sealed;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
 use std::fmt;
@@ -17,14 +17,14 @@ pub enum Action {
     /// After all scripts have ended, one read of any key through any node.
     FinalRead { key: Key, node: NodeId },
     /// A message arrives.
-    Deliver(Sealed<Envelope>),
+    Deliver(Hashed<Envelope>),
     /// A message is lost without spending a fault: its receiver is down or cut off, or its sender has crashed
     /// since.
-    Lose(Sealed<Envelope>),
+    Lose(Hashed<Envelope>),
     /// Fault: a message is lost.
-    Drop(Sealed<Envelope>),
+    Drop(Hashed<Envelope>),
     /// Fault: a message arrives, and a copy of it stays in flight.
-    Duplicate(Sealed<Envelope>),
+    Duplicate(Hashed<Envelope>),
     /// A timer fires. A `premature` timeout, one that fires while a response could still arrive,
     /// counts as a fault.
     Fire { node: NodeId, timer: Timer, premature: bool },
@@ -68,7 +68,7 @@ pub(crate) fn names_of(nodes: u8) -> Vec<String> {
 
 impl Action {
     /// The constructor for a kind of action that applies to a message; `None` for other kinds.
-    pub(super) fn of_message(kind: Kind) -> Option<fn(Sealed<Envelope>) -> Action> {
+    pub(super) fn of_message(kind: Kind) -> Option<fn(Hashed<Envelope>) -> Action> {
         match kind {
             Kind::Deliver => Some(Action::Deliver),
             Kind::Lose => Some(Action::Lose),

@@ -4,7 +4,7 @@ use super::ClusterModel;
 use super::Disk;
 use super::state::{Host, State};
 use crate::explore::Agreement;
-use crate::seal::Sealed;
+use crate::hashed::Hashed;
 use dynamo_judge::small::Puts;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -45,7 +45,7 @@ impl Disagreement {
 
 impl ClusterModel {
     pub(super) fn agreed(&self, state: &State) -> Agreement {
-        let holds = |host: &Sealed<Host>| !self.disk(host).copies.is_empty();
+        let holds = |host: &Hashed<Host>| !self.disk(host).copies.is_empty();
         match self.is_quiet(state) && self.disagreement(state).is_none() {
             false => Agreement::Apart,
             true if state.nodes.iter().any(holds) => Agreement::OnSomething,

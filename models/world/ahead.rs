@@ -23,8 +23,8 @@ use super::memo::Event;
 use super::plan::request_id;
 use super::state::{Client, Envelope, Host, Network, Run, State, Violated, Waiting};
 use crate::explore::Known;
+use crate::hashed::{Hashed, fingerprint};
 use crate::scenario::Property;
-use crate::seal::{Sealed, fingerprint};
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::door::{Effect, Effects};
 use dynamo_protocol::ids::{NodeId, RequestId, Value};
@@ -104,7 +104,7 @@ impl ClusterModel {
     /// The configuration after the nodes of `down` have crashed.
     fn with_down(&self, state: &State, down: Down) -> State {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
-        let host = |(node, host): (u64, &Sealed<Host>)| match is_down(NodeId(node)) {
+        let host = |(node, host): (u64, &Hashed<Host>)| match is_down(NodeId(node)) {
             true => match self.handled(host, &Event::LoseDisk) {
                 Some(lost) => lost.host.clone(),
                 None => unreachable!("every host can lose its disk"),
@@ -117,7 +117,7 @@ impl ClusterModel {
         let called = 0..state.run.ghost.called.len();
         ghost.called = called.fold(Puts::default(), |set, put| set.with(Puts::one(put)));
         let run = Run {
-            clients: smallvec![Sealed::new(Client::default()); state.run.clients.len()],
+            clients: smallvec![Hashed::new(Client::default()); state.run.clients.len()],
             ghost,
             epochs: (0..).zip(&state.run.epochs).map(epoch).collect(),
             // Disable operator commands: availability must hold without help from operators.
@@ -126,23 +126,23 @@ impl ClusterModel {
         let mut configuration = State {
             nodes: (0..).zip(&state.nodes).map(host).collect(),
             network: Network::new(),
-            run: Sealed::new(run),
+            run: Hashed::new(run),
             spent: self.faults().budgets,
             // Heal any partition: availability is defined for crashed nodes only.
             far_side: 0,
             violated: Violated::default(),
         };
-        self.arriving(state, down).for_each(|sealed| configuration.put_in_flight(sealed));
+        self.arriving(state, down).for_each(|hashed| configuration.put_in_flight(hashed));
         configuration
     }
 
     /// The messages to nodes outside `down`. Those sent by a node in `down` are marked as orphans.
-    fn arriving(&self, state: &State, down: Down) -> impl Iterator<Item = Sealed<Envelope>> {
+    fn arriving(&self, state: &State, down: Down) -> impl Iterator<Item = Hashed<Envelope>> {
         let is_down = move |node: NodeId| down >> node.0 & 1 == 1;
-        let arriving = state.network.iter().filter(move |sealed| !is_down(sealed.to));
-        arriving.map(move |sealed| match is_down(sealed.from) && !sealed.orphan {
-            true => self.memo.orphaned(sealed),
-            false => sealed.clone(),
+        let arriving = state.network.iter().filter(move |hashed| !is_down(hashed.to));
+        arriving.map(move |hashed| match is_down(hashed.from) && !hashed.orphan {
+            true => self.memo.orphaned(hashed),
+            false => hashed.clone(),
         })
     }
 
@@ -155,7 +155,7 @@ impl ClusterModel {
         let nodes = (0..).zip(state.nodes.iter().zip(&state.run.epochs));
         let nodes: SmallVec<[_; 8]> = nodes.map(|(node, host)| left(node).map(|_| host)).collect();
         let mut network: Network = self.arriving(state, down).collect();
-        network.sort_unstable_by_key(Sealed::short_hash);
+        network.sort_unstable_by_key(Hashed::short_hash);
         network.dedup();
         fingerprint(&(nodes, network, state.run.ghost.called.len(), reaped))
     }
@@ -325,7 +325,7 @@ impl ClusterModel {
         self.handle(&mut state, node, &event, &mut Driver::cached(&mut watch));
         let State { nodes, network, .. } = &mut state;
         network.retain(|envelope| nodes[envelope.to.0 as usize].up().is_some());
-        self.bury_the_dead(&mut state);
+        self.prune(&mut state);
         (state, answered)
     }
 

@@ -10,8 +10,8 @@ use super::memo::Event;
 use super::network::Replies;
 use super::plan::request_id;
 use super::state::{Client, Memory, State, Waiting};
+use crate::hashed::Hashed;
 use crate::scenario::{Fault, Op};
-use crate::seal::Sealed;
 use dynamo_judge::small::{Phase, Puts};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -234,7 +234,7 @@ impl ClusterModel {
             script.memory.insert(key, memory);
         }
         script.memory.retain(|&key, memory| !self.forget(client, step + 1, key, memory));
-        state.run.clients[client] = Sealed::new(script);
+        state.run.clients[client] = Hashed::new(script);
         Some(answered)
     }
 

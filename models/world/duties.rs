@@ -12,7 +12,7 @@ use super::faults::is_held_back;
 use super::state::{Envelope, Host};
 use super::{Action, ClusterModel, Kind};
 use crate::explore::Duty;
-use crate::seal::fingerprint;
+use crate::hashed::fingerprint;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Message, SameLayout};

@@ -10,8 +10,8 @@ use super::memo::Event;
 use super::network;
 use super::plan::request_id;
 use super::state::{Client, Envelope, Host, Process, State};
+use crate::hashed::Hashed;
 use crate::scenario::Fault;
-use crate::seal::Sealed;
 use dynamo_protocol::door::{Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::message::{AnyLayout, Message};
@@ -39,7 +39,9 @@ impl ClusterModel {
             }
         }
         match host.process {
-            Process::Up(_) if left[Fault::Crash] > 0 && !self.tells_mark(state, node) => {
+            Process::Up(_)
+                if left[Fault::Crash] > 0 && !self.announces_rollback_counter(state, node) =>
+            {
                 actions.push(Action::Crash(node));
             }
             Process::Up(_) => {}
@@ -85,7 +87,8 @@ impl ClusterModel {
             Timer::Request(id) => id,
             Timer::Verify => {
                 let mut network = state.network.iter();
-                return network.any(|e| (e.from == node || e.to == node) && is_mark(&e.message));
+                return network
+                    .any(|e| (e.from == node || e.to == node) && is_rollback_check(&e.message));
             }
             // When this timer fires, a put suspects the replicas that did not answer; a get does not.
             Timer::Straggler(id) if self.plan().put_of_request(id).is_some() => id,
@@ -97,7 +100,7 @@ impl ClusterModel {
             |e: &Envelope| network::is_gossip(&e.message) && (e.from == node || e.to == node);
         let belongs = |e: &Envelope| e.message.request() == Some(id) || is_news(e);
         let in_flight = state.network.iter().any(|e| belongs(e));
-        let worked_on = |host: &Sealed<Host>| {
+        let worked_on = |host: &Hashed<Host>| {
             host.up().is_some_and(|other| other.id() != node && other.is_pending(id))
         };
         // A coordinator waits only for messages in flight. A node that forwarded the request also
@@ -126,7 +129,7 @@ impl ClusterModel {
         event: &Event,
         driver: &mut Driver<'_>,
     ) {
-        self.befall(state, node, event, driver);
+        self.apply_machine_event(state, node, event, driver);
         state.orphan(node);
     }
 
@@ -148,13 +151,15 @@ impl ClusterModel {
     /// The event that makes a restarted node verify its disk, if the scenario allows unnoticed
     /// rollbacks.
     pub(super) fn verify(&self, state: &State) -> Option<Event> {
-        self.faults().unnoticed.then(|| Event::Verify(next_life(state), latest_session(state)))
+        self.faults()
+            .unnoticed
+            .then(|| Event::Verify(next_incarnation(state), latest_session(state)))
     }
 
     /// Whether the node's new rollback counter is still on its way to a neighbour. The model
     /// forbids a crash then, because the protocol cannot detect a rollback to such a recent backup.
-    fn tells_mark(&self, state: &State, node: NodeId) -> bool {
-        let tells = |e: &Sealed<Envelope>| e.from == node && is_marked(&e.message);
+    fn announces_rollback_counter(&self, state: &State, node: NodeId) -> bool {
+        let tells = |e: &Hashed<Envelope>| e.from == node && is_rollback_update(&e.message);
         self.faults().unnoticed && state.network.iter().any(tells)
     }
 
@@ -167,7 +172,7 @@ impl ClusterModel {
         // one.
         let restored = if disk.goes_back() { state.spent[Fault::Crash] } else { 0 };
         let incarnation = match self.faults().unnoticed {
-            true => next_life(state),
+            true => next_incarnation(state),
             false => Incarnation(u64::from(state.spent[Fault::DiskLoss] + restored)),
         };
         match disk.next(None) {
@@ -180,7 +185,7 @@ impl ClusterModel {
     }
 
     /// Applies a machine event, such as a crash or a flush. Such events produce no effects.
-    pub(super) fn befall(
+    pub(super) fn apply_machine_event(
         &self,
         state: &mut State,
         node: NodeId,
@@ -211,24 +216,24 @@ pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> b
     }
 }
 
-pub(super) fn is_marked(message: &Message) -> bool {
+pub(super) fn is_rollback_update(message: &Message) -> bool {
     matches!(message, Message::AnyLayout(AnyLayout::Marked { .. }))
 }
 
-pub(super) fn is_mark(message: &Message) -> bool {
+pub(super) fn is_rollback_check(message: &Message) -> bool {
     use AnyLayout::{AskMark, KnownMark, Marked};
     let Message::AnyLayout(message) = message else { return false };
     matches!(message, AskMark { .. } | KnownMark { .. } | Marked { .. })
 }
 
 /// An unused incarnation, for scenarios in which any restart may need one.
-fn next_life(state: &State) -> Incarnation {
+fn next_incarnation(state: &State) -> Incarnation {
     Incarnation(u64::from(state.spent.total()))
 }
 
 /// The highest session id that has sent a request.
 fn latest_session(state: &State) -> ClientId {
-    let latest = |(client, script): (usize, &Sealed<Client>)| {
+    let latest = |(client, script): (usize, &Hashed<Client>)| {
         let has_asked = script.waiting.is_some() || script.done > script.session;
         let session = if has_asked { Some(script.session) } else { script.session.checked_sub(1) };
         session.map(|session| request_id(client, session, 0).client)

@@ -7,8 +7,8 @@ use super::network;
 use super::plan::request_id;
 use super::state::{Client, Host, Network, Nodes, Process, Run, State, Violated};
 use super::{ClusterModel, ModelError};
+use crate::hashed::Hashed;
 use crate::scenario::{Batches, FaultCounts, PastWrite};
-use crate::seal::Sealed;
 use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Ambient, Input, Start, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
@@ -50,7 +50,7 @@ impl ClusterModel {
             if self.faults().restored_disks {
                 *process.store_mut() = process.store().that_goes_back();
             }
-            Sealed::new(Host { process: Process::Up(process), timers })
+            Hashed::new(Host { process: Process::Up(process), timers })
         };
         let mut state = self.blank(hosts.into_iter().map(host).collect(), Network::new());
         self.remember(&mut state.run);
@@ -75,7 +75,7 @@ impl ClusterModel {
     /// A state with these nodes and messages, in which no client has sent a request yet.
     pub(super) fn blank(&self, nodes: Nodes, network: Network) -> State {
         let run = Run {
-            clients: smallvec![Sealed::new(Client::default()); self.plan.clients() + 1],
+            clients: smallvec![Hashed::new(Client::default()); self.plan.clients() + 1],
             ghost: Ghost::new(self.plan.operations(), self.with_history),
             epochs: smallvec![0; nodes.len()],
             ordered: smallvec![0; self.operators().len()],
@@ -83,7 +83,7 @@ impl ClusterModel {
         State {
             nodes,
             network,
-            run: Sealed::new(run),
+            run: Hashed::new(run),
             spent: FaultCounts::default(),
             far_side: 0,
             violated: Violated::default(),

@@ -11,8 +11,8 @@ use super::ClusterModel;
 use super::memo::{Event, Handled};
 use super::network::{compares_trees, is_gossip};
 use super::state::{Envelope, Host, State};
+use crate::hashed::Hashed;
 use crate::scenario::Fault;
-use crate::seal::Sealed;
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Message, SameLayout};
@@ -28,21 +28,21 @@ impl ClusterModel {
     /// effect stay in flight until they arrive or are lost. Verdicts are the same. The final read
     /// waits for an empty network, so it comes later.
     #[must_use]
-    pub fn with_the_dead(mut self) -> ClusterModel {
-        self.keeps_the_dead = true;
+    pub fn without_pruning(mut self) -> ClusterModel {
+        self.is_unpruned = true;
         self
     }
 
     /// Prunes every candidate of [`Self::is_dead`] without running it on the core. Only for
     /// replaying trace files of earlier versions, which did that.
     #[must_use]
-    pub(crate) fn burying_unseen(mut self) -> ClusterModel {
-        self.buries_unseen = true;
+    pub(crate) fn pruning_unchecked(mut self) -> ClusterModel {
+        self.prunes_unchecked = true;
         self
     }
 
-    pub(super) fn buries(&self) -> bool {
-        !self.keeps_the_dead && !self.may_begin_again()
+    pub(super) fn prunes(&self) -> bool {
+        !self.is_unpruned && !self.may_begin_again()
     }
 
     /// Whether a node can coordinate a finished put a second time. That needs a repeated message,
@@ -54,8 +54,8 @@ impl ClusterModel {
     }
 
     /// Removes the dead messages, so that states which differ only in them become one.
-    pub(super) fn bury_the_dead(&self, state: &mut State) {
-        if self.buries() {
+    pub(super) fn prune(&self, state: &mut State) {
+        if self.prunes() {
             let mut network = std::mem::take(&mut state.network);
             network.retain(|envelope| !self.is_dead(state, envelope));
             state.network = network;
@@ -69,12 +69,12 @@ impl ClusterModel {
     ///   lost the session;
     /// - comparisons of Merkle trees. If the trees differ later, the next exchange finds it;
     /// - messages whose view makes them useless ([`ClusterModel::view_matters`]).
-    pub(super) fn is_dead(&self, state: &State, envelope: &Sealed<Envelope>) -> bool {
+    pub(super) fn is_dead(&self, state: &State, envelope: &Hashed<Envelope>) -> bool {
         let is_outdated = || self.has_view(envelope) && !self.view_matters(state, envelope);
         (is_of_finished_request(state, envelope) && self.is_only_answered(state, envelope))
             || (compares_trees(&envelope.message) && self.is_idle(state, envelope, 0))
             || (is_outdated() && self.is_idle(state, envelope, LONGEST_CHAT))
-            || (self.buries_unseen && (is_of_finished_request(state, envelope) || is_outdated()))
+            || (self.prunes_unchecked && (is_of_finished_request(state, envelope) || is_outdated()))
     }
 
     /// Whether a layout change can make this message obsolete.
@@ -84,7 +84,7 @@ impl ClusterModel {
 
     /// Whether delivering a message would only make the receiver reply to it, without changing
     /// state.
-    pub(super) fn is_only_answered(&self, state: &State, envelope: &Sealed<Envelope>) -> bool {
+    pub(super) fn is_only_answered(&self, state: &State, envelope: &Hashed<Envelope>) -> bool {
         self.sends_only(state, envelope, |sent| {
             sent.message.is_answer()
                 && (sent.to, sent.message.request()) == (envelope.from, envelope.message.request())
@@ -93,7 +93,7 @@ impl ClusterModel {
 
     /// Whether a message would change neither node, and cause a chain of at most `replies` further
     /// messages between the two.
-    fn is_idle(&self, state: &State, envelope: &Sealed<Envelope>, replies: u8) -> bool {
+    fn is_idle(&self, state: &State, envelope: &Hashed<Envelope>, replies: u8) -> bool {
         self.sends_only(state, envelope, |sent| {
             replies > 0 && sent.to == envelope.from && self.is_idle(state, sent, replies - 1)
         })
@@ -105,8 +105,8 @@ impl ClusterModel {
     fn sends_only(
         &self,
         state: &State,
-        envelope: &Sealed<Envelope>,
-        allowed: impl Fn(&Sealed<Envelope>) -> bool,
+        envelope: &Hashed<Envelope>,
+        allowed: impl Fn(&Hashed<Envelope>) -> bool,
     ) -> bool {
         let (node, event) = self.deliver(state, envelope.clone());
         let (host, retry) = (state.host(node), Timer::Retry(envelope.from));
@@ -118,13 +118,13 @@ impl ClusterModel {
         (after.host == *host || is_retried()) && !replies(&after) && after.sent.iter().all(allowed)
     }
 
-    fn fired(&self, host: &Sealed<Host>, timer: Timer) -> Option<Arc<Handled>> {
+    fn fired(&self, host: &Hashed<Host>, timer: Timer) -> Option<Arc<Handled>> {
         self.handled(host, &Event::Timer(timer))
     }
 
     /// Whether a timer only sends messages to `peer`. Such a timer can be postponed while those
     /// messages could not arrive.
-    pub(super) fn only_asks(&self, host: &Sealed<Host>, timer: Timer, peer: NodeId) -> bool {
+    pub(super) fn only_asks(&self, host: &Hashed<Host>, timer: Timer, peer: NodeId) -> bool {
         self.fired(host, timer).is_none_or(|after| {
             self.is_same(host, timer, &after)
                 && !replies(&after)
@@ -135,7 +135,7 @@ impl ClusterModel {
     /// Whether firing a timer left the node unchanged, except perhaps that the timer is no longer
     /// set. The exception does not apply while the node verifies its disk, because it then ignores
     /// timers that do have work.
-    fn is_same(&self, host: &Sealed<Host>, timer: Timer, after: &Handled) -> bool {
+    fn is_same(&self, host: &Hashed<Host>, timer: Timer, after: &Handled) -> bool {
         let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {
             let others = host.timers.iter().filter(|other| **other != timer);
@@ -143,13 +143,13 @@ impl ClusterModel {
                 && others.eq(&after.host.timers)
                 && after.host.process == host.process
         };
-        after.host == *host || (!self.keeps_the_dead && serves && has_lapsed())
+        after.host == *host || (!self.is_unpruned && serves && has_lapsed())
     }
 
     /// Whether a timer of background work has something to do, given what the node and its peer hold.
     pub(super) fn has_work(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         match timer {
-            Timer::Exchange(peer) => self.keeps_the_dead || self.finds_something(state, node, peer),
+            Timer::Exchange(peer) => self.is_unpruned || self.finds_something(state, node, peer),
             Timer::Gossip(peer) => {
                 self.gossip_matters(state, node, peer)
                     || self.causes(state, node, timer, LONGEST_CHAT)
@@ -166,7 +166,7 @@ impl ClusterModel {
 
     /// Whether firing the timer sends its peer a message that is not idle (see [`Self::is_idle`]).
     fn causes(&self, state: &State, node: NodeId, timer: Timer, replies: u8) -> bool {
-        let is_busy = |sent: &Sealed<Envelope>| {
+        let is_busy = |sent: &Hashed<Envelope>| {
             peer_of(timer) == Some(sent.to) && !self.is_idle(state, sent, replies)
         };
         self.fired(state.host(node), timer).is_some_and(|after| after.sent.iter().any(is_busy))

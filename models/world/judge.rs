@@ -7,8 +7,8 @@ use super::disk::Disk;
 use super::shown::{Copy, Disks, Dot, is_outside};
 use super::state::{Envelope, Host, State, Violated};
 use super::{Action, ClusterModel};
+use crate::hashed::Hashed;
 use crate::scenario::{Property, Subject, Versioning};
-use crate::seal::Sealed;
 use dynamo_judge::linear::Judge;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::node::Node;
@@ -309,13 +309,13 @@ fn may_lose(before: &State, after: &State) -> bool {
 fn changed<'a>(
     before: &'a State,
     after: &'a State,
-) -> impl Iterator<Item = (&'a Sealed<Host>, &'a Sealed<Host>)> {
+) -> impl Iterator<Item = (&'a Hashed<Host>, &'a Hashed<Host>)> {
     before.nodes.iter().zip(&after.nodes).filter(|(a, b)| !a.is(b))
 }
 
 /// Whether a step has put new messages with objects in flight.
 fn has_sent_objects(before: &State, after: &State) -> bool {
-    let is_new = |sent: &&Sealed<Envelope>| !before.network.iter().any(|old| old.is(sent));
+    let is_new = |sent: &&Hashed<Envelope>| !before.network.iter().any(|old| old.is(sent));
     after.network.iter().filter(is_new).any(|envelope| carries_objects(envelope))
 }
 

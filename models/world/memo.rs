@@ -9,7 +9,7 @@ use super::network;
 use super::state::{Envelope, Host, Process};
 use super::table::{Table, shared};
 use super::variant::Variant;
-use crate::seal::{Sealed, fingerprint, mixed};
+use crate::hashed::{Hashed, fingerprint, mixed};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
@@ -24,7 +24,7 @@ use std::sync::Arc;
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Event {
     Request(Request, Ambient),
-    Message(Sealed<Envelope>, Ambient),
+    Message(Hashed<Envelope>, Ambient),
     Timer(Timer),
     Start(NodeId, Start),
     Verify(Incarnation, ClientId),
@@ -43,16 +43,16 @@ pub(crate) enum Event {
 }
 
 pub(crate) struct Handled {
-    pub(super) host: Sealed<Host>,
+    pub(super) host: Hashed<Host>,
     pub(super) effects: Effects,
     /// The messages in `effects`, in the same order, with their hashes computed.
-    pub(super) sent: Vec<Sealed<Envelope>>,
+    pub(super) sent: Vec<Hashed<Envelope>>,
 }
 
 #[cfg(feature = "stateright")]
 impl Handled {
     pub(crate) fn new(node: NodeId, host: Host, effects: Effects) -> Handled {
-        Handled { host: Sealed::new(host), sent: network::sent(&effects, node).collect(), effects }
+        Handled { host: Hashed::new(host), sent: network::sent(&effects, node).collect(), effects }
     }
 }
 
@@ -60,10 +60,10 @@ impl Handled {
 #[derive(Debug, Default)]
 pub(super) struct Memo {
     pub(super) variant: Variant,
-    steps: Table<(Sealed<Host>, Event), Option<Arc<Handled>>>,
-    hosts: Table<Sealed<Host>, Sealed<Host>>,
-    envelopes: Table<Sealed<Envelope>, Sealed<Envelope>>,
-    orphans: Table<Sealed<Envelope>, Sealed<Envelope>>,
+    steps: Table<(Hashed<Host>, Event), Option<Arc<Handled>>>,
+    hosts: Table<Hashed<Host>, Hashed<Host>>,
+    envelopes: Table<Hashed<Envelope>, Hashed<Envelope>>,
+    orphans: Table<Hashed<Envelope>, Hashed<Envelope>>,
 }
 
 /// The average size of a cache entry in bytes, including its host and messages. Used to estimate
@@ -80,10 +80,10 @@ impl Memo {
     pub(super) fn handle(
         &self,
         config: &Arc<Config>,
-        host: &Sealed<Host>,
+        host: &Hashed<Host>,
         event: &Event,
     ) -> Option<Arc<Handled>> {
-        let same = |other: &(Sealed<Host>, Event)| other.0 == *host && other.1 == *event;
+        let same = |other: &(Hashed<Host>, Event)| other.0 == *host && other.1 == *event;
         self.steps.answer(mixed([host.short_hash(), event.hash()]), same, || {
             ((host.clone(), event.clone()), self.work_out(config, host, event).map(Arc::new))
         })
@@ -93,17 +93,17 @@ impl Memo {
         let (host, effects) = host.after_in(&self.variant, config, event)?;
         let from = host.up().map(|node| node.id());
         let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
-        let sent = sent.map(|sealed| shared(&self.envelopes, sealed)).collect();
-        let host = shared(&self.hosts, Sealed::new(host));
+        let sent = sent.map(|hashed| shared(&self.envelopes, hashed)).collect();
+        let host = shared(&self.hosts, Hashed::new(host));
         Some(Handled { host, effects, sent })
     }
 
     /// The same message, marked as one whose sender has crashed.
-    pub(super) fn orphaned(&self, sent: &Sealed<Envelope>) -> Sealed<Envelope> {
+    pub(super) fn orphaned(&self, sent: &Hashed<Envelope>) -> Hashed<Envelope> {
         self.orphans.answer(
             sent.short_hash(),
             |other| other == sent,
-            || (sent.clone(), Sealed::new(Envelope { orphan: true, ..(**sent).clone() })),
+            || (sent.clone(), Hashed::new(Envelope { orphan: true, ..(**sent).clone() })),
         )
     }
 
@@ -191,7 +191,9 @@ impl Event {
             }
             Event::Timer(timer) => Input::Timer(*timer),
             Event::Start(_, start) => Input::Start(*start),
-            Event::Verify(life, latest) => Input::Verify { life: *life, latest: *latest },
+            Event::Verify(incarnation, latest) => {
+                Input::Verify { life: *incarnation, latest: *latest }
+            }
             Event::Suspect(peer) => Input::Suspect(*peer),
             Event::Mark => Input::Mark,
             Event::Import(key, object) => {

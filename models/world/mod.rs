@@ -45,7 +45,7 @@ pub use kind::Kind;
 pub(crate) use memo::{Event, Handled};
 pub use observe::Seen;
 #[doc(hidden)]
-pub use packed::{Abstraction, Doubt};
+pub use packed::{Abstraction, PremiseError};
 pub(crate) use packed::{MOST_STATES_AHEAD, Narrowed, Orders};
 pub use packed::{Packed, PackedAction, PackedState};
 pub use plan::{Plan, client_of, request_id};

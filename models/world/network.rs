@@ -6,8 +6,8 @@ use super::action::Action;
 use super::kind::Kind;
 use super::memo::Event;
 use super::state::{Envelope, State};
+use crate::hashed::Hashed;
 use crate::scenario::{Fault, FaultCounts};
-use crate::seal::Sealed;
 use dynamo_protocol::door::{Effect, Effects, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
@@ -26,7 +26,7 @@ impl ClusterModel {
         }
     }
 
-    pub(super) fn deliver(&self, state: &State, envelope: Sealed<Envelope>) -> (NodeId, Event) {
+    pub(super) fn deliver(&self, state: &State, envelope: Hashed<Envelope>) -> (NodeId, Event) {
         let (to, ambient) = (envelope.to, self.ambient(state, envelope.to));
         (to, Event::Message(envelope, ambient))
     }
@@ -89,11 +89,11 @@ pub(super) fn set_timers(effects: &Effects, timers: &mut BTreeSet<Timer>) {
     }
 }
 
-pub(super) fn sent(effects: &Effects, from: NodeId) -> impl Iterator<Item = Sealed<Envelope>> {
+pub(super) fn sent(effects: &Effects, from: NodeId) -> impl Iterator<Item = Hashed<Envelope>> {
     effects.0.iter().filter_map(move |effect| match effect {
         Effect::Send { to, view, message } => {
             let (to, view, message) = (*to, *view, message.clone());
-            Some(Sealed::new(Envelope { from, to, view, message, orphan: false, dying: 0 }))
+            Some(Hashed::new(Envelope { from, to, view, message, orphan: false, dying: 0 }))
         }
         _ => None,
     })
@@ -103,7 +103,7 @@ pub(super) fn sent(effects: &Effects, from: NodeId) -> impl Iterator<Item = Seal
 /// messages of these effects, already hashed.
 pub(super) fn release<'a>(
     effects: &'a Effects,
-    sent: &[Sealed<Envelope>],
+    sent: &[Hashed<Envelope>],
     from: NodeId,
     state: &mut State,
 ) -> Replies<'a> {

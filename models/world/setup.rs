@@ -16,7 +16,7 @@ use dynamo_protocol::message::Message;
 /// The action limit of a setup. A setup that needs more is rejected.
 const MAX_ACTIONS: usize = 1000;
 
-struct Way<'a> {
+struct SetupRun<'a> {
     model: &'a ClusterModel,
     state: State,
     actions: Vec<Action>,
@@ -26,16 +26,16 @@ struct Way<'a> {
 
 impl ClusterModel {
     pub(super) fn follow_setup(&self) -> Result<Vec<Action>, ModelError> {
-        let mut way =
-            Way { model: self, state: self.founded(), actions: Vec::new(), late: Vec::new() };
+        let mut run =
+            SetupRun { model: self, state: self.founded(), actions: Vec::new(), late: Vec::new() };
         for step in &self.scenario().setup {
-            way.take(step).ok_or_else(|| ModelError::Setup(step.to_string()))?;
+            run.take(step).ok_or_else(|| ModelError::Setup(step.to_string()))?;
         }
-        Ok(way.actions)
+        Ok(run.actions)
     }
 }
 
-impl Way<'_> {
+impl SetupRun<'_> {
     fn take(&mut self, step: &SetupStep) -> Option<()> {
         match step {
             SetupStep::Once { kind, of, towards, late } => {

@@ -4,7 +4,7 @@ use super::ClusterModel;
 use super::disk::Disk;
 use super::state::{Envelope, Host, State, Violated};
 use super::table::{Table, shared};
-use crate::seal::{Sealed, mixed};
+use crate::hashed::{Hashed, mixed};
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::store::{Record, RecordKey};
@@ -14,7 +14,7 @@ use std::sync::{Mutex, PoisonError};
 
 /// The part of a disk that properties read.
 #[derive(PartialEq, Eq, Hash)]
-pub(super) struct Shown {
+pub(super) struct DiskSummary {
     pub(super) copies: Vec<Copy>,
     /// The dots in these copies, each with the put that it names.
     pub(super) dots: Vec<(Dot, usize)>,
@@ -37,15 +37,15 @@ pub(super) struct Copy {
 
 /// The summary of each disk, n0 first. Equal summaries are interned, so most comparisons are by
 /// pointer.
-pub(super) type Disks = SmallVec<[Sealed<Shown>; 4]>;
+pub(super) type Disks = SmallVec<[Hashed<DiskSummary>; 4]>;
 
 pub(super) type Dot = usize;
 
 #[derive(Debug, Default)]
 pub(super) struct Views {
-    hosts: Table<Sealed<Host>, Sealed<Shown>>,
-    envelopes: Table<Sealed<Envelope>, Vec<(Dot, usize)>>,
-    shown: Table<Sealed<Shown>, Sealed<Shown>>,
+    hosts: Table<Hashed<Host>, Hashed<DiskSummary>>,
+    envelopes: Table<Hashed<Envelope>, Vec<(Dot, usize)>>,
+    shown: Table<Hashed<DiskSummary>, Hashed<DiskSummary>>,
     held: Table<(Disks, u32), Puts>,
     stores: Table<(Disks, Ghost), Violated>,
     /// The key and the text of each interned dot. Never cleared: the numbers must stay stable, and
@@ -76,15 +76,16 @@ impl ClusterModel {
         state.nodes.iter().map(|host| self.disk(host)).collect()
     }
 
-    pub(super) fn disk(&self, host: &Sealed<Host>) -> Sealed<Shown> {
+    pub(super) fn disk(&self, host: &Hashed<Host>) -> Hashed<DiskSummary> {
         self.views.hosts.answer(
             host.short_hash(),
             |other| other == host,
             || {
                 let all = || objects(host.disk());
                 let copies = host.disk().records().filter_map(|it| self.copy(it)).collect();
-                let shown = Shown { copies, dots: self.dots(all()), is_outside: is_outside(host) };
-                (host.clone(), shared(&self.views.shown, Sealed::new(shown)))
+                let shown =
+                    DiskSummary { copies, dots: self.dots(all()), is_outside: is_outside(host) };
+                (host.clone(), shared(&self.views.shown, Hashed::new(shown)))
             },
         )
     }
@@ -92,7 +93,7 @@ impl ClusterModel {
     /// Applies `read` to the dots in a message, each with the put that it names.
     pub(super) fn in_flight<R>(
         &self,
-        envelope: &Sealed<Envelope>,
+        envelope: &Hashed<Envelope>,
         read: impl FnOnce(&[(Dot, usize)]) -> R,
     ) -> R {
         self.views.envelopes.read(
@@ -195,7 +196,7 @@ impl ClusterModel {
 }
 
 fn hashes(disks: &Disks) -> impl Iterator<Item = u64> {
-    disks.iter().map(Sealed::short_hash)
+    disks.iter().map(Hashed::short_hash)
 }
 
 /// Whether a node runs but has left the cluster. Its copies can then no longer be read.

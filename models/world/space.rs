@@ -117,7 +117,7 @@ impl ClusterModel {
     /// violated.
     #[cfg(feature = "stateright")]
     pub(crate) fn is_reduced_wrongly(&self, marks: Marks) -> bool {
-        self.buries() && self.is_broken(marks)
+        self.prunes() && self.is_broken(marks)
     }
 
     /// Takes a step in which the external `hosts` run the nodes. `watch` receives their effects.

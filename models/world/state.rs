@@ -2,8 +2,8 @@
 
 use super::disk::Disk;
 use super::plan::client_of;
+use crate::hashed::Hashed;
 use crate::scenario::{FaultCounts, MAX_NODES, Property, Subject};
-use crate::seal::Sealed;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{ClientId, NodeId};
@@ -31,7 +31,7 @@ pub struct State {
     /// The messages in flight: a set, sorted.
     pub network: Network,
     /// Clients, history, epochs and operators. Most steps leave them unchanged.
-    pub run: Sealed<Run>,
+    pub run: Hashed<Run>,
     pub spent: FaultCounts,
     /// The nodes that a partition separates from n0, as a bit set; 0 without a partition. If the
     /// highest bit is set, the partition is one-way: these nodes cannot send to the others.
@@ -46,7 +46,7 @@ pub struct State {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Run {
     /// The clients with scripts, then the client of the final read.
-    pub clients: SmallVec<[Sealed<Client>; 4]>,
+    pub clients: SmallVec<[Hashed<Client>; 4]>,
     /// The history that properties are checked against. It is ghost state: the nodes cannot see it.
     pub ghost: Ghost,
     /// How many epochs each node has taken. The next epoch gets this number.
@@ -54,9 +54,9 @@ pub struct Run {
     pub ordered: SmallVec<[u8; 8]>,
 }
 
-pub type Nodes = SmallVec<[Sealed<Host>; 4]>;
+pub type Nodes = SmallVec<[Hashed<Host>; 4]>;
 
-pub type Network = SmallVec<[Sealed<Envelope>; 8]>;
+pub type Network = SmallVec<[Hashed<Envelope>; 8]>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Host {
@@ -198,7 +198,7 @@ impl Clone for State {
 }
 
 impl State {
-    pub fn host(&self, node: NodeId) -> &Sealed<Host> {
+    pub fn host(&self, node: NodeId) -> &Hashed<Host> {
         &self.nodes[node.0 as usize]
     }
 
@@ -225,32 +225,32 @@ impl State {
     /// Changes some of the messages in flight, and keeps the set sorted.
     fn relabel(&mut self, which: impl Fn(&Envelope) -> bool, change: impl Fn(&mut Envelope)) {
         let network = std::mem::take(&mut self.network).into_iter();
-        let (changed, same): (Network, Network) = network.partition(|sealed| which(sealed));
+        let (changed, same): (Network, Network) = network.partition(|hashed| which(hashed));
         self.network = same;
-        for sealed in changed {
-            let mut envelope = (*sealed).clone();
+        for hashed in changed {
+            let mut envelope = (*hashed).clone();
             change(&mut envelope);
             self.send(envelope);
         }
     }
 
     pub fn set_host(&mut self, node: NodeId, host: Host) {
-        self.nodes[node.0 as usize] = Sealed::new(host);
+        self.nodes[node.0 as usize] = Hashed::new(host);
     }
 
     /// Puts a message in flight; one already in flight is not added twice.
     pub fn send(&mut self, envelope: Envelope) {
-        self.put_in_flight(Sealed::new(envelope));
+        self.put_in_flight(Hashed::new(envelope));
     }
 
     /// Like [`State::send`], for a message that is already hashed.
-    pub(super) fn put_in_flight(&mut self, sealed: Sealed<Envelope>) {
-        if let Err(place) = self.network.binary_search(&sealed) {
-            self.network.insert(place, sealed);
+    pub(super) fn put_in_flight(&mut self, hashed: Hashed<Envelope>) {
+        if let Err(place) = self.network.binary_search(&hashed) {
+            self.network.insert(place, hashed);
         }
     }
 
-    pub fn take(&mut self, envelope: &Sealed<Envelope>) -> Option<Sealed<Envelope>> {
+    pub fn take(&mut self, envelope: &Hashed<Envelope>) -> Option<Hashed<Envelope>> {
         let same = self.network.iter().position(|other| other.is(envelope));
         let place = same.or_else(|| self.network.binary_search(envelope).ok());
         Some(self.network.remove(place?))

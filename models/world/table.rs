@@ -1,6 +1,6 @@
 //! A cache that all threads share.
 
-use crate::seal::Sealed;
+use crate::hashed::Hashed;
 use hashbrown::HashTable;
 use std::fmt;
 use std::hash::Hash;
@@ -71,10 +71,10 @@ impl<Q, A: Clone> Table<Q, A> {
 /// Interns a value: returns the stored equal one, so that equal values share memory and compare by
 /// pointer.
 pub(super) fn shared<T: Hash + Eq>(
-    table: &Table<Sealed<T>, Sealed<T>>,
-    sealed: Sealed<T>,
-) -> Sealed<T> {
-    table.answer(sealed.short_hash(), |other| *other == sealed, || (sealed.clone(), sealed.clone()))
+    table: &Table<Hashed<T>, Hashed<T>>,
+    hashed: Hashed<T>,
+) -> Hashed<T> {
+    table.answer(hashed.short_hash(), |other| *other == hashed, || (hashed.clone(), hashed.clone()))
 }
 
 /// Ignores poisoning: a shard is valid even if a thread has panicked while it held the lock.

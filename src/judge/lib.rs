@@ -25,6 +25,7 @@
 extern crate alloc;
 
 pub mod clients;
+mod compat;
 pub mod linear;
 pub mod long;
 mod property;

@@ -14,7 +14,7 @@ pub type Write = u32;
 #[derive(Clone, Debug, Default)]
 pub struct History {
     writes: Vec<Past>,
-    keys: Vec<Keyed>,
+    keys: Vec<KeyHistory>,
     /// A logical clock. It counts acknowledgements and starts of reads, to order them.
     moment: u64,
 }
@@ -33,7 +33,7 @@ struct Past {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Keyed {
+struct KeyHistory {
     frontier: Vec<Write>,
     /// The writes with at least one copy.
     held: Vec<Write>,
@@ -50,7 +50,7 @@ pub struct Begun {
 
 impl History {
     pub fn new(keys: usize) -> History {
-        History { keys: vec![Keyed::default(); keys], ..History::default() }
+        History { keys: vec![KeyHistory::default(); keys], ..History::default() }
     }
 
     /// Records that a client calls a write, and returns its number. `read` lists the writes of the

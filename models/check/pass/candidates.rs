@@ -4,9 +4,9 @@
 use super::{Pass, Report};
 use crate::check::Method;
 use crate::check::shorten::shortened;
-use crate::explore::{Crew, explore, explore_walks};
+use crate::explore::{Threads, explore, explore_walks};
 use crate::scenario::{FaultCounts, Property};
-use crate::world::{Abstraction, Action, Doubt, Narrowed, Orders};
+use crate::world::{Abstraction, Action, Narrowed, Orders, PremiseError};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
@@ -74,14 +74,14 @@ impl Pass<'_> {
         if sure.is_empty() {
             return;
         }
-        let threads = Crew::new(self.strategy.limits.threads);
+        let threads = Threads::new(self.strategy.limits.threads);
         let checked = abstraction.check_premises(threads, &self.goes_on());
         match checked {
             Ok(()) => {
                 sure.into_iter().for_each(|property| self.close(property, Method::Abstraction))
             }
-            Err(Doubt::Broken(premise)) => self.no_abstraction = Some(premise),
-            Err(Doubt::Unfinished) => {}
+            Err(PremiseError::Broken(premise)) => self.no_abstraction = Some(premise),
+            Err(PremiseError::Unfinished) => {}
         }
     }
 

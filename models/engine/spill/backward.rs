@@ -7,7 +7,7 @@
 use super::ledger::{Ledger, Phase};
 use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
 use super::paths::{Chunk, Path};
-use super::shelf::{Writer, encode};
+use super::segments::{Writer, encode};
 use super::{Halt, Worker};
 use crate::property::PropertyKind;
 use crate::{Goal, Marks, Space};

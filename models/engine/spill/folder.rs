@@ -5,7 +5,7 @@
 use super::SpillError;
 use super::ledger::Ledger;
 use super::paths::CHUNK;
-use super::shelf::encode;
+use super::segments::encode;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub(super) struct Sizes {
     /// The least time between two checkpoints.
     pub(super) pause: Duration,
     /// The size up to which a segment list stays in memory.
-    pub(super) shelf_bytes: u64,
+    pub(super) in_memory_bytes: u64,
     /// The memory limit for the duplicate queries of a level.
     pub(super) inbox_bytes: u64,
     pub(super) chunk_states: u64,
@@ -36,7 +36,7 @@ pub(super) struct Sizes {
 
 const USUAL: Sizes = Sizes {
     pause: Duration::from_secs(1),
-    shelf_bytes: 1 << 20,
+    in_memory_bytes: 1 << 20,
     inbox_bytes: 1 << 30,
     chunk_states: CHUNK,
     pass_queries: 1 << 20,
@@ -44,7 +44,7 @@ const USUAL: Sizes = Sizes {
 
 const TINY: Sizes = Sizes {
     pause: Duration::ZERO,
-    shelf_bytes: 64,
+    in_memory_bytes: 64,
     inbox_bytes: 512,
     chunk_states: 8,
     pass_queries: 32,
@@ -135,8 +135,9 @@ impl Folder {
     /// leaves none that refers to a missing file.
     pub(super) fn keep_only(&self, ledger: &Ledger) -> Result<(), SpillError> {
         let own = format!("{LEDGER}{}", ledger.levels);
-        let shelves = ledger.shelves();
-        let needed: Vec<&String> = shelves.flat_map(|shelf| &shelf.file).chain([&own]).collect();
+        let segment_lists = ledger.segment_lists();
+        let needed: Vec<&String> =
+            segment_lists.flat_map(|list| &list.file).chain([&own]).collect();
         let mut names = self.names()?;
         names.retain(|name| name != LOCK && !needed.contains(&name));
         names.sort_by_key(|name| !name.starts_with(LEDGER));

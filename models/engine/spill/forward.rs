@@ -5,7 +5,7 @@ use super::backward::Sweep;
 use super::ledger::{Counts, Findings, Layer, Ledger, Phase};
 use super::owner::{Inbox, Outbox, Recent, Reply, Ticket, place_and_action};
 use super::paths::{Chunk, MOST_ACTIONS, Path};
-use super::shelf::{Shelf, Writer, encode};
+use super::segments::{SegmentList, Writer, encode};
 use super::{Halt, SpillError, Worker};
 use crate::lasso::Survey;
 use crate::property::{Property, PropertyKind};
@@ -25,7 +25,7 @@ const STEPS_AT_A_TIME: usize = 256;
 
 /// The findings and counts of one chunk.
 #[derive(Default, Serialize, Deserialize)]
-struct News {
+struct ChunkResult {
     steps: Coverage,
     agreed: u64,
     agreed_on_something: u64,
@@ -105,7 +105,7 @@ impl<'a, S: Space> Explorer<'a, S> {
             ledger.layers.push(next);
             ledger.runs.push(run);
             if let Some(old) = depth.checked_sub(1).filter(|_| !goes_back) {
-                ledger.layers[old].paths = Shelf::default();
+                ledger.layers[old].paths = SegmentList::default();
             }
         } else if goes_back {
             ledger.counts = counts;
@@ -160,10 +160,10 @@ impl<'a, S: Space> Explorer<'a, S> {
             let chunk = Chunk::read(&layer.paths, &worker.folder, round)?;
             let number = round * worker.team.size() + worker.team.index();
             let mut outbox = Outbox::new(worker.team.size());
-            let news = self.expand_chunk(&chunk, number, level, findings, &mut outbox);
+            let result = self.expand_chunk(&chunk, number, level, findings, &mut outbox);
             inbox.swap(worker, outbox)?;
-            for news in worker.gather(&news)? {
-                news.add_to(counts, findings, wanted)?;
+            for result in worker.gather(&result)? {
+                result.add_to(counts, findings, wanted)?;
             }
             let is_refuted = findings.open.is_empty() && !findings.refuted.is_empty();
             if is_refuted && counts.marks.include(wanted) && level.last.is_none() {
@@ -180,9 +180,9 @@ impl<'a, S: Space> Explorer<'a, S> {
         level: Level,
         findings: &Findings,
         outbox: &mut Outbox,
-    ) -> News {
+    ) -> ChunkResult {
         let Explorer { space, known, recent, survey } = self;
-        let (mut news, mut marks) = (News::default(), Marks::default());
+        let (mut result, mut marks) = (ChunkResult::default(), Marks::default());
         let (mut open, mut steps) = (findings.open.clone(), Vec::new());
         let seeks_lasso = PropertyKind::Liveness.is_among(&open) && findings.diverging.is_none();
         let asks_goal = open.iter().any(|property| property.kind != PropertyKind::Invariant);
@@ -193,39 +193,39 @@ impl<'a, S: Space> Explorer<'a, S> {
             let violated = space.violated(state).with(space.violated_ahead(state, &open, known));
             if violated != Default::default() {
                 let refuted = open.extract_if(.., |property| violated.has(*property));
-                news.refuted.extend(refuted.map(|property| (property, path.to_vec())));
+                result.refuted.extend(refuted.map(|property| (property, path.to_vec())));
             }
             if seeks_lasso
-                && news.diverging.is_none()
+                && result.diverging.is_none()
                 && survey.diverges(*space, state, &|states| known.may_go_on(states))
             {
-                news.diverging = Some(path.to_vec());
+                result.diverging = Some(path.to_vec());
             }
             let goal = if asks_goal { space.goal(state) } else { Goal::Missed };
-            news.agreed += u64::from(goal != Goal::Missed);
-            news.agreed_on_something += u64::from(goal == Goal::Met);
+            result.agreed += u64::from(goal != Goal::Missed);
+            result.agreed_on_something += u64::from(goal == Goal::Met);
             let (before, mut index) = (marks, 0);
             space.successors(state, &mut marks, &mut |action, after| {
                 let (fingerprint, kind) = (space.fingerprint(after), space.kind(action));
-                news.steps.count(kind, false);
+                result.steps.count(kind, false);
                 steps.push((fingerprint, Ticket::new(number, place, index, kind)));
                 index += 1;
             });
             if steps.len() >= STEPS_AT_A_TIME {
                 recent.ask(&mut steps, outbox);
             }
-            news.has_too_many_actions |= index > MOST_ACTIONS;
+            result.has_too_many_actions |= index > MOST_ACTIONS;
             if marks != before {
-                news.marks.push((marks, path.to_vec()));
+                result.marks.push((marks, path.to_vec()));
             }
             known.gave_up().map_or(ControlFlow::Continue(()), |_| ControlFlow::Break(()))
         });
         recent.ask(&mut steps, outbox);
-        News { known: known.len() as u64, gave_up: known.gave_up(), ..news }
+        ChunkResult { known: known.len() as u64, gave_up: known.gave_up(), ..result }
     }
 }
 
-impl News {
+impl ChunkResult {
     /// Adds a chunk's results to the totals. Call it in chunk order, so that the first violation is
     /// the same as in the in-memory search.
     fn add_to(
@@ -267,7 +267,7 @@ fn sift(
     depth: usize,
     inbox: Inbox,
     counts: &mut Counts,
-) -> Result<(Shelf, Winners), Halt> {
+) -> Result<(SegmentList, Winners), Halt> {
     let mut winners = vec![Vec::new(); ledger.layers[depth].rounds];
     let (workers, mut new) = (worker.team.size(), Coverage::default());
     let run = inbox.answer(worker, &ledger.runs[..=depth], Reply::FirstOfNew, |ticket| {

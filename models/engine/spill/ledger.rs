@@ -4,7 +4,7 @@
 use super::backward::Sweep;
 use super::owner::BUCKET_BITS;
 use super::paths::Path;
-use super::shelf::Shelf;
+use super::segments::SegmentList;
 use crate::property::{Property, PropertyKind};
 use crate::{Coverage, Marks, Progress};
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub(super) struct Ledger {
     pub(super) layers: Vec<Layer>,
     /// The fingerprints that this worker owns, one segment for each bucket. In the forward phase:
     /// the states of each depth. In the backward phase: the states that reach the goal.
-    pub(super) runs: Vec<Shelf>,
+    pub(super) runs: Vec<SegmentList>,
     pub(super) counts: Counts,
     pub(super) findings: Findings,
     pub(super) exchanged_bytes: u64,
@@ -44,7 +44,7 @@ pub(super) struct Layer {
     pub(super) states: u64,
     /// Each worker has this many chunks, some of them empty. Chunk `c` is segment `c / size` of worker `c % size`.
     pub(super) rounds: usize,
-    pub(super) paths: Shelf,
+    pub(super) paths: SegmentList,
     /// The counts before the first of its states is expanded.
     pub(super) before: Counts,
     /// In the backward phase: the value of [`Ledger::undecided`] when the layer was last examined.
@@ -103,7 +103,7 @@ impl Ledger {
         }
     }
 
-    pub(super) fn shelves(&self) -> impl Iterator<Item = &Shelf> {
+    pub(super) fn segment_lists(&self) -> impl Iterator<Item = &SegmentList> {
         self.layers.iter().map(|layer| &layer.paths).chain(&self.runs)
     }
 

@@ -22,7 +22,7 @@ mod forward;
 mod ledger;
 mod owner;
 mod paths;
-mod shelf;
+mod segments;
 mod team;
 
 pub use folder::Spill;
@@ -84,7 +84,7 @@ pub(crate) fn explore_in_threads<S: Space>(
     spill: &Spill,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Exploration<S::Action>, SpillError> {
-    let mut teams = team::threads(crate::Crew::new(limits.threads).size().min(MOST_WORKERS));
+    let mut teams = team::threads(crate::Threads::new(limits.threads).size().min(MOST_WORKERS));
     let mut first = teams.remove(0);
     thread::scope(|scope| {
         let work = |mut team| {
@@ -203,7 +203,7 @@ impl Worker<'_> {
         &mut self,
         values: &[T],
     ) -> Result<Vec<U>, SpillError> {
-        let parcels = self.exchange(values.iter().map(shelf::encode).collect())?.into_iter();
+        let parcels = self.exchange(values.iter().map(segments::encode).collect())?.into_iter();
         let decode = |(worker, parcel): (usize, Vec<u8>)| {
             postcard::from_bytes(&parcel).map_err(|_| SpillError::Stranger(worker))
         };

@@ -4,7 +4,7 @@
 //! search with delayed duplicate detection", AAAI 2004). A *run* is the fingerprints that one level has added.
 
 use super::paths::{CHUNK, MOST_ACTIONS};
-use super::shelf::{Shelf, Writer};
+use super::segments::{SegmentList, Writer};
 use super::{Halt, SpillError, Worker};
 use crate::KINDS;
 use hashbrown::HashTable;
@@ -120,7 +120,7 @@ pub(super) enum Reply {
 /// The queries of a level that a worker owns, by bucket and in the order of their tickets.
 pub(super) struct Inbox {
     name: String,
-    spilled: Vec<Shelf>,
+    spilled: Vec<SegmentList>,
     buckets: Vec<Vec<Query>>,
     in_memory: u64,
     all: u64,
@@ -158,10 +158,10 @@ impl Inbox {
     pub(super) fn answer(
         mut self,
         worker: &mut Worker,
-        runs: &[Shelf],
+        runs: &[SegmentList],
         reply: Reply,
         mut hear: impl FnMut(Ticket),
-    ) -> Result<Shelf, Halt> {
+    ) -> Result<SegmentList, Halt> {
         let (workers, buckets) = (worker.team.size(), self.buckets.len());
         let most = worker.gather(&self.all)?.into_iter().max().unwrap_or(0);
         let mut run = Writer::new(self.name.clone());
@@ -193,7 +193,7 @@ impl Inbox {
                 parcel.as_chunks().0.iter().for_each(|it| hear(Ticket(u64::from_le_bytes(*it))));
             }
         }
-        let mut files = self.spilled.iter().flat_map(|shelf| &shelf.file);
+        let mut files = self.spilled.iter().flat_map(|list| &list.file);
         files.try_for_each(|file| worker.folder.remove(file))?;
         Ok(run.durable(&worker.folder)?)
     }
@@ -205,8 +205,8 @@ impl Inbox {
         buffer: &mut Vec<u8>,
     ) -> Result<Vec<Query>, SpillError> {
         let mut queries = Vec::new();
-        for shelf in &self.spilled {
-            queries.extend_from_slice(shelf.read(&worker.folder, bucket, buffer)?.as_chunks().0);
+        for list in &self.spilled {
+            queries.extend_from_slice(list.read(&worker.folder, bucket, buffer)?.as_chunks().0);
         }
         queries.extend(std::mem::take(&mut self.buckets[bucket]));
         Ok(queries)

@@ -3,7 +3,7 @@
 
 use super::SpillError;
 use super::folder::Folder;
-use super::shelf::Shelf;
+use super::segments::SegmentList;
 use crate::{Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
@@ -26,10 +26,14 @@ pub(super) struct Chunk {
 }
 
 impl Chunk {
-    pub(super) fn read(shelf: &Shelf, folder: &Folder, round: usize) -> Result<Chunk, SpillError> {
+    pub(super) fn read(
+        list: &SegmentList,
+        folder: &Folder,
+        round: usize,
+    ) -> Result<Chunk, SpillError> {
         let mut buffer = Vec::new();
         // A worker that has no chunk in a round has no segment for it.
-        Ok(postcard::from_bytes(shelf.read(folder, round, &mut buffer)?).unwrap_or_default())
+        Ok(postcard::from_bytes(list.read(folder, round, &mut buffer)?).unwrap_or_default())
     }
 
     pub(super) fn push(&mut self, path: &[u16]) {

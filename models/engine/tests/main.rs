@@ -87,8 +87,9 @@ impl Graph {
     }
 
     fn steps_to_a_mark(&self) -> Option<usize> {
-        let is_marked = |state: &usize| self.within_boundary(state) && self.marked.contains(state);
-        self.layers().iter().position(|layer| layer.iter().any(is_marked))
+        let is_rollback_update =
+            |state: &usize| self.within_boundary(state) && self.marked.contains(state);
+        self.layers().iter().position(|layer| layer.iter().any(is_rollback_update))
     }
 
     /// Whether every run gets marked; `None` if that depends on states beyond the boundary.

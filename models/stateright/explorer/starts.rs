@@ -7,8 +7,8 @@
 
 use super::{Encodes, follow};
 use crate::explore::{Marks, Space};
+use crate::hashed::fingerprint;
 use crate::scenario::{Mechanism, Property};
-use crate::seal::fingerprint;
 use crate::trace::{Trace, svg};
 use crate::world::{Action, ClusterModel};
 use ::stateright::{Model, Path};

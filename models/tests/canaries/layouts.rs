@@ -1,7 +1,7 @@
 //! Canaries for changes of the layout.
 
 use super::{Edit as _, World, node, swap, with_disk};
-use dynamo_models::seal::Sealed;
+use dynamo_models::hashed::Hashed;
 use dynamo_models::world::{Action, ClusterModel, Envelope, Host, Process, State};
 use dynamo_protocol::door::{Effect, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};
@@ -66,7 +66,7 @@ fn serve_any_view(model: &ClusterModel, state: &State, action: &Action) -> State
         let mut state = state.clone();
         state.take(envelope);
         let relabelled = Envelope { view: receiver.view(), ..(**envelope).clone() };
-        return model.step(&state, &Action::Deliver(Sealed::new(relabelled)));
+        return model.step(&state, &Action::Deliver(Hashed::new(relabelled)));
     }
     model.step(state, action)
 }

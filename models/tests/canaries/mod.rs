@@ -13,13 +13,13 @@ mod requests;
 mod restored;
 mod world;
 
-use dynamo_models::seal::Sealed;
+use dynamo_models::hashed::Hashed;
 use dynamo_models::world::{Disk, Envelope, State};
 use dynamo_protocol::store::{Durability, Store};
 use world::*;
 
 /// The messages that a step has sent.
-fn sent<'a>(before: &'a State, after: &'a State) -> impl Iterator<Item = Sealed<Envelope>> + 'a {
+fn sent<'a>(before: &'a State, after: &'a State) -> impl Iterator<Item = Hashed<Envelope>> + 'a {
     after.network.iter().filter(|envelope| !before.network.contains(envelope)).cloned()
 }
 

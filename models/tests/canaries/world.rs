@@ -1,8 +1,8 @@
 //! Runs a canary: a small world that keeps its properties, and loses them when one mechanism is broken.
 
 use dynamo_models::explore::{Agreement, Duty, Exploration, Limits, Marks, Space, explore};
+use dynamo_models::hashed::Hashed;
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
-use dynamo_models::seal::Sealed;
 use dynamo_models::world::{Action, ClusterModel, Disk, Envelope, Process, State, Violated};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Message;
@@ -144,20 +144,20 @@ pub(crate) fn forge(
     to: NodeId,
     message: Message,
 ) -> State {
-    model.step(state, &Action::Deliver(Sealed::new(envelope(state, from, to, message))))
+    model.step(state, &Action::Deliver(Hashed::new(envelope(state, from, to, message))))
 }
 
 /// Delivers `message` instead of `sent`.
 pub(crate) fn swap(
     model: &ClusterModel,
     state: &State,
-    sent: &Sealed<Envelope>,
+    sent: &Hashed<Envelope>,
     message: Message,
 ) -> State {
     let mut state = state.clone();
     state.take(sent);
     let envelope = Envelope { message, ..(**sent).clone() };
-    model.step(&state, &Action::Deliver(Sealed::new(envelope)))
+    model.step(&state, &Action::Deliver(Hashed::new(envelope)))
 }
 
 /// The same state after an edit of a node's disk.

@@ -7,7 +7,7 @@
 //! without arguments it checks the default suite. For named scenarios it also prints the setup, and the
 //! counterexamples of unexpected verdicts.
 
-use dynamo_models::check::{How, Outcome, Report, Verdict, check};
+use dynamo_models::check::{Options, Outcome, Report, Verdict, check};
 use dynamo_models::explore::Limits;
 use dynamo_models::families::{FAMILIES, SCENARIOS};
 use dynamo_models::scenario::{Scenario, Tier};
@@ -39,7 +39,7 @@ fn main() -> ExitCode {
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
         // A mistake may also make a setup impossible. That says nothing about the promises.
-        let report = check(scenario, &How::from(limits), &mut |_| true).ok()?;
+        let report = check(scenario, &Options::from(limits), &mut |_| true).ok()?;
         println!("{name}: {} states", report.unique());
         if tells {
             tell(&report);

@@ -3,9 +3,9 @@
 
 use super::{passes, random, world};
 use crate::is_whole;
-use dynamo_models::explore::{Crew, Marks, Space};
+use dynamo_models::explore::{Marks, Space, Threads};
+use dynamo_models::hashed::fingerprint;
 use dynamo_models::scenario::{FaultCounts, Scenario};
-use dynamo_models::seal::fingerprint;
 use dynamo_models::world::{Abstraction, State};
 use dynamo_protocol::store::RecordKey;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -61,7 +61,7 @@ fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
         real.iter().filter(|(seen, faults)| !faults.iter().all(|spent| is_allowed(seen, spent)));
     assert_eq!(missed.count(), 0, "observations are missed in\n{}", scenario.to_toml());
     assert_eq!(
-        abstraction.check_premises(Crew::new(None), &|| true),
+        abstraction.check_premises(Threads::new(None), &|| true),
         Ok(()),
         "{}",
         scenario.to_toml()

@@ -12,7 +12,7 @@ fn no_verdict_of_the_suite_depends_on_messages_that_never_matter() {
     let (mut compared, mut changes) = (Compared::default(), 0);
     for (name, scenario) in suite_up_to(MOST_STATES) {
         for usual in passes(&scenario) {
-            let (whole, before) = (usual.clone().with_the_dead(), compared.worlds);
+            let (whole, before) = (usual.clone().without_pruning(), compared.worlds);
             compared.compare(&whole, &usual, &usual, |all, some| {
                 assert!(all.keys().eq(some.keys()), "{name}: {all:?}, but {some:?}");
             });
@@ -36,6 +36,6 @@ fn a_message_that_matters_is_missed() {
     let file =
         concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/quorums/lecture-322-concurrent.toml");
     let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
-    let whole = ClusterModel::new(&scenario).expect("a cluster").with_the_dead();
+    let whole = ClusterModel::new(&scenario).expect("a cluster").without_pruning();
     assert!(is_too_bold(&whole, |_, actions| actions, bury_answers));
 }

@@ -55,7 +55,7 @@ fn the_packed_model_takes_the_steps_of_the_cluster_model() {
         compared += walk(&name, &model.clone().up_to_symmetry(), most);
         compared += match place % 2 {
             0 => walk(&name, &model.with_history(), 100),
-            _ => walk(&name, &model.with_the_dead(), 100),
+            _ => walk(&name, &model.without_pruning(), 100),
         };
     }
     assert!(compared > 80_000, "only {compared} states were compared");

@@ -42,7 +42,7 @@ impl Compared {
         let mut unreduced = Vec::new();
         for model in passes(scenario).into_iter().filter(|model| model.asked().next().is_some()) {
             let asked = Vec::from_iter(model.asked());
-            let whole = model.clone().with_the_dead().search(&asked, limits, &mut |_| true);
+            let whole = model.clone().without_pruning().search(&asked, limits, &mut |_| true);
             if whole.hit_limit() {
                 return;
             }

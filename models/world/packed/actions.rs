@@ -21,12 +21,12 @@ impl Packed {
         self.client_actions(caches, state, scene, up, actions);
         self.orders(caches, state, scene, actions);
         let mut topics = 0;
-        for letter in &state.network {
-            topics |= self.parts.envelopes[letter.number].topics;
-            let (from, to) = (NodeId(letter.from().into()), NodeId(letter.to().into()));
-            let arrives = up >> letter.to() & 1 == 1 && !is_cut_off(scene.far_side, from, to);
-            fates(arrives, letter.is_orphan, scene.left, |kind| {
-                actions.push(PackedAction { kind, node: letter.to(), number: letter.number });
+        for packet in &state.network {
+            topics |= self.parts.envelopes[packet.number].topics;
+            let (from, to) = (NodeId(packet.from().into()), NodeId(packet.to().into()));
+            let arrives = up >> packet.to() & 1 == 1 && !is_cut_off(scene.far_side, from, to);
+            fates(arrives, packet.is_orphan, scene.left, |kind| {
+                actions.push(PackedAction { kind, node: packet.to(), number: packet.number });
             });
         }
         let faults = scene.faults.wrapping_add(up.into());

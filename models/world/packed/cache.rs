@@ -1,7 +1,7 @@
 //! Caches for the results of the model's rules. Each thread has its own, so threads never wait for
 //! each other.
 
-use super::parts::Letter;
+use super::parts::Packet;
 use super::steps::Change;
 use super::{PackedAction, PackedState};
 use crate::world::Violated;
@@ -148,8 +148,8 @@ pub(super) struct Caches {
     pub(super) changes: Cache<Option<Change>>,
     /// Step results that also depend on the scene. `None` means that the step cannot be cached.
     pub(super) changes_in_scene: Cache<Option<Change>>,
-    pub(super) sent: Lists<Letter>,
-    pub(super) orphans: Cache<Letter>,
+    pub(super) sent: Lists<Packet>,
+    pub(super) orphans: Cache<Packet>,
     pub(super) is_before: Cache<bool>,
     pub(super) is_dead: Cache<bool>,
     /// The next scene, and whether `no-resurrection` holds.

@@ -19,7 +19,7 @@ mod parts;
 mod reads;
 mod steps;
 
-pub use abstraction::{Abstraction, Doubt};
+pub use abstraction::{Abstraction, PremiseError};
 pub(crate) use narrowed::{MOST_STATES_AHEAD, Narrowed, Orders};
 
 use super::ahead::looks_ahead;
@@ -30,7 +30,7 @@ use crate::explore::{
 };
 use crate::scenario::{FaultCounts, MAX_NODES, Property};
 use cache::{Shards, spread};
-use parts::{Letter, Parts};
+use parts::{Packet, Parts};
 use std::hash::{Hash, Hasher};
 
 pub struct Packed {
@@ -55,7 +55,7 @@ pub struct PackedState {
     /// demand.
     violated: Violated,
     /// The messages in flight, sorted as in the unpacked state.
-    network: Vec<Letter>,
+    network: Vec<Packet>,
 }
 
 /// An action in compact form. `number` is the interned message if the action has one, and otherwise
@@ -125,7 +125,7 @@ impl Packed {
     }
 
     fn in_flight(&self, state: &PackedState) -> impl Iterator<Item = &Envelope> + Clone {
-        state.network.iter().map(|letter| &**self.envelope(letter.number))
+        state.network.iter().map(|packet| &**self.envelope(packet.number))
     }
 
     /// Converts the counterexamples of a packed search to ordinary actions.
@@ -258,7 +258,7 @@ impl Space for Packed {
     fn agreement(&self, state: &PackedState) -> Agreement {
         // Replicas never agree while a live message is in flight. Most states have one, and need
         // not be unpacked.
-        match state.network.is_empty() || !self.model.buries() {
+        match state.network.is_empty() || !self.model.prunes() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,
         }

@@ -3,8 +3,8 @@
 use super::reads::{self, Topic, Watch};
 use super::{Packed, PackedAction, PackedState};
 use crate::explore::Duty;
+use crate::hashed::{Hashed, long_fingerprint};
 use crate::scenario::{FaultCounts, MAX_NODES, Subject};
-use crate::seal::{Sealed, long_fingerprint};
 use crate::world::shown::Dot;
 use crate::world::{Action, Envelope, Host, Kind, Network, Run, State, Violated, duties};
 use dynamo_protocol::door::{Ambient, Timer};
@@ -38,7 +38,7 @@ pub(super) struct HostPart {
     pub(super) looks_at: u8,
     /// The timers that fire only if there is work, each with its hash and the peer that the work depends on.
     pub(super) chores: Vec<(Timer, u128, NodeId)>,
-    pub(super) host: Sealed<Host>,
+    pub(super) host: Hashed<Host>,
 }
 
 pub(super) struct EnvelopePart {
@@ -47,7 +47,7 @@ pub(super) struct EnvelopePart {
     pub(super) topics: u128,
     pub(super) dots: Dots,
     pub(super) duty: Duty,
-    pub(super) envelope: Sealed<Envelope>,
+    pub(super) envelope: Hashed<Envelope>,
 }
 
 /// The bit shared by all topics beyond the first 127.
@@ -55,7 +55,7 @@ pub(super) const OTHER_TOPICS: u32 = u128::BITS - 1;
 
 /// A message in a packed state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Letter {
+pub(super) struct Packet {
     pub(super) number: u32,
     pub(super) watches: Watch,
     /// Sender and receiver, four bits each. Messages sort by this field first.
@@ -63,7 +63,7 @@ pub(super) struct Letter {
     pub(super) is_orphan: bool,
 }
 
-impl Letter {
+impl Packet {
     pub(super) fn from(self) -> u8 {
         self.ends >> 4
     }
@@ -84,7 +84,7 @@ pub(super) struct Scene {
     pub(super) ambients: [u32; MAX_NODES as usize],
     /// The set of nodes that clients wait for.
     pub(super) awaited: u8,
-    pub(super) run: Sealed<Run>,
+    pub(super) run: Hashed<Run>,
     pub(super) spent: FaultCounts,
     pub(super) left: FaultCounts,
     pub(super) far_side: u8,
@@ -166,14 +166,14 @@ impl Packed {
             packed.hosts[node] = self.pack_host(node, host);
             packed.sum = packed.sum.wrapping_add(hosts[packed.hosts[node]].hash);
         }
-        let letters = packed.network.iter().map(|letter| envelopes[letter.number].hash);
-        packed.sum = letters.fold(packed.sum, u128::wrapping_add);
+        let packets = packed.network.iter().map(|packet| envelopes[packet.number].hash);
+        packed.sum = packets.fold(packed.sum, u128::wrapping_add);
         packed
     }
 
     /// Expands a packed state. Its store invariants are not evaluated.
     pub fn unpack(&self, state: &PackedState) -> State {
-        let network = state.network.iter().map(|letter| self.envelope(letter.number).clone());
+        let network = state.network.iter().map(|packet| self.envelope(packet.number).clone());
         State { network: network.collect(), ..self.unpack_without_network(state) }
     }
 
@@ -204,11 +204,11 @@ impl Packed {
         Ambient { stamp: Stamp(number >> 16), epoch: Epoch(number & 0xffff) }
     }
 
-    pub(super) fn envelope(&self, number: u32) -> &Sealed<Envelope> {
+    pub(super) fn envelope(&self, number: u32) -> &Hashed<Envelope> {
         &self.parts.envelopes[number].envelope
     }
 
-    pub(super) fn pack_host(&self, node: usize, host: &Sealed<Host>) -> u32 {
+    pub(super) fn pack_host(&self, node: usize, host: &Hashed<Host>) -> u32 {
         let hash = long_fingerprint(&(node, host));
         self.parts.hosts.number(hash, || {
             let (shown, nodes) = (self.model.disk(host), self.model.scenario().cluster.nodes);
@@ -230,7 +230,7 @@ impl Packed {
         })
     }
 
-    pub(super) fn pack_envelope(&self, envelope: &Sealed<Envelope>) -> Letter {
+    pub(super) fn pack_envelope(&self, envelope: &Hashed<Envelope>) -> Packet {
         let hash = long_fingerprint(envelope);
         let number = self.parts.envelopes.number(hash, || EnvelopePart {
             hash,
@@ -240,7 +240,7 @@ impl Packed {
             envelope: envelope.clone(),
         });
         let ends = (envelope.from.0 << 4 | envelope.to.0) as u8;
-        Letter {
+        Packet {
             number,
             watches: reads::watches(&self.model, envelope),
             ends,

@@ -2,9 +2,9 @@
 //! cached under exactly these parts. Omitting one makes the packed model wrong; listing an
 //! unnecessary one only makes it slower.
 
+use crate::hashed::Hashed;
 use crate::scenario::MAX_NODES;
-use crate::seal::Sealed;
-use crate::world::faults::{is_mark, is_marked};
+use crate::world::faults::{is_rollback_check, is_rollback_update};
 use crate::world::idle::{coordinator_of, peer_of};
 use crate::world::network::{compares_trees, is_exchange, is_gossip};
 use crate::world::{Action, ClusterModel, Envelope, Host};
@@ -14,7 +14,7 @@ use std::hash::Hash;
 
 /// The *outline* of a host: the parts that `client_actions` and `actions_of` read, except through
 /// `has_work`.
-pub(super) fn outline(model: &ClusterModel, host: &Sealed<Host>) -> impl Hash {
+pub(super) fn outline(model: &ClusterModel, host: &Hashed<Host>) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
         (requests.collect::<Vec<_>>(), node.is_started())
@@ -37,8 +37,8 @@ pub(super) fn looks_at_all(host: &Host) -> bool {
 pub(super) enum Topic {
     Request(RequestId),
     Gossip(NodeId),
-    Mark(NodeId),
-    MarkedBy(NodeId),
+    RollbackCheck(NodeId),
+    RollbackUpdateFrom(NodeId),
     Exchange([NodeId; 2]),
     DiesFor(NodeId),
 }
@@ -51,8 +51,10 @@ pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
     let Envelope { from, to, ref message, .. } = *envelope;
     let mut topics: Vec<Topic> = message.request().map(Topic::Request).into_iter().collect();
     topics.extend([from, to].into_iter().filter(|_| is_gossip(message)).map(Topic::Gossip));
-    topics.extend([from, to].into_iter().filter(|_| is_mark(message)).map(Topic::Mark));
-    topics.extend(is_marked(message).then_some(Topic::MarkedBy(from)));
+    topics.extend(
+        [from, to].into_iter().filter(|_| is_rollback_check(message)).map(Topic::RollbackCheck),
+    );
+    topics.extend(is_rollback_update(message).then_some(Topic::RollbackUpdateFrom(from)));
     topics.extend(is_exchange(message).then(|| exchange(from, to)));
     let reapers = (0..u8::BITS.into()).map(NodeId).filter(|reaper| envelope.dies_for(*reaper));
     topics.extend(reapers.map(Topic::DiesFor));
@@ -63,13 +65,13 @@ pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
 pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     let of_timer = |timer: &Timer| match *timer {
         Timer::Request(id) | Timer::Straggler(id) => vec![Topic::Request(id), Topic::Gossip(node)],
-        Timer::Verify => vec![Topic::Mark(node)],
+        Timer::Verify => vec![Topic::RollbackCheck(node)],
         Timer::Exchange(peer) => vec![exchange(node, peer)],
         Timer::Reap => vec![Topic::DiesFor(node)],
         Timer::Gossip(_) => (0..nodes.into()).map(NodeId).map(Topic::Gossip).collect(),
         Timer::Retry(_) | Timer::Handoff(_) | Timer::Settle => Vec::new(),
     };
-    host.timers.iter().flat_map(of_timer).chain([Topic::MarkedBy(node)]).collect()
+    host.timers.iter().flat_map(of_timer).chain([Topic::RollbackUpdateFrom(node)]).collect()
 }
 
 /// The peer whose host and clock `has_work` reads for this timer, besides those of the timer's own
@@ -106,7 +108,7 @@ impl Watch {
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
     match coordinator_of(envelope) {
-        _ if !model.buries() => Watch(0),
+        _ if !model.prunes() => Watch(0),
         _ if model.has_view(envelope) || compares_trees(message) => {
             Watch(Watch::host(from).0 | Watch::host(to).0)
         }

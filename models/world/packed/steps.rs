@@ -1,7 +1,7 @@
 //! The steps of a packed state.
 
 use super::cache::{Cache, Caches, Key, List, Lists, halves, key, spread};
-use super::parts::Letter;
+use super::parts::Packet;
 use super::reads::Watch;
 use super::{Packed, PackedAction, PackedState};
 use crate::explore::{Marks, Space as _};
@@ -69,8 +69,8 @@ impl Packed {
             state.sum.wrapping_add(u128::from(change.sum[0]) | u128::from(change.sum[1]) << 64);
         self.carry_over(caches, after, state, action, &change);
         let Caches { sent, is_dead, is_before, .. } = caches;
-        for &letter in sent.get(change.sent) {
-            self.send(is_dead, is_before, after, letter);
+        for &packet in sent.get(change.sent) {
+            self.send(is_dead, is_before, after, packet);
         }
         if self.asks_resurrection && (change.has_new_disk || change.scene != 0) {
             self.judge_resurrection(caches, after);
@@ -84,7 +84,7 @@ impl Packed {
         caches: &mut Caches,
         state: &PackedState,
         action: PackedAction,
-    ) -> (SmallVec<[Letter; 8]>, u32, Violated, u32) {
+    ) -> (SmallVec<[Packet; 8]>, u32, Violated, u32) {
         let change = self.change(caches, state, action);
         let change = change.unwrap_or_else(|| self.work_out(&mut caches.sent, state, action).1);
         let host = state.hosts[usize::from(action.node)].wrapping_add(change.host);
@@ -119,29 +119,29 @@ impl Packed {
     ) {
         let taken = matches!(kind, Kind::Deliver | Kind::Lose | Kind::Drop).then_some(number);
         let goes_down = matches!(kind, Kind::Crash | Kind::LoseDisk | Kind::Wipe);
-        let is_orphaned = |letter: &Letter| goes_down && letter.from() == node;
+        let is_orphaned = |packet: &Packet| goes_down && packet.from() == node;
         let mut network = std::mem::take(&mut after.network);
         network.clear();
         network.extend_from_slice(&state.network);
         let mut kept = 0;
-        for &letter in &state.network {
-            let may_die = letter.watches.0 & change.stirs.0 != 0;
-            if Some(letter.number) == taken
-                || is_orphaned(&letter)
-                || (may_die && self.is_dead(&mut caches.is_dead, after, letter))
+        for &packet in &state.network {
+            let may_die = packet.watches.0 & change.stirs.0 != 0;
+            if Some(packet.number) == taken
+                || is_orphaned(&packet)
+                || (may_die && self.is_dead(&mut caches.is_dead, after, packet))
             {
-                after.sum = after.sum.wrapping_sub(self.parts.envelopes[letter.number].hash);
+                after.sum = after.sum.wrapping_sub(self.parts.envelopes[packet.number].hash);
             } else {
-                network[kept] = letter;
+                network[kept] = packet;
                 kept += 1;
             }
         }
         network.truncate(kept);
         after.network = network;
-        for letter in state.network.iter().take_while(|_| goes_down).filter(|it| is_orphaned(it)) {
+        for packet in state.network.iter().take_while(|_| goes_down).filter(|it| is_orphaned(it)) {
             let ask =
-                || self.pack_envelope(&self.model.memo.orphaned(self.envelope(letter.number)));
-            let orphan = caches.orphans.answer(letter.number.into(), ask);
+                || self.pack_envelope(&self.model.memo.orphaned(self.envelope(packet.number)));
+            let orphan = caches.orphans.answer(packet.number.into(), ask);
             self.send(&mut caches.is_dead, &mut caches.is_before, after, orphan);
         }
     }
@@ -152,23 +152,23 @@ impl Packed {
         is_dead: &mut Cache<bool>,
         is_before: &mut Cache<bool>,
         state: &mut PackedState,
-        letter: Letter,
+        packet: Packet,
     ) {
-        if letter.watches.0 != 0 && self.is_dead(is_dead, state, letter) {
+        if packet.watches.0 != 0 && self.is_dead(is_dead, state, packet) {
             return;
         }
-        let mut place = state.network.iter().filter(|other| other.ends < letter.ends).count();
-        while let Some(other) = state.network.get(place).filter(|other| other.ends == letter.ends) {
-            let ask = || self.envelope(other.number) < self.envelope(letter.number);
-            if other.number == letter.number {
+        let mut place = state.network.iter().filter(|other| other.ends < packet.ends).count();
+        while let Some(other) = state.network.get(place).filter(|other| other.ends == packet.ends) {
+            let ask = || self.envelope(other.number) < self.envelope(packet.number);
+            if other.number == packet.number {
                 return;
-            } else if !is_before.answer(key([other.number, 0, letter.number, 0]), ask) {
+            } else if !is_before.answer(key([other.number, 0, packet.number, 0]), ask) {
                 break;
             }
             place += 1;
         }
-        state.network.insert(place, letter);
-        state.sum = state.sum.wrapping_add(self.parts.envelopes[letter.number].hash);
+        state.network.insert(place, packet);
+        state.sum = state.sum.wrapping_add(self.parts.envelopes[packet.number].hash);
     }
 
     /// Whether a message can no longer have an effect. Its [`Watch`] must not be empty. If that
@@ -179,21 +179,21 @@ impl Packed {
         &self,
         cache: &mut Cache<bool>,
         state: &PackedState,
-        letter: Letter,
+        packet: Packet,
     ) -> bool {
-        let [from, to] = [letter.from(), letter.to()].map(usize::from);
+        let [from, to] = [packet.from(), packet.to()].map(usize::from);
         let (envelope, whole) =
-            (|| self.envelope(letter.number), || self.unpack_without_network(state));
+            (|| self.envelope(packet.number), || self.unpack_without_network(state));
         let ambient = || self.parts.scenes[state.scene].ambients[to];
-        let Some(&coordinator) = state.hosts.get(letter.watches.0.trailing_zeros() as usize) else {
+        let Some(&coordinator) = state.hosts.get(packet.watches.0.trailing_zeros() as usize) else {
             let ambients = &self.parts.scenes[state.scene].ambients;
-            let read = key([letter.number, state.hosts[from], state.hosts[to], ambients[to]]);
+            let read = key([packet.number, state.hosts[from], state.hosts[to], ambients[to]]);
             let read = read.wrapping_add(spread(ambients[from].into()));
             return cache.answer(read, || self.model.is_dead(&whole(), envelope()));
         };
-        let outline = self.parts.hosts[coordinator].outline.wrapping_add(letter.number.into());
+        let outline = self.parts.hosts[coordinator].outline.wrapping_add(packet.number.into());
         cache.answer(outline, || is_of_finished_request(&whole(), envelope()))
-            && cache.answer(key([letter.number, u32::MAX, state.hosts[to], ambient()]), || {
+            && cache.answer(key([packet.number, u32::MAX, state.hosts[to], ambient()]), || {
                 self.model.is_only_answered(&whole(), envelope())
             })
     }
@@ -241,7 +241,7 @@ impl Packed {
     /// network.
     fn work_out(
         &self,
-        sent: &mut Lists<Letter>,
+        sent: &mut Lists<Packet>,
         state: &PackedState,
         action: PackedAction,
     ) -> (Reads, Change) {

@@ -15,14 +15,14 @@ use core::fmt::Display;
 /// A message lists at most this many values.
 const MOST_LISTED: usize = 10;
 
-pub(super) struct Told<'a> {
+pub(super) struct ReadAnswer<'a> {
     pub(super) key: &'a Key,
     pub(super) answer: Answer<'a>,
     pub(super) values: &'a [Name],
     pub(super) returned: &'a Returned,
 }
 
-impl Told<'_> {
+impl ReadAnswer<'_> {
     pub(super) fn judge(&self, begun: &Begun, is_final: bool, findings: &mut Findings) {
         let writes = &self.key.writes;
         let frontier = writes.missed(self.returned, &begun.frontier);

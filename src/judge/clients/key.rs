@@ -1,13 +1,13 @@
 //! Checks the answers for one key.
 
-use super::answer::{Told, list, sentence};
+use super::answer::{ReadAnswer, list, sentence};
 use super::counter::{self, Counter};
 use super::effect::Effect;
 use super::findings::Findings;
 use super::order::{Action, End, Id, Order, Outcome};
 use super::set::{Read, Set};
 use super::writes::{Begun, Number, Writes};
-use super::{Name, Operation, Store, What};
+use super::{EventKind, Name, Operation, Store};
 use crate::Property;
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -91,7 +91,7 @@ enum Kind {
 pub(super) struct Answer<'a> {
     pub(super) line: u64,
     pub(super) client: &'a Name,
-    pub(super) what: &'a What,
+    pub(super) what: &'a EventKind,
 }
 
 impl Key {
@@ -231,15 +231,15 @@ impl Key {
     ) -> Result<(), String> {
         self.now += 1;
         let (outcome, values) = match (answer.what, open.kind) {
-            (What::Stored | What::Refused | What::Unknown, Kind::Update) => {
+            (EventKind::Stored | EventKind::Refused | EventKind::Unknown, Kind::Update) => {
                 (self.end_update(open.called, answer), None)
             }
-            (What::Stored, Kind::Write(write)) => {
+            (EventKind::Stored, Kind::Write(write)) => {
                 self.writes.acknowledge(write);
                 self.remember(answer.client, write);
                 (Outcome::Done, None)
             }
-            (What::Returned(values, context), Kind::Read { is_final }) => {
+            (EventKind::Returned(values, context), Kind::Read { is_final }) => {
                 let mut values = values.clone();
                 if is_final {
                     findings.has_final_reads();
@@ -264,19 +264,19 @@ impl Key {
                 values.sort_unstable();
                 (Outcome::Done, Some(values))
             }
-            (What::Refused, Kind::Write(write)) => {
+            (EventKind::Refused, Kind::Write(write)) => {
                 self.writes.refuse(write);
                 (Outcome::Never, None)
             }
-            (What::Unknown, Kind::Write(write)) => {
+            (EventKind::Unknown, Kind::Write(write)) => {
                 self.writes.end_delete(write);
                 (Outcome::Maybe, None)
             }
-            (What::Refused | What::Unknown, Kind::Read { .. }) => {
+            (EventKind::Refused | EventKind::Unknown, Kind::Read { .. }) => {
                 self.reads.remove(answer.client);
                 (Outcome::Never, None)
             }
-            (What::Stored, Kind::Read { .. }) => return Err("a read has no values".into()),
+            (EventKind::Stored, Kind::Read { .. }) => return Err("a read has no values".into()),
             _ => return Err("the answer does not fit the call".into()),
         };
         if let (Some(order), Some(id)) = (&mut self.order, open.order) {
@@ -288,13 +288,15 @@ impl Key {
 
     fn end_update(&mut self, called: u64, answer: Answer<'_>) -> Outcome {
         match (answer.what, &mut self.content) {
-            (What::Stored, Content::Set(set)) => set.acknowledge(called, self.now, answer.client),
-            (What::Stored, Content::Counter(counter)) => counter.acknowledge(called, self.now),
-            (What::Refused, Content::Set(set)) => set.refuse(called),
-            (What::Refused, Content::Counter(counter)) => counter.refuse(called),
+            (EventKind::Stored, Content::Set(set)) => {
+                set.acknowledge(called, self.now, answer.client)
+            }
+            (EventKind::Stored, Content::Counter(counter)) => counter.acknowledge(called, self.now),
+            (EventKind::Refused, Content::Set(set)) => set.refuse(called),
+            (EventKind::Refused, Content::Counter(counter)) => counter.refuse(called),
             _ => return Outcome::Maybe,
         }
-        if *answer.what == What::Stored { Outcome::Done } else { Outcome::Never }
+        if *answer.what == EventKind::Stored { Outcome::Done } else { Outcome::Never }
     }
 
     /// Records the violations of a set or counter read. Such a read also refutes linearizability,
@@ -350,8 +352,8 @@ impl Key {
         let Some(begun) = self.reads.remove(answer.client) else { return };
         let returned = self.writes.returned(values);
         if !self.is_lost {
-            let told = Told { key: self, answer, values, returned: &returned };
-            told.judge(&begun, is_final, findings);
+            let read = ReadAnswer { key: self, answer, values, returned: &returned };
+            read.judge(&begun, is_final, findings);
         }
         let mut read = returned.known.clone();
         if returned.unknown.is_some() {

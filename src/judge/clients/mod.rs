@@ -37,6 +37,10 @@ use core::fmt;
 use findings::Findings;
 use key::{Answer, Key, Open};
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::What;
+
 /// The name of a key, a client, a context or a write.
 ///
 /// Two writes of one key may share a name only in a register. If values can repeat, use
@@ -92,11 +96,11 @@ pub struct Event {
     /// The event's position in the history, for reporting violations.
     pub line: u64,
     pub client: Name,
-    pub what: What,
+    pub what: EventKind,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum EventKind {
     Call(Name, Operation),
     Stored,
     /// The read returns values, and perhaps a context for the client's next writes.
@@ -175,15 +179,15 @@ impl Judge {
 
     pub fn take(&mut self, event: &Event) -> Result<(), String> {
         let Event { line, client: name, what } = event;
-        self.has_reads |= matches!(what, What::Returned(..));
+        self.has_reads |= matches!(what, EventKind::Returned(..));
         let open = self.clients.get_mut(name).and_then(|client| client.open.take());
         let answer = |what| Answer { line: *line, client: name, what };
         match (open, what) {
-            (None, What::Call(key, operation)) => self.call(*line, name, key, operation),
-            (Some(open), What::Call(key, operation)) => {
+            (None, EventKind::Call(key, operation)) => self.call(*line, name, key, operation),
+            (Some(open), EventKind::Call(key, operation)) => {
                 // The client sent a new call without an answer to the last one, whose outcome is
                 // therefore unknown.
-                self.end(open, answer(&What::Unknown))?;
+                self.end(open, answer(&EventKind::Unknown))?;
                 self.call(*line, name, key, operation)
             }
             (Some(open), what) => self.end(open, answer(what)),
@@ -228,7 +232,7 @@ impl Judge {
         if let Some(key) = self.keys.get_mut(&key) {
             key.end(open, answer, &mut self.findings)?;
         }
-        if *answer.what == What::Unknown
+        if *answer.what == EventKind::Unknown
             && let Some(client) = self.clients.get_mut(answer.client)
         {
             for key in core::mem::take(&mut client.session) {

@@ -1,7 +1,7 @@
 //! The judge of clients' histories gives the same verdicts as the plain definitions, which look at the whole
 //! history. The histories come from a random store that is sometimes late and sometimes forgets.
 
-use dynamo_judge::clients::{Event, Judge, Name, Operation, Store, Verdict, What};
+use dynamo_judge::clients::{Event, EventKind, Judge, Name, Operation, Store, Verdict};
 use dynamo_judge::long::{History, Write};
 use dynamo_judge::small::{Ghost, MAX_PUTS, Phase, Puts};
 use dynamo_judge::{Property, linear};
@@ -79,7 +79,7 @@ impl World {
         self.events.push(Event { line, client: format!("c{client}").into(), what: event });
     }
 
-    fn call(&mut self, client: usize, what: u8, luck: u8) -> What {
+    fn call(&mut self, client: usize, what: u8, luck: u8) -> EventKind {
         let operation = self.operations;
         self.operations += 1;
         let (acknowledged, states) = (self.acknowledged.clone(), self.states.len());
@@ -119,22 +119,22 @@ impl World {
             open.write.iter().for_each(|write| self.apply(*write));
         }
         self.clients[client].open = Some(open);
-        What::Call("k".into(), called)
+        EventKind::Call("k".into(), called)
     }
 
-    fn end(&mut self, client: usize, open: &Open, what: u8, luck: u8) -> What {
+    fn end(&mut self, client: usize, open: &Open, what: u8, luck: u8) -> EventKind {
         let is_applied = |world: &World, write| world.states.iter().any(|it| it.contains(&write));
         match open.write {
             _ if what.is_multiple_of(8) => {
                 // Without an answer, the session ends.
                 let read = self.clients[client].read.take();
                 self.clients[client] = Client { read, ..Client::default() };
-                What::Unknown
+                EventKind::Unknown
             }
             Some(write) if what % 8 == 1 && !is_applied(self, write) => {
                 self.finish(open.operation, Phase::Absent);
                 self.deletes.retain(|delete| *delete != write);
-                What::Refused
+                EventKind::Refused
             }
             Some(write) => {
                 // One write in sixteen is lost.
@@ -144,14 +144,14 @@ impl World {
                 self.finish(open.operation, Phase::Stored);
                 self.acknowledged.push(write);
                 self.clients[client].own.push(write);
-                What::Stored
+                EventKind::Stored
             }
             None => self.read(client, open, luck),
         }
     }
 
     /// Answers with the present state, one since the call, or an older one.
-    fn read(&mut self, client: usize, open: &Open, luck: u8) -> What {
+    fn read(&mut self, client: usize, open: &Open, luck: u8) -> EventKind {
         let last = self.states.len() - 1;
         let state = match luck % 16 {
             0..8 => last,
@@ -167,7 +167,7 @@ impl World {
         client_state.read = Some((returned.clone(), number));
         client_state.seen = returned.clone();
         let context = Some(format!("{client}/{number}").into());
-        What::Returned(returned.into_iter().map(name).collect(), context)
+        EventKind::Returned(returned.into_iter().map(name).collect(), context)
     }
 
     /// The definitions: what is returned must not be replaced, and must cover what was there before.
@@ -277,11 +277,11 @@ fn compare(store: Store, steps: &[Step]) -> Result<BTreeSet<Property>, TestCaseE
 /// One line for each event.
 fn told(events: &[Event]) -> String {
     let line = |event: &Event| match &event.what {
-        What::Returned(values, _) => {
+        EventKind::Returned(values, _) => {
             let values: Vec<String> = values.iter().map(Name::to_string).collect();
             format!("{} {}: {values:?}\n", event.line, event.client)
         }
-        What::Call(_, operation) => format!("{} {} {operation:?}\n", event.line, event.client),
+        EventKind::Call(_, operation) => format!("{} {} {operation:?}\n", event.line, event.client),
         what => format!("{} {}: {what:?}\n", event.line, event.client),
     };
     events.iter().map(line).collect()

@@ -1,7 +1,7 @@
 //! The checker of sets and counters agrees with plain definitions, which try every order and every choice of writes.
 
 use dynamo_judge::Property;
-use dynamo_judge::clients::{Event, Judge, Name, Operation, Store, Verdict, What};
+use dynamo_judge::clients::{Event, EventKind, Judge, Name, Operation, Store, Verdict};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -50,20 +50,20 @@ fn history(store: Store, steps: &[(usize, u8)]) -> (Vec<Event>, Vec<Call>) {
                 states.extend(action.after(state).filter(|_| luck < 16));
                 open[client] =
                     Some((Call { action, called: now, answered: usize::MAX }, luck < 16));
-                What::Call("k".into(), operation(action))
+                EventKind::Call("k".into(), operation(action))
             }
             Some((call @ Call { action: Action::Read(_), .. }, _)) => {
                 let back = usize::from(dice % 4).saturating_sub(1).min(states.len() - 1);
                 let value = states[states.len() - 1 - back] ^ i64::from(luck == 0);
                 calls.push(Call { action: Action::Read(value), answered: now, ..call });
-                What::Returned(names(store, value), None)
+                EventKind::Returned(names(store, value), None)
             }
-            Some((_, false)) if dice % 8 == 0 => What::Refused,
+            Some((_, false)) if dice % 8 == 0 => EventKind::Refused,
             Some((call, is_applied)) => {
                 states.extend(call.action.after(state).filter(|_| !is_applied));
                 let is_told = dice % 8 > 1;
                 calls.push(Call { answered: if is_told { now } else { usize::MAX }, ..call });
-                if is_told { What::Stored } else { What::Unknown }
+                if is_told { EventKind::Stored } else { EventKind::Unknown }
             }
         };
         events.push(Event { line: now as u64, client: client.to_string().into(), what });
@@ -142,7 +142,7 @@ fn compare(store: Store, steps: &[(usize, u8)]) -> Result<(), TestCaseError> {
     events.iter().try_for_each(|event| judge.take(event)).map_err(TestCaseError::fail)?;
     let linearizable = is_linearizable(&calls, 0, 0, &mut BTreeSet::new());
     // A read may rest on a write that is refused only later. Then only `linearizable` notices.
-    let has_refusal = events.iter().any(|event| event.what == What::Refused);
+    let has_refusal = events.iter().any(|event| event.what == EventKind::Refused);
     for finding in judge.findings() {
         let is_refuted = finding.verdict == Verdict::Refuted;
         let agrees = match finding.property {

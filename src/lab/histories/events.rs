@@ -5,24 +5,26 @@ use super::data::Data;
 use super::entry::{Entry, Function, Type};
 use super::kind::Kind;
 use anyhow::{Context as _, Result, bail};
-use dynamo_judge::clients::{Event, Name, Operation, Store, What};
+use dynamo_judge::clients::{Event, EventKind, Name, Operation, Store};
 
 pub(super) fn event(entry: &Entry, kind: &Kind, caveats: &mut Caveats) -> Result<Event> {
     let key = || entry.key.as_ref().map_or_else(|| "the store".into(), name);
     let what = match (entry.r#type, entry.is_write()) {
-        (Type::Invoke, false) => What::Call(key(), Operation::Read { is_final: entry.is_final }),
-        (Type::Invoke, true) if kind.is_set => What::Call(key(), write_of_set(entry)?),
-        (Type::Invoke, true) if kind.store == Store::Counter => What::Call(key(), add(entry)?),
-        (Type::Invoke, true) => What::Call(key(), write(entry, kind, caveats)?),
+        (Type::Invoke, false) => {
+            EventKind::Call(key(), Operation::Read { is_final: entry.is_final })
+        }
+        (Type::Invoke, true) if kind.is_set => EventKind::Call(key(), write_of_set(entry)?),
+        (Type::Invoke, true) if kind.store == Store::Counter => EventKind::Call(key(), add(entry)?),
+        (Type::Invoke, true) => EventKind::Call(key(), write(entry, kind, caveats)?),
         (Type::Ok, false) => {
             if entry.value.is_none() && entry.values.is_none() {
                 caveats.count(Cause::ReadWithoutValue, entry.line);
             }
-            What::Returned(returned(entry, kind)?, context(entry).filter(|_| !kind.is_set))
+            EventKind::Returned(returned(entry, kind)?, context(entry).filter(|_| !kind.is_set))
         }
-        (Type::Ok, true) => What::Stored,
-        (Type::Fail, _) => What::Refused,
-        (Type::Info, _) => What::Unknown,
+        (Type::Ok, true) => EventKind::Stored,
+        (Type::Fail, _) => EventKind::Refused,
+        (Type::Info, _) => EventKind::Unknown,
     };
     Ok(Event { line: entry.line, client: entry.process.as_str().into(), what })
 }

@@ -7,13 +7,13 @@
 //! that it did no more to the replica than a silent merge. Each condition of this argument is
 //! tested at the step. If one fails, the response stays in flight.
 
-use super::letters::Role;
+use super::roles::Role;
 use super::steps::Meet;
 use super::{AbstractState, Abstraction};
 use crate::scenario::{Fault, ReadRepair};
 use crate::world::Kind;
 use crate::world::packed::cache::Caches;
-use crate::world::packed::parts::Letter;
+use crate::world::packed::parts::Packet;
 use dynamo_protocol::ids::RequestId;
 
 impl Abstraction {
@@ -21,14 +21,14 @@ impl Abstraction {
         &self,
         caches: &mut Caches,
         state: &AbstractState,
-        letter: Letter,
+        packet: Packet,
         kind: Kind,
         meet: &mut Meet<'_>,
     ) {
-        let (action, node) = (letter.action(kind), letter.to());
-        let is_question = matches!(self.facts(caches, letter).role, Role::Object | Role::Question);
+        let (action, node) = (packet.action(kind), packet.to());
+        let is_question = matches!(self.facts(caches, packet).role, Role::Object | Role::Question);
         self.lazily(caches, state, action, &mut |caches, before, mut after, is_moved| {
-            let is_new = |it: &&Letter| it.from() == node && !before.real.network.contains(it);
+            let is_new = |it: &&Packet| it.from() == node && !before.real.network.contains(it);
             let mut new = after.real.network.iter().filter(is_new).copied();
             if let (Some(answer), None) = (new.next(), new.next())
                 && is_question
@@ -53,7 +53,7 @@ impl Abstraction {
     /// - The get writes when it reaches its quorum, so the coordinator's disk must not fill up.
     /// - No drop is left: a copy and an equal confirmation are one message in the model's network,
     ///   so one drop could lose both.
-    fn may_skip_late_copy(&self, state: &AbstractState, answer: Letter) -> bool {
+    fn may_skip_late_copy(&self, state: &AbstractState, answer: Packet) -> bool {
         let (model, envelope) = (self.model(), self.real.envelope(answer.number));
         let is_of_put = |id| model.plan().put_of_request(id).is_some();
         let owns = |key| model.config().ring().preference_list(key).contains_primary(envelope.from);
@@ -70,7 +70,7 @@ impl Abstraction {
         &self,
         caches: &mut Caches,
         state: &AbstractState,
-        answer: Letter,
+        answer: Packet,
         is_allowed: &dyn Fn(&AbstractState) -> bool,
     ) -> Option<AbstractState> {
         let action = answer.action(Kind::Deliver);
@@ -94,7 +94,7 @@ impl Abstraction {
 
     /// Whether a response may be delivered early: it cannot be duplicated or overtaken by a
     /// timeout, and it ends no suspicion.
-    fn may_hurry(&self, state: &AbstractState, answer: Letter) -> bool {
+    fn may_hurry(&self, state: &AbstractState, answer: Packet) -> bool {
         self.left(state)[Fault::Duplicate] == 0
             && !(self.has_fallbacks && self.in_all(state, Fault::Timeout) > 0)
             && !self.ends_suspicion(state, answer)
@@ -105,19 +105,19 @@ impl Abstraction {
     /// nothing.
     pub(super) fn tidied(&self, caches: &mut Caches, mut state: AbstractState) -> AbstractState {
         let mut place = 0;
-        while let Some(&letter) = state.real.network.get(place) {
-            let facts = self.facts(caches, letter);
-            let may_be_lost = state.lossy.may_lose(letter, facts.role);
+        while let Some(&packet) = state.real.network.get(place) {
+            let facts = self.facts(caches, packet);
+            let may_be_lost = state.lossy.may_lose(packet, facts.role);
             let is_sure = facts.role == Role::Answer && !may_be_lost && self.left(&state).is_none();
-            if self.is_owed(&state, letter, facts) {
-                self.note_letter(caches, state.pool, letter);
-                if may_be_lost || self.changes_nothing(caches, &state, letter) {
-                    self.take(&mut state.real, letter);
+            if self.is_owed(&state, packet, facts) {
+                self.note_packet(caches, state.pool, packet);
+                if may_be_lost || self.changes_nothing(caches, &state, packet) {
+                    self.take(&mut state.real, packet);
                     continue;
                 }
             } else if is_sure
                 && self.is_of_put(facts.request)
-                && let Some(answered) = self.hurried(caches, &state, letter, &|_| true)
+                && let Some(answered) = self.hurried(caches, &state, packet, &|_| true)
             {
                 (state, place) = (answered, 0);
                 continue;
@@ -131,8 +131,8 @@ impl Abstraction {
         request.is_some_and(|id| self.model().plan().put_of_request(id).is_some())
     }
 
-    fn changes_nothing(&self, caches: &mut Caches, state: &AbstractState, letter: Letter) -> bool {
-        let (.., after) = self.real.effect(caches, &state.real, letter.action(Kind::Deliver));
-        after == state.real.hosts[usize::from(letter.to())]
+    fn changes_nothing(&self, caches: &mut Caches, state: &AbstractState, packet: Packet) -> bool {
+        let (.., after) = self.real.effect(caches, &state.real, packet.action(Kind::Deliver));
+        after == state.real.hosts[usize::from(packet.to())]
     }
 }

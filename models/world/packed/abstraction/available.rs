@@ -8,8 +8,8 @@
 //! a candidate violation.
 
 use super::{AbstractState, Abstraction, cached};
+use crate::hashed::Hashed;
 use crate::scenario::{MAX_NODES, Property};
-use crate::seal::Sealed;
 use crate::world::ahead::{FRESH_SESSION, Question, is_good};
 use crate::world::memo::Event;
 use crate::world::packed::cache::{Caches, key, spread};
@@ -41,8 +41,8 @@ struct Attempt<'a> {
 #[derive(Clone, Default)]
 struct Run {
     /// The hosts that have taken a step.
-    hosts: [Option<Sealed<Host>>; MAX_NODES as usize],
-    network: SmallVec<[Sealed<Envelope>; 8]>,
+    hosts: [Option<Hashed<Host>>; MAX_NODES as usize],
+    network: SmallVec<[Hashed<Envelope>; 8]>,
     steps: usize,
 }
 
@@ -132,7 +132,7 @@ impl Abstraction {
         caches: &mut Caches,
         attempt: &Attempt<'_>,
         run: &Run,
-        (node, host): (u8, &Sealed<Host>),
+        (node, host): (u8, &Hashed<Host>),
         event: &Event,
     ) -> Witness {
         let handled = self.model().handled(host, event).filter(|_| run.steps < MOST_STEPS);

@@ -11,15 +11,15 @@
 //! duplicate could repeat it. The page in response also arrives at once if it brings nothing and
 //! the refill continues: only the timing of the last page matters.
 
-use super::letters::Role;
-use super::steps::{Letters, Meet};
+use super::roles::Role;
+use super::steps::{Meet, Packets};
 use super::{AbstractState, Abstraction};
+use crate::hashed::long_fingerprint;
 use crate::scenario::Fault;
-use crate::seal::long_fingerprint;
 use crate::world::Kind;
 use crate::world::packed::PackedAction;
 use crate::world::packed::cache::Caches;
-use crate::world::packed::parts::Letter;
+use crate::world::packed::parts::Packet;
 
 impl Abstraction {
     /// Whether a timer leaves its node unchanged, whichever silent steps came before. Only then can
@@ -47,13 +47,13 @@ impl Abstraction {
         meet: &mut Meet<'_>,
     ) {
         let (sent, ..) = self.real.effect(caches, &state.real, action);
-        if sent.iter().all(|letter| self.facts(caches, *letter).role == Role::Repair) {
+        if sent.iter().all(|packet| self.facts(caches, *packet).role == Role::Repair) {
             // The refill from this peer is finished, so this is ordinary anti-entropy, which silent
             // merges cover.
             return;
         }
         let pair = [action.node, peer];
-        let mut begun = Letters::from_slice(&state.real.network);
+        let mut begun = Packets::from_slice(&state.real.network);
         begun.retain(|it| pair.contains(&it.from()) && pair.contains(&it.to()));
         begun.retain(|it| self.facts(caches, *it).is_exchange);
         if self.in_all(state, Fault::DiskLoss) > 1
@@ -66,17 +66,21 @@ impl Abstraction {
             return;
         }
         self.lazily(caches, state, action, &mut |caches, _, asked, is_moved| {
-            let is_new = |letter: &&Letter| !state.real.network.contains(letter);
+            let is_new = |packet: &&Packet| !state.real.network.contains(packet);
             match asked.real.network.iter().filter(is_new).collect::<Vec<_>>()[..] {
                 [&question] => {
-                    self.note_letter(caches, asked.pool, question);
+                    self.note_packet(caches, asked.pool, question);
                     let mut served = Vec::new();
-                    self.deliver(caches, &asked, question, Kind::Deliver, &mut |_, luck, after| {
-                        served.push((luck, after))
-                    });
-                    for (luck, after) in served {
+                    self.deliver(
+                        caches,
+                        &asked,
+                        question,
+                        Kind::Deliver,
+                        &mut |_, is_spurious, after| served.push((is_spurious, after)),
+                    );
+                    for (is_spurious, after) in served {
                         let taken = self.with_idle_page(caches, &after, question);
-                        meet(Some(action), is_moved || luck, taken.unwrap_or(after));
+                        meet(Some(action), is_moved || is_spurious, taken.unwrap_or(after));
                     }
                 }
                 _ => meet(Some(action), is_moved, asked),
@@ -90,11 +94,11 @@ impl Abstraction {
         &self,
         caches: &mut Caches,
         state: &AbstractState,
-        question: Letter,
+        question: Packet,
     ) -> Option<AbstractState> {
-        let is_back = |it: &Letter| (it.from(), it.to()) == (question.to(), question.from());
+        let is_back = |it: &Packet| (it.from(), it.to()) == (question.to(), question.from());
         let mut back = state.real.network.iter().copied().filter(is_back);
-        let page = back.find(|letter| self.facts(caches, *letter).is_exchange)?;
+        let page = back.find(|packet| self.facts(caches, *packet).is_exchange)?;
         let counts = |state: &AbstractState| {
             let keys = self.model().plan().keys().iter();
             self.host(state, page.to()).up().map(|node| {
@@ -113,9 +117,9 @@ impl Abstraction {
         meet: &mut Meet<'_>,
     ) {
         self.lazily(caches, state, action, &mut |caches, _, mut offered, is_moved| {
-            let mut hints = Letters::from_slice(&offered.real.network);
-            hints.retain(|letter| !state.real.network.contains(letter));
-            hints.retain(|letter| self.facts(caches, *letter).role == Role::Hint);
+            let mut hints = Packets::from_slice(&offered.real.network);
+            hints.retain(|packet| !state.real.network.contains(packet));
+            hints.retain(|packet| self.facts(caches, *packet).role == Role::Hint);
             for &hint in &hints {
                 self.set_aside(caches, &mut offered.real, offered.pool, hint);
             }
@@ -123,8 +127,8 @@ impl Abstraction {
                 return meet(Some(action), is_moved, self.tidied(caches, offered));
             }
             for hint in hints {
-                self.go_home(caches, &offered, hint, &mut |_, needs_luck, after| {
-                    meet(Some(action), is_moved || needs_luck, after);
+                self.go_home(caches, &offered, hint, &mut |_, may_be_spurious, after| {
+                    meet(Some(action), is_moved || may_be_spurious, after);
                 });
             }
         });
@@ -137,7 +141,7 @@ impl Abstraction {
         &self,
         caches: &mut Caches,
         state: &AbstractState,
-        hint: Letter,
+        hint: Packet,
         meet: &mut Meet<'_>,
     ) {
         let (mut after, home) = (state.clone(), hint.to());

@@ -3,11 +3,11 @@
 //! order, and demands the same messages, answers and node state.
 
 use super::Abstraction;
-use super::letters::Role;
 use super::met::Met;
 use super::premises::{Checked, GoesOn, each, ensure};
-use crate::explore::Crew;
-use crate::seal::fingerprint;
+use super::roles::Role;
+use crate::explore::Threads;
+use crate::hashed::fingerprint;
 use crate::world::memo::Event;
 use crate::world::{Host, network};
 use dynamo_protocol::door::{Effect, Timer};
@@ -23,22 +23,22 @@ struct Outcome {
 }
 
 impl Abstraction {
-    pub(super) fn steps_commute(&self, crew: (Crew, GoesOn<'_>), met: &Met) -> Checked {
+    pub(super) fn steps_commute(&self, threads: (Threads, GoesOn<'_>), met: &Met) -> Checked {
         let next = |host: u32| met.events.get(&host).into_iter().flatten();
         let begin = |host: u32| Outcome {
             host: Host::clone(&self.real.parts.hosts[host].host),
             said: Vec::new(),
         };
-        each::<_, ()>(crew, &Vec::from_iter(&met.hurried), |(before, answer, after), _| {
+        each::<_, ()>(threads, &Vec::from_iter(&met.hurried), |(before, answer, after), _| {
             let before = begin(*before);
             let early = self.then(&before, answer);
-            let doubts =
+            let errors =
                 next(*after).map(|event| self.answer_commutes((&before, &early), answer, event));
-            doubts.filter_map(Result::err).min().map_or(Ok(()), Err)
+            errors.filter_map(Result::err).min().map_or(Ok(()), Err)
         })?;
         let stragglers = met.pools.values().flat_map(|pool| &pool.stragglers);
         let stragglers = Vec::from_iter(stragglers.copied().collect::<BTreeSet<_>>());
-        each::<_, ()>(crew, &stragglers, |&(_, host, settled), _| {
+        each::<_, ()>(threads, &stragglers, |&(_, host, settled), _| {
             let (with, without) = (begin(host), begin(settled));
             let get = self.straggler(&with.host);
             let mut others = next(settled).filter(|event| request_of(event) != get);
@@ -82,8 +82,8 @@ impl Abstraction {
         let from = host.up().map(|node| node.id());
         let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
         let sent = sent
-            .filter(|letter| self.role(letter) != Role::Repair)
-            .map(|letter| letter.short_hash());
+            .filter(|packet| self.role(packet) != Role::Repair)
+            .map(|packet| packet.short_hash());
         let answers = effects.0.iter().filter_map(|effect| match effect {
             // Ignore the number of replicas that responded: no client reads it.
             Effect::Reply { id, answer: Answer::QuorumUnavailable { .. } } => Some(fingerprint(id)),

@@ -127,9 +127,9 @@ impl Abstraction {
 
     /// Whether all scripts have ended, and all messages that are left are owed objects.
     pub(super) fn comes_to_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
-        let mut letters = state.real.network.iter();
+        let mut packets = state.real.network.iter();
         self.have_finished(state)
-            && letters.all(|&letter| self.is_owed(state, letter, self.facts(caches, letter)))
+            && packets.all(|&packet| self.is_owed(state, packet, self.facts(caches, packet)))
     }
 
     /// The states in which the network has been emptied. Empty if some script has not ended.
@@ -220,11 +220,11 @@ impl Abstraction {
             let (mut before, mut after) = (state.clone(), PackedState::default());
             for _ in 0..MOST_STEPS {
                 self.real.go(caches, &mut after, &before, action, &mut Marks::default());
-                let Some(letter) = after.network.first() else {
+                let Some(packet) = after.network.first() else {
                     return (after.hosts != state.hosts).then_some(after);
                 };
-                let arrives = self.real.up(&after) >> letter.to() & 1 == 1;
-                action = letter.action(if arrives { Kind::Deliver } else { Kind::Lose });
+                let arrives = self.real.up(&after) >> packet.to() & 1 == 1;
+                action = packet.action(if arrives { Kind::Deliver } else { Kind::Lose });
                 std::mem::swap(&mut before, &mut after);
             }
             None

@@ -10,12 +10,12 @@
 //! counts for both directions, because losing a request also represents losing its response
 //! (`answers.rs`).
 
-use super::letters::Role;
+use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
 use crate::scenario::Fault;
 use crate::world::Kind;
 use crate::world::packed::cache::{Caches, key};
-use crate::world::packed::parts::Letter;
+use crate::world::packed::parts::Packet;
 
 /// The messages that may be lost without spending a further fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -43,10 +43,10 @@ impl Lossy {
         Lossy { links: self.links | links, ..self }
     }
 
-    pub(super) fn may_lose(self, letter: Letter, role: Role) -> bool {
-        letter.is_orphan
-            || (role != Role::Answer && self.nodes >> letter.to() & 1 == 1)
-            || self.links >> (8 * letter.from() + letter.to()) & 1 == 1
+    pub(super) fn may_lose(self, packet: Packet, role: Role) -> bool {
+        packet.is_orphan
+            || (role != Role::Answer && self.nodes >> packet.to() & 1 == 1)
+            || self.links >> (8 * packet.from() + packet.to()) & 1 == 1
     }
 }
 
@@ -70,34 +70,34 @@ impl Abstraction {
         after
     }
 
-    /// Adds to `cleared` each way to remove `letters` from the network, with a flag that says
+    /// Adds to `cleared` each way to remove `packets` from the network, with a flag that says
     /// whether a message was lost. An owed object is delivered or lost; any other message is lost.
     pub(super) fn clear(
         &self,
         caches: &mut Caches,
         (mut state, loses): (AbstractState, bool),
-        letters: &[Letter],
+        packets: &[Packet],
         cleared: &mut Vec<(AbstractState, bool)>,
     ) {
-        let [letter, rest @ ..] = letters else { return cleared.push((state, loses)) };
-        let (letter, facts) = (*letter, self.facts(caches, *letter));
-        let is_owed = self.is_owed(&state, letter, facts);
+        let [packet, rest @ ..] = packets else { return cleared.push((state, loses)) };
+        let (packet, facts) = (*packet, self.facts(caches, *packet));
+        let is_owed = self.is_owed(&state, packet, facts);
         // In the real run an owed object may have arrived before its sender was suspected.
-        let is_free = state.lossy.may_lose(letter, facts.role)
-            || (is_owed && self.ends_suspicion(&state, letter));
+        let is_free = state.lossy.may_lose(packet, facts.role)
+            || (is_owed && self.ends_suspicion(&state, packet));
         if is_owed && !is_free {
-            let after = self.go(caches, &state, letter.action(Kind::Deliver));
+            let after = self.go(caches, &state, packet.action(Kind::Deliver));
             let is_same = after.real.hosts == state.real.hosts;
             self.clear(caches, (after, loses), rest, cleared);
             if is_same {
                 return;
             }
         }
-        self.take(&mut state.real, letter);
+        self.take(&mut state.real, packet);
         if is_free {
             return self.clear(caches, (state, true), rest, cleared);
         }
-        for (fault, lossy) in self.explanations(&state, letter, facts.role) {
+        for (fault, lossy) in self.explanations(&state, packet, facts.role) {
             let after = AbstractState { lossy, ..self.spend(caches, &state, fault) };
             self.clear(caches, (after, true), rest, cleared);
         }
@@ -109,7 +109,7 @@ impl Abstraction {
     fn explanations(
         &self,
         state: &AbstractState,
-        letter: Letter,
+        packet: Packet,
         role: Role,
     ) -> Vec<(Fault, Lossy)> {
         let (left, lossy) = (self.left(state), state.lossy);
@@ -118,13 +118,13 @@ impl Abstraction {
             all.push((Fault::Drop, lossy));
         }
         if left[Fault::Crash] > 0 && role != Role::Answer {
-            all.push((Fault::Crash, lossy.with_node(letter.to())));
+            all.push((Fault::Crash, lossy.with_node(packet.to())));
         }
         for fault in
             [Fault::Partition, Fault::OneWayPartition].into_iter().filter(|it| left[*it] > 0)
         {
             let sides = (0..1u8 << self.nodes().end).step_by(2);
-            let cuts = sides.filter(|far| (far >> letter.from() ^ far >> letter.to()) & 1 == 1);
+            let cuts = sides.filter(|far| (far >> packet.from() ^ far >> packet.to()) & 1 == 1);
             all.extend(cuts.map(|far| (fault, lossy.with_partition(far))));
         }
         all

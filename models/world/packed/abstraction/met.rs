@@ -5,7 +5,7 @@ use super::{AbstractState, Abstraction, cached};
 use crate::world::Kind;
 use crate::world::memo::Event;
 use crate::world::packed::cache::{Caches, key};
-use crate::world::packed::parts::Letter;
+use crate::world::packed::parts::Packet;
 use crate::world::packed::{PackedAction, PackedState};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{MutexGuard, PoisonError};
@@ -36,13 +36,13 @@ pub(super) struct InPool {
     pub(super) stragglers: BTreeSet<(u8, u32, u32)>,
     /// Messages that were dropped on the assumption that a silent step covers their delivery at any
     /// later time.
-    pub(super) letters: BTreeSet<u32>,
+    pub(super) packets: BTreeSet<u32>,
 }
 
 /// Tags for the cache keys that deduplicate the records. `Event` must be last: the kind of action
 /// is added to it.
 enum Noted {
-    Letter,
+    Packet,
     Crashed,
     Hurried,
     Changed,
@@ -54,9 +54,9 @@ impl Abstraction {
         self.met.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn note_letter(&self, caches: &mut Caches, pool: u32, letter: Letter) {
-        once(caches, [Noted::Letter as u32, pool, letter.number, 0], || {
-            self.met().pools.entry(pool).or_default().letters.insert(letter.number);
+    pub(super) fn note_packet(&self, caches: &mut Caches, pool: u32, packet: Packet) {
+        once(caches, [Noted::Packet as u32, pool, packet.number, 0], || {
+            self.met().pools.entry(pool).or_default().packets.insert(packet.number);
         });
     }
 
@@ -67,10 +67,10 @@ impl Abstraction {
         caches: &mut Caches,
         state: &mut PackedState,
         pool: u32,
-        letter: Letter,
+        packet: Packet,
     ) {
-        self.note_letter(caches, pool, letter);
-        self.take(state, letter);
+        self.note_packet(caches, pool, packet);
+        self.take(state, packet);
     }
 
     pub(super) fn note_crashed(&self, caches: &mut Caches, node: u8, host: u32) {

@@ -21,15 +21,15 @@ mod available;
 mod chores;
 mod commutes;
 mod judge;
-mod letters;
 mod losses;
 mod met;
 mod premises;
 mod progress;
+mod roles;
 mod silent;
 mod steps;
 
-pub use premises::Doubt;
+pub use premises::PremiseError;
 
 use super::cache::{Cache, Caches, Key, List, Lists, spread};
 use super::parts::Pool;
@@ -78,7 +78,7 @@ pub struct AbstractStep {
     lead: Option<PackedAction>,
     /// Whether the step needs a fault, a loss or a silent step. The real cluster may be unable to
     /// take such a step.
-    needs_luck: bool,
+    may_be_spurious: bool,
 }
 
 /// One thread's caches for the abstraction.
@@ -91,7 +91,7 @@ pub(in crate::world::packed) struct Cached {
     choices: Cache<List>,
     settled: Cache<(u32, u32)>,
     moves: Cache<List>,
-    roles: Cache<letters::Facts>,
+    roles: Cache<roles::Facts>,
     scenes: Cache<u32>,
     stores: Cache<(Violated, bool)>,
     converges: Cache<bool>,
@@ -218,7 +218,7 @@ impl Abstraction {
         self.left(state)[Fault::DiskLoss] + self.in_all(state, Fault::FullDisk) == 0
     }
 
-    fn seal(&self, state: &mut AbstractState) {
+    fn rehash(&self, state: &mut AbstractState) {
         let rest = self.pools[state.pool].hash.wrapping_add(spread(state.lossy.bits() << 16));
         state.hash = state.real.fingerprint().wrapping_add(rest);
     }
@@ -238,7 +238,7 @@ impl Space for Abstraction {
         let real = self.real.initial();
         let pool = self.pool_of(real.hosts[..self.nodes().len()].iter().copied(), &[]);
         let mut state = AbstractState { real, pool, lossy: Lossy::default(), hash: 0 };
-        self.seal(&mut state);
+        self.rehash(&mut state);
         state
     }
 
@@ -271,9 +271,9 @@ impl Space for Abstraction {
         meet: &mut impl FnMut(&AbstractStep, &mut AbstractState),
     ) {
         let mut place = 0;
-        self.steps(&mut self.real.caches.mine(), state, &mut |lead, needs_luck, mut after| {
-            self.seal(&mut after);
-            meet(&AbstractStep { place, lead, needs_luck }, &mut after);
+        self.steps(&mut self.real.caches.mine(), state, &mut |lead, may_be_spurious, mut after| {
+            self.rehash(&mut after);
+            meet(&AbstractStep { place, lead, may_be_spurious }, &mut after);
             place += 1;
         });
     }
@@ -296,7 +296,7 @@ impl Space for Abstraction {
     }
 
     fn is_fault(&self, step: &AbstractStep) -> bool {
-        step.needs_luck
+        step.may_be_spurious
     }
 
     fn kind(&self, step: &AbstractStep) -> u8 {

@@ -13,10 +13,10 @@
 //! The second and third premise are checked for each next step of a node, not for all later ones.
 
 use super::Abstraction;
-use super::letters::Role;
 use super::met::{InPool, Met};
-use crate::explore::Crew;
-use crate::seal::Sealed;
+use super::roles::Role;
+use crate::explore::Threads;
+use crate::hashed::Hashed;
 use crate::world::memo::Event;
 use crate::world::{Envelope, Host, client_of, network};
 use dynamo_protocol::door::{Ambient, Effect, Effects, Start, Timer};
@@ -29,19 +29,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Why the premises are not known to hold.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Doubt {
+pub enum PremiseError {
     /// The check was stopped by a time limit or an interrupt.
     Unfinished,
     /// A premise is violated. The text names the premise and the violating step.
     Broken(String),
 }
 
-pub(super) type Checked<T = ()> = Result<T, Doubt>;
+pub(super) type Checked<T = ()> = Result<T, PremiseError>;
 
 /// Polled between chunks of work. The check stops when it returns false.
 pub(super) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
 
-type Letters = BTreeSet<Sealed<Envelope>>;
+type Packets = BTreeSet<Hashed<Envelope>>;
 
 /// The number of hosts that a thread takes at a time.
 const PIECE: usize = 64;
@@ -49,21 +49,21 @@ const PIECE: usize = 64;
 /// Runs `check` on all items in parallel, and collects its outputs. Of several errors the smallest
 /// is returned, so that the result does not depend on thread scheduling.
 pub(super) fn each<T: Sync, F: Send>(
-    (crew, goes_on): (Crew, GoesOn<'_>),
+    (threads, goes_on): (Threads, GoesOn<'_>),
     items: &[T],
     check: impl Fn(&T, &mut Vec<F>) -> Checked + Sync,
 ) -> Checked<Vec<F>> {
     let piece = |piece: &[T]| {
         let mut found = Vec::new();
-        let doubt = match goes_on() {
+        let error = match goes_on() {
             true => piece.iter().filter_map(|item| check(item, &mut found).err()).min(),
-            false => Some(Doubt::Unfinished),
+            false => Some(PremiseError::Unfinished),
         };
-        (found, doubt)
+        (found, error)
     };
-    let (found, doubts): (Vec<_>, Vec<_>) =
-        crew.share(items.chunks(PIECE).collect(), piece).into_iter().unzip();
-    doubts
+    let (found, errors): (Vec<_>, Vec<_>) =
+        threads.share(items.chunks(PIECE).collect(), piece).into_iter().unzip();
+    errors
         .into_iter()
         .flatten()
         .min()
@@ -76,21 +76,21 @@ impl Abstraction {
     ///
     /// # Errors
     /// A premise is violated, or `goes_on` returned false.
-    pub fn check_premises(&self, crew: Crew, goes_on: GoesOn<'_>) -> Checked {
-        let (met, crew): (Met, _) = (std::mem::take(&mut self.met()), (crew, goes_on));
+    pub fn check_premises(&self, threads: Threads, goes_on: GoesOn<'_>) -> Checked {
+        let (met, threads): (Met, _) = (std::mem::take(&mut self.met()), (threads, goes_on));
         ensure(!met.is_incomplete, || "merges lead to too many different copies".into())?;
         let mut pools: Vec<(u32, &InPool)> =
             met.pools.iter().map(|(pool, it)| (*pool, it)).collect();
         pools.sort_by_key(|(pool, _)| (self.pools[*pool].all.len(), self.pools[*pool].hash));
-        let mut checked: Vec<(u32, Letters)> = Vec::new();
+        let mut checked: Vec<(u32, Packets)> = Vec::new();
         for (pool, in_pool) in pools {
             // A message can arrive after later puts have made the pool larger.
             let earlier =
                 checked.iter().filter(|(other, _)| self.pools[*other].is_within(&self.pools[pool]));
-            let earlier = earlier.flat_map(|(_, letters)| letters).cloned().collect();
-            checked.push((pool, self.only_merges(crew, pool, in_pool, earlier)?));
+            let earlier = earlier.flat_map(|(_, packets)| packets).cloned().collect();
+            checked.push((pool, self.only_merges(threads, pool, in_pool, earlier)?));
         }
-        self.steps_commute(crew, &met)?;
+        self.steps_commute(threads, &met)?;
         self.nodes_progress(&met)?;
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }
@@ -98,30 +98,30 @@ impl Abstraction {
     /// Checks premises 1 and 2 for one pool. Returns all messages that silent steps replace.
     fn only_merges(
         &self,
-        crew: (Crew, GoesOn<'_>),
+        threads: (Threads, GoesOn<'_>),
         pool: u32,
         met: &InPool,
-        mut new: Letters,
-    ) -> Checked<Letters> {
+        mut new: Packets,
+    ) -> Checked<Packets> {
         let hosts = Vec::from_iter(met.hosts.iter().copied());
-        new.extend(met.letters.iter().map(|&letter| self.real.envelope(letter).clone()));
-        new.extend(each(crew, &hosts, |&host, sent| self.begins_exchanges(pool, host, sent))?);
+        new.extend(met.packets.iter().map(|&packet| self.real.envelope(packet).clone()));
+        new.extend(each(threads, &hosts, |&host, sent| self.begins_exchanges(pool, host, sent))?);
         let stragglers = Vec::from_iter(met.stragglers.iter().copied());
-        new.extend(each(crew, &stragglers, |&(node, host, settled), sent| {
+        new.extend(each(threads, &stragglers, |&(node, host, settled), sent| {
             let host = &self.real.parts.hosts[host].host;
             self.only_repairs(&self.site(pool, node, settled), host, sent, self.nodes().end)
         })?);
-        let mut all = Letters::new();
+        let mut all = Packets::new();
         while !new.is_empty() {
-            let mut by_receiver: BTreeMap<u64, Vec<&Sealed<Envelope>>> = BTreeMap::new();
-            new.iter().for_each(|letter| by_receiver.entry(letter.to.0).or_default().push(letter));
-            let sent = each(crew, &hosts, |&(node, host), sent| {
+            let mut by_receiver: BTreeMap<u64, Vec<&Hashed<Envelope>>> = BTreeMap::new();
+            new.iter().for_each(|packet| by_receiver.entry(packet.to.0).or_default().push(packet));
+            let sent = each(threads, &hosts, |&(node, host), sent| {
                 let site = self.site(pool, node, host);
-                let mut letters = by_receiver.get(&node.into()).into_iter().flatten();
-                letters.try_for_each(|letter| self.arrives_silently(&site, letter, sent))
+                let mut packets = by_receiver.get(&node.into()).into_iter().flatten();
+                packets.try_for_each(|packet| self.arrives_silently(&site, packet, sent))
             })?;
             all.append(&mut new);
-            new.extend(sent.into_iter().filter(|letter| !all.contains(letter)));
+            new.extend(sent.into_iter().filter(|packet| !all.contains(packet)));
         }
         Ok(all)
     }
@@ -136,7 +136,7 @@ impl Abstraction {
         &self,
         pool: u32,
         (node, host): (u8, u32),
-        sent: &mut Vec<Sealed<Envelope>>,
+        sent: &mut Vec<Hashed<Envelope>>,
     ) -> Checked {
         let site = self.site(pool, node, host);
         let host = site.closure[0];
@@ -147,7 +147,7 @@ impl Abstraction {
             else {
                 continue;
             };
-            let is_repair = |letter: &Envelope| self.role(letter) == Role::Repair;
+            let is_repair = |packet: &Envelope| self.role(packet) == Role::Repair;
             if is_refilling && !network::sent(&effects, site.node).all(|it| is_repair(&it)) {
                 // A refill request is an explicit step of the search, not a silent one.
                 continue;
@@ -165,18 +165,18 @@ impl Abstraction {
     fn arrives_silently(
         &self,
         site: &Site<'_>,
-        letter: &Sealed<Envelope>,
-        sent: &mut Vec<Sealed<Envelope>>,
+        packet: &Hashed<Envelope>,
+        sent: &mut Vec<Hashed<Envelope>>,
     ) -> Checked {
         let host = site.closure[0];
-        if releases_its_hint(host, letter) {
+        if releases_its_hint(host, packet) {
             return Ok(());
         }
-        let event = Event::Message(letter.clone(), Ambient::default());
+        let event = Event::Message(packet.clone(), Ambient::default());
         let Some((after, effects)) = host.after(self.model().config(), &event) else {
             return Ok(());
         };
-        let may_follow = |next: &Envelope| match (&letter.message, &next.message) {
+        let may_follow = |next: &Envelope| match (&packet.message, &next.message) {
             (
                 Message::SameLayout(SameLayout::Handoff { key, object }),
                 Message::AnyLayout(AnyLayout::HandedOff { hash, .. }),
@@ -191,7 +191,7 @@ impl Abstraction {
                 .is_some_and(|(after, before)| after < before),
         };
         let is_silent = site.closure.contains(&&after) && site.sends(&effects, may_follow, sent);
-        ensure(is_silent, || format!("repair does more than merge: {}", **letter))
+        ensure(is_silent, || format!("repair does more than merge: {}", **packet))
     }
 
     /// Checks that an answered get of `host` only repairs: tries each late response and its timer,
@@ -200,7 +200,7 @@ impl Abstraction {
         &self,
         site: &Site<'_>,
         host: &Host,
-        sent: &mut Vec<Sealed<Envelope>>,
+        sent: &mut Vec<Hashed<Envelope>>,
         depth: u8,
     ) -> Checked {
         let (Some(id), Some(node)) = (self.straggler(host), host.up()) else { return Ok(()) };
@@ -222,14 +222,14 @@ impl Abstraction {
                 let (view, message) = (node.view(), answer.clone().into());
                 let envelope =
                     Envelope { from, to: site.node, view, message, orphan: false, dying: 0 };
-                Event::Message(Sealed::new(envelope), Ambient::default())
+                Event::Message(Hashed::new(envelope), Ambient::default())
             },
         );
         for event in late.chain([Event::Timer(Timer::Straggler(id))]) {
             let Some((after, effects)) = host.after(self.model().config(), &event) else {
                 continue;
             };
-            let is_repair = |letter: &Envelope| self.role(letter) == Role::Repair;
+            let is_repair = |packet: &Envelope| self.role(packet) == Role::Repair;
             let ends = self.straggler(&after).is_none();
             let is_silent = site.sends(&effects, is_repair, sent)
                 && if ends {
@@ -276,25 +276,25 @@ impl Site<'_> {
         &self,
         effects: &Effects,
         is_allowed: impl Fn(&Envelope) -> bool,
-        sent: &mut Vec<Sealed<Envelope>>,
+        sent: &mut Vec<Hashed<Envelope>>,
     ) -> bool {
         let is_known = |(key, object): (Option<&Key>, &Object)| {
             self.objects.iter().any(|it| it.1 == *object && key.is_none_or(|key| *key == it.0))
         };
         !effects.0.iter().any(|effect| matches!(effect, Effect::Reply { .. }))
-            && network::sent(effects, self.node).all(|letter| {
+            && network::sent(effects, self.node).all(|packet| {
                 let is_page =
-                    matches!(letter.message, Message::SameLayout(SameLayout::RefillPage { .. }));
-                if !letter.message.is_answer() && !is_page && !sent.contains(&letter) {
-                    sent.push(letter.clone());
+                    matches!(packet.message, Message::SameLayout(SameLayout::RefillPage { .. }));
+                if !packet.message.is_answer() && !is_page && !sent.contains(&packet) {
+                    sent.push(packet.clone());
                 }
-                is_allowed(&letter) && letter.message.objects().all(is_known)
+                is_allowed(&packet) && packet.message.objects().all(is_known)
             })
     }
 }
 
 pub(super) fn ensure(holds: bool, premise: impl FnOnce() -> String) -> Checked {
-    if holds { Ok(()) } else { Err(Doubt::Broken(premise())) }
+    if holds { Ok(()) } else { Err(PremiseError::Broken(premise())) }
 }
 
 /// An upper bound on the chain of messages that a repair message can cause. `None` for other
@@ -315,10 +315,10 @@ fn holds(host: &Host, key: &Key, object: &Object) -> bool {
 
 /// Whether a message confirms exactly the hint that its receiver holds. Releasing the hint is an
 /// explicit step of the search.
-fn releases_its_hint(host: &Host, letter: &Envelope) -> bool {
-    let Message::AnyLayout(AnyLayout::HandedOff { key, hash }) = &letter.message else {
+fn releases_its_hint(host: &Host, packet: &Envelope) -> bool {
+    let Message::AnyLayout(AnyLayout::HandedOff { key, hash }) = &packet.message else {
         return false;
     };
-    let hint = host.disk().get(&RecordKey::Hint { home: letter.from, key: key.clone() });
+    let hint = host.disk().get(&RecordKey::Hint { home: packet.from, key: key.clone() });
     matches!(hint, Some(Record::Object(hint)) if Hash::of_object(key, &hint) == *hash)
 }

@@ -9,10 +9,10 @@
 //! *closure*: every state that silent steps lead to. An outcome is dropped if silent steps can
 //! reach it from another outcome. This compares real results, and assumes nothing about the step.
 
-use super::letters::Role;
+use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
 use crate::explore::Marks;
-use crate::seal::{Sealed, long_fingerprint};
+use crate::hashed::{Hashed, long_fingerprint};
 use crate::world::memo::Event;
 use crate::world::packed::cache::{Caches, List, key};
 use crate::world::packed::{PackedAction, PackedState};
@@ -50,7 +50,7 @@ const MOST_OBJECTS: usize = 512;
 pub(super) type Hosts = SmallVec<[u32; 16]>;
 
 impl Abstraction {
-    pub(super) fn host(&self, state: &AbstractState, node: u8) -> &Sealed<Host> {
+    pub(super) fn host(&self, state: &AbstractState, node: u8) -> &Hashed<Host> {
         &self.real.parts.hosts[state.real.hosts[usize::from(node)]].host
     }
 
@@ -179,14 +179,14 @@ impl Abstraction {
         self.note_change(caches, action.kind, state.real.hosts[usize::from(node)], settled);
         self.set_host(&mut real, node, settled);
         for place in (0..real.network.len()).rev() {
-            let letter = real.network[place];
-            let may_die = settled != host && letter.watches.0 != 0;
-            let role = self.facts(caches, letter).role;
-            let is_dead = may_die && self.real.is_dead(&mut caches.is_dead, &real, letter);
+            let packet = real.network[place];
+            let may_die = settled != host && packet.watches.0 != 0;
+            let role = self.facts(caches, packet).role;
+            let is_dead = may_die && self.real.is_dead(&mut caches.is_dead, &real, packet);
             if is_dead && role == Role::Answer {
-                self.take(&mut real, letter);
+                self.take(&mut real, packet);
             } else if is_dead || role == Role::Repair {
-                self.set_aside(caches, &mut real, pool, letter);
+                self.set_aside(caches, &mut real, pool, packet);
             }
         }
         AbstractState { real, pool, ..*state }
@@ -204,7 +204,7 @@ impl Abstraction {
                 false => self.pool_of([host].into_iter(), known),
             };
             let Some(settled) = self.without_stragglers(whole) else { return (host, pool) };
-            let settled = self.real.pack_host(node.into(), &Sealed::new(settled));
+            let settled = self.real.pack_host(node.into(), &Hashed::new(settled));
             self.met().pools.entry(pool).or_default().stragglers.insert((node, host, settled));
             (settled, pool)
         };
@@ -255,10 +255,10 @@ impl Abstraction {
         let (after, pool) = self.settled(caches, action.node, after, state.pool);
         self.note_change(caches, action.kind, host, after);
         let mut rest = Vec::new();
-        for letter in sent {
-            match self.facts(caches, letter).role {
-                Role::Repair => self.note_letter(caches, pool, letter),
-                _ => rest.push(letter.number),
+        for packet in sent {
+            match self.facts(caches, packet).role {
+                Role::Repair => self.note_packet(caches, pool, packet),
+                _ => rest.push(packet.number),
             }
         }
         (long_fingerprint(&(rest, scene, wrong.0, pool)), after, pool)

@@ -9,17 +9,17 @@ use crate::explore::Space as _;
 use crate::scenario::Fault;
 use crate::world::packed::PackedAction;
 use crate::world::packed::cache::{Caches, List};
-use crate::world::packed::parts::Letter;
+use crate::world::packed::parts::Packet;
 use crate::world::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use smallvec::SmallVec;
 
-/// A callback for each successor. Its arguments are the `lead` and `needs_luck` of an
+/// A callback for each successor. Its arguments are the `lead` and `may_be_spurious` of an
 /// `AbstractStep`, and the new state.
 pub(super) type Meet<'a> = dyn FnMut(Option<PackedAction>, bool, AbstractState) + 'a;
 
-pub(super) type Letters = SmallVec<[Letter; 8]>;
+pub(super) type Packets = SmallVec<[Packet; 8]>;
 type Actions = SmallVec<[PackedAction; 16]>;
 
 impl Abstraction {
@@ -31,9 +31,9 @@ impl Abstraction {
                 || scene.spent.is_none()
                 || (reader.done == 0 && reader.waiting.is_none())
         };
-        let meet: &mut Meet<'_> = &mut |lead, needs_luck, after| {
+        let meet: &mut Meet<'_> = &mut |lead, may_be_spurious, after| {
             if is_wanted(&after) {
-                meet(lead, needs_luck, after);
+                meet(lead, may_be_spurious, after);
             }
         };
         let mut state = state.clone();
@@ -48,18 +48,18 @@ impl Abstraction {
                 _ => self.run(caches, (state, false), action, meet),
             }
         }
-        for &letter in &state.real.network {
-            let facts = self.facts(caches, letter);
-            if self.host(state, letter.to()).up().is_some() && !self.is_owed(state, letter, facts) {
-                self.deliver(caches, state, letter, Kind::Deliver, meet);
+        for &packet in &state.real.network {
+            let facts = self.facts(caches, packet);
+            if self.host(state, packet.to()).up().is_some() && !self.is_owed(state, packet, facts) {
+                self.deliver(caches, state, packet, Kind::Deliver, meet);
                 if self.left(state)[Fault::Duplicate] > 0 {
-                    self.deliver(caches, state, letter, Kind::Duplicate, meet);
+                    self.deliver(caches, state, packet, Kind::Duplicate, meet);
                 }
             }
         }
         for node in self.nodes() {
             for action in self.moves(caches, state, node) {
-                self.befall(caches, state, action, meet);
+                self.node_step(caches, state, action, meet);
             }
         }
         self.visible_merges(caches, state, meet);
@@ -103,7 +103,7 @@ impl Abstraction {
         caches.abstraction.actions.get(list).iter().copied().filter(is_left).collect()
     }
 
-    fn befall(
+    fn node_step(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -153,8 +153,8 @@ impl Abstraction {
         id: RequestId,
         meet: &mut Meet<'_>,
     ) {
-        let mut in_flight = Letters::from_slice(&state.real.network);
-        in_flight.retain(|letter| self.facts(caches, *letter).request == Some(id));
+        let mut in_flight = Packets::from_slice(&state.real.network);
+        in_flight.retain(|packet| self.facts(caches, *packet).request == Some(id));
         let works = |node: u8| self.host(state, node).up().is_some_and(|node| node.is_pending(id));
         let is_worked_on = self.host(state, action.node).up().is_some_and(|it| it.is_forwarded(id))
             && self.nodes().any(|node| node != action.node && works(node));
@@ -173,11 +173,11 @@ impl Abstraction {
         caches: &mut Caches,
         state: &AbstractState,
         action: PackedAction,
-        letters: &[Letter],
+        packets: &[Packet],
         meet: &mut Meet<'_>,
     ) {
         let mut cleared = Vec::new();
-        self.clear(caches, (state.clone(), false), letters, &mut cleared);
+        self.clear(caches, (state.clone(), false), packets, &mut cleared);
         for (state, loses) in cleared {
             self.run(caches, (&state, loses), action, meet);
         }
@@ -207,13 +207,13 @@ impl Abstraction {
     pub(super) fn run(
         &self,
         caches: &mut Caches,
-        (state, needs_luck): (&AbstractState, bool),
+        (state, may_be_spurious): (&AbstractState, bool),
         action: PackedAction,
         meet: &mut Meet<'_>,
     ) {
-        let needs_luck = needs_luck || action.kind.fault().is_some();
+        let may_be_spurious = may_be_spurious || action.kind.fault().is_some();
         self.lazily(caches, state, action, &mut |caches, _, after, is_moved| {
-            meet(Some(action), needs_luck || is_moved, self.tidied(caches, after));
+            meet(Some(action), may_be_spurious || is_moved, self.tidied(caches, after));
         });
     }
 

@@ -4,7 +4,7 @@ use super::history;
 use crate::lab::incident::{incident, small};
 use dynamo_journal::replay::Step;
 use dynamo_journal::run::{Event as RunEvent, Skipped};
-use dynamo_judge::clients::{Event, Finding, Judge, Name, Operation, Store, Verdict, What};
+use dynamo_judge::clients::{Event, EventKind, Finding, Judge, Name, Operation, Store, Verdict};
 use dynamo_models::incident::Incident;
 use dynamo_models::promises::words::broken;
 use dynamo_models::promises::{Promise, known};
@@ -200,25 +200,25 @@ impl Clients {
         // After a get without an answer the session goes on. A put without one may still be applied: the judge takes
         // the next call for the end of the session.
         if before.is_some_and(|before| before.is_open && before.is_get) {
-            self.tell(client, What::Refused)?;
+            self.tell(client, EventKind::Refused)?;
         }
-        self.tell(client, What::Call(request.key.to_string().into(), operation))
+        self.tell(client, EventKind::Call(request.key.to_string().into(), operation))
     }
 
     /// Tells the judge of the first answer that says what was done. After any other answer the client may try another
     /// node.
     fn end(&mut self, id: RequestId, answer: &Answer) -> Result<(), String> {
         let what = match answer {
-            Answer::Stored { .. } => What::Stored,
+            Answer::Stored { .. } => EventKind::Stored,
             Answer::Found { siblings, context, .. } => {
                 let value =
                     |value, by: &RequestId| Name::unique(&value_name(value), &by.to_string());
                 let values = siblings.iter();
                 let values = values.filter_map(|it| Some(value(it.value.as_ref()?, &it.by)));
-                What::Returned(values.collect(), Some(context_name(context).into()))
+                EventKind::Returned(values.collect(), Some(context_name(context).into()))
             }
             Answer::NotFound { context, .. } => {
-                What::Returned(vec![], Some(context_name(context).into()))
+                EventKind::Returned(vec![], Some(context_name(context).into()))
             }
             _ => return Ok(()),
         };
@@ -230,7 +230,7 @@ impl Clients {
         self.tell(id.client, what)
     }
 
-    fn tell(&mut self, client: ClientId, what: What) -> Result<(), String> {
+    fn tell(&mut self, client: ClientId, what: EventKind) -> Result<(), String> {
         self.judge.take(&Event { line: self.steps, client: client.to_string().into(), what })
     }
 }

@@ -1,7 +1,7 @@
 //! The model and the search that `--encoding` and `--engine` choose.
 
 use clap::{Args, ValueEnum};
-use dynamo_models::check::{self, Check, How, Judgement, Method, Report};
+use dynamo_models::check::{self, Check, Judgement, Method, Options, Report};
 use dynamo_models::explore::Progress;
 use dynamo_models::scenario::{Property, Scenario};
 
@@ -116,7 +116,7 @@ impl Search {
     pub(in crate::lab) fn check(
         self,
         scenario: &Scenario,
-        how: &How,
+        options: &Options,
         report: &mut dyn FnMut(&Progress) -> bool,
         found: &mut dyn FnMut(&Judgement, Method),
     ) -> anyhow::Result<Report> {
@@ -124,7 +124,7 @@ impl Search {
         let check = Check::new(scenario)
             .encoding(self.encoding.into())
             .engine(self.engine().into())
-            .how(how);
+            .options(options);
         Ok(check.overflow(&overflow).progress(report).early_verdicts(found).run()?)
     }
 }

@@ -5,7 +5,7 @@ use crate::lab::colour::say_findings;
 use crate::lab::columns::paragraph;
 use crate::lab::{is_interrupted, judged, say};
 use dynamo_models::check::{Report, Verdict};
-use dynamo_models::explore::Crew;
+use dynamo_models::explore::Threads;
 use dynamo_models::families::{FAMILIES, Family, SCENARIOS, Sample};
 use dynamo_models::numbers::grouped;
 use dynamo_models::trace::{Trace, text};
@@ -58,7 +58,7 @@ fn tried(args: &CheckArgs) -> Tried {
         Some((format!("{NAME}-{}-{seed}", family.name), sample))
     };
     let mut tried = Tried { scenarios: 0, runs: 0, steps: 0, refuted: None, is_whole: true };
-    for sample in Crew::new(args.threads).share(all, sample) {
+    for sample in Threads::new(args.threads).share(all, sample) {
         let Some((name, Sample { runs, steps, refuted })) = sample else {
             return Tried { is_whole: false, ..tried };
         };

@@ -114,7 +114,8 @@ impl Large {
                 let (meter, team) =
                     (meters.start(&named.name), team.as_mut().map(|it| &mut **it as _));
                 let mut show = |progress: &_| meter.show(progress);
-                let report = check_spilled(&named.scenario, &args.how(), folder, team, &mut show);
+                let report =
+                    check_spilled(&named.scenario, &args.options(), folder, team, &mut show);
                 let mut report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 tell(named, &mut report)?;

@@ -22,8 +22,8 @@ use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::suite::{Checked, FOLDER, Named};
-use dynamo_models::check::{How, Judgement, Outcome, Report};
-use dynamo_models::explore::{Crew, Limits, ProcessMemory, Progress, Stopped};
+use dynamo_models::check::{Judgement, Options, Outcome, Report};
+use dynamo_models::explore::{Limits, ProcessMemory, Progress, Stopped, Threads};
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
 use dynamo_sim::Shard;
 use generated::Tried;
@@ -137,7 +137,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
 type Tell<'a> = dyn FnMut(&Named, &mut Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let how = format!("{:?} {:?}", args.search, args.how().reductions);
+    let how = format!("{:?} {:?}", args.search, args.options().reductions);
     let name = |named: &Named| format!("{} {} {how}", named.name, named.scenario.content_hash());
     let share = shards::share(args.scenarios()?, args.shard, name);
     let (parts, scenarios): (Vec<_>, Vec<_>) = share.into_iter().unzip();
@@ -209,7 +209,7 @@ pub(super) fn check_all<'a>(
         if args.tries_smaller(scenarios.len()) && args.checkpoint.is_none() {
             limits.time = limits.time.map(shrink::time_of_the_check);
         }
-        How { limits, ..args.how() }
+        Options { limits, ..args.options() }
     };
     let meters = Meters::new(scenarios.len());
     let failed = AtomicBool::new(false);
@@ -241,7 +241,7 @@ pub(super) fn check_all<'a>(
         Some(checked)
     };
     let pieces = scenarios.iter().enumerate().collect();
-    Crew::new(NonZero::new(jobs)).share(pieces, check).into_iter().flatten().collect()
+    Threads::new(NonZero::new(jobs)).share(pieces, check).into_iter().flatten().collect()
 }
 
 impl CheckArgs {
@@ -261,9 +261,9 @@ impl CheckArgs {
         scenarios == 1 && self.shard.is_none() && !self.large.is_asked()
     }
 
-    fn how(&self) -> How {
+    fn options(&self) -> Options {
         let reductions = self.reductions.unwrap_or(Switch::On);
-        How { reductions, limits: self.limits(1, 1), checkpoints: self.checkpoint.clone() }
+        Options { reductions, limits: self.limits(1, 1), checkpoints: self.checkpoint.clone() }
     }
 
     /// The limits of a scenario, if `jobs` are checked at the same time and `sharing` of them share the threads.

@@ -5,7 +5,7 @@ use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
 use crate::lab::is_interrupted;
 use dynamo_lab::report::suite::Named;
-use dynamo_models::check::{How, Judgement, Report, Verdict};
+use dynamo_models::check::{Judgement, Options, Report, Verdict};
 use dynamo_models::explore::{Limits, Progress, Stopped};
 use dynamo_models::numbers::grouped;
 use dynamo_models::scenario::{Feature, Op, Part, Scenario};
@@ -69,7 +69,7 @@ pub(super) fn answerable<'a>(
                 spinner.tick();
                 !is_interrupted()
             };
-            let how = How { limits, ..args.how() };
+            let how = Options { limits, ..args.options() };
             let smaller = args.search.check(scenario, &how, &mut show, &mut |_, _| ())?;
             report.adopt(&smaller);
             anyhow::Ok(match smaller.limited_by() {

@@ -7,12 +7,12 @@ use std::thread;
 /// The number of threads for a parallel map. With one, the calling thread does all the work and none is
 /// started.
 #[derive(Clone, Copy, Debug)]
-pub struct Crew(usize);
+pub struct Threads(usize);
 
-impl Crew {
-    pub fn new(threads: Option<NonZero<usize>>) -> Crew {
+impl Threads {
+    pub fn new(threads: Option<NonZero<usize>>) -> Threads {
         let cores = || thread::available_parallelism().unwrap_or(NonZero::<usize>::MIN);
-        Crew(threads.unwrap_or_else(cores).get())
+        Threads(threads.unwrap_or_else(cores).get())
     }
 
     pub fn size(self) -> usize {

@@ -3,7 +3,7 @@
 use super::{AbstractState, Abstraction, cached};
 use crate::world::network::{compares_trees, is_exchange};
 use crate::world::packed::cache::Caches;
-use crate::world::packed::parts::Letter;
+use crate::world::packed::parts::Packet;
 use crate::world::packed::{PackedAction, PackedState};
 use crate::world::{Envelope, Kind};
 use dynamo_protocol::ids::RequestId;
@@ -51,40 +51,40 @@ impl Abstraction {
     }
 
     #[inline]
-    pub(super) fn facts(&self, caches: &mut Caches, letter: Letter) -> Facts {
+    pub(super) fn facts(&self, caches: &mut Caches, packet: Packet) -> Facts {
         let ask = |_: &mut Caches| {
-            let envelope = self.real.envelope(letter.number);
+            let envelope = self.real.envelope(packet.number);
             let message = &envelope.message;
             let (role, request) = (self.role(envelope), message.request());
             Facts { role, request, is_exchange: is_exchange(message) }
         };
-        cached(caches, |answers| &mut answers.roles, letter.number.into(), ask)
+        cached(caches, |answers| &mut answers.roles, packet.number.into(), ask)
     }
 
     /// Whether a message is an *owed object*: a copy for an owner, whose coordinator no longer
     /// waits for the response. Delivering it equals a silent merge, so it is delivered only when it
     /// blocks another step.
-    pub(super) fn is_owed(&self, state: &AbstractState, letter: Letter, facts: Facts) -> bool {
-        let sender = self.host(state, letter.from()).up();
+    pub(super) fn is_owed(&self, state: &AbstractState, packet: Packet, facts: Facts) -> bool {
+        let sender = self.host(state, packet.from()).up();
         let waits = |id| sender.is_some_and(|sender| sender.is_pending(id));
         facts.role == Role::Object && !facts.request.is_some_and(waits)
     }
 
-    pub(super) fn ends_suspicion(&self, state: &AbstractState, letter: Letter) -> bool {
+    pub(super) fn ends_suspicion(&self, state: &AbstractState, packet: Packet) -> bool {
         let mut suspects =
-            self.host(state, letter.to()).up().into_iter().flat_map(|it| it.suspects());
-        suspects.any(|suspect| suspect.0 == u64::from(letter.from()))
+            self.host(state, packet.to()).up().into_iter().flat_map(|it| it.suspects());
+        suspects.any(|suspect| suspect.0 == u64::from(packet.from()))
     }
 
-    pub(super) fn take(&self, state: &mut PackedState, letter: Letter) {
-        if let Some(place) = state.network.iter().position(|other| *other == letter) {
+    pub(super) fn take(&self, state: &mut PackedState, packet: Packet) {
+        if let Some(place) = state.network.iter().position(|other| *other == packet) {
             state.network.remove(place);
-            state.sum = state.sum.wrapping_sub(self.real.parts.envelopes[letter.number].hash);
+            state.sum = state.sum.wrapping_sub(self.real.parts.envelopes[packet.number].hash);
         }
     }
 }
 
-impl Letter {
+impl Packet {
     pub(super) fn action(self, kind: Kind) -> PackedAction {
         PackedAction { kind, node: self.to(), number: self.number }
     }

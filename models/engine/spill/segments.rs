@@ -10,7 +10,7 @@ use std::io::{Read, Seek, SeekFrom, Write};
 use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(super) struct Shelf {
+pub(super) struct SegmentList {
     /// The name of the file in the worker's folder that holds the segments, if there is one.
     pub(super) file: Option<String>,
     /// The segments themselves, if there is no file.
@@ -19,7 +19,7 @@ pub(super) struct Shelf {
     segments: Vec<(u64, u64)>,
 }
 
-impl Shelf {
+impl SegmentList {
     pub(super) fn bytes(&self) -> u64 {
         self.segments.last().map_or(0, |(end, _)| *end)
     }
@@ -58,20 +58,20 @@ impl Shelf {
 /// Writes a segment list.
 pub(super) struct Writer {
     name: String,
-    shelf: Shelf,
+    list: SegmentList,
     file: Option<File>,
 }
 
 impl Writer {
     pub(super) fn new(name: String) -> Writer {
-        Writer { name, shelf: Shelf::default(), file: None }
+        Writer { name, list: SegmentList::default(), file: None }
     }
 
     pub(super) fn push(&mut self, folder: &Folder, segment: &[u8]) -> Result<(), SpillError> {
-        let shelf = &mut self.shelf;
-        shelf.segments.push((shelf.bytes() + segment.len() as u64, xxh3_64(segment)));
-        if shelf.bytes() <= folder.sizes.shelf_bytes {
-            shelf.bytes.extend_from_slice(segment);
+        let list = &mut self.list;
+        list.segments.push((list.bytes() + segment.len() as u64, xxh3_64(segment)));
+        if list.bytes() <= folder.sizes.in_memory_bytes {
+            list.bytes.extend_from_slice(segment);
             return Ok(());
         }
         let path = folder.path(&self.name);
@@ -79,20 +79,20 @@ impl Writer {
             Some(file) => file,
             none => none.insert(File::create(&path).map_err(io("write", &path))?),
         };
-        let before = std::mem::take(&mut shelf.bytes);
+        let before = std::mem::take(&mut list.bytes);
         file.write_all(&before).and_then(|()| file.write_all(segment)).map_err(io("write", &path))
     }
 
     /// Finishes the list and syncs it to disk, so that a checkpoint can refer to it.
-    pub(super) fn durable(self, folder: &Folder) -> Result<Shelf, SpillError> {
+    pub(super) fn durable(self, folder: &Folder) -> Result<SegmentList, SpillError> {
         if let Some(file) = &self.file {
             file.sync_all().map_err(io("write", &folder.path(&self.name)))?;
         }
         Ok(self.scratch())
     }
 
-    pub(super) fn scratch(self) -> Shelf {
-        Shelf { file: self.file.map(|_| self.name), ..self.shelf }
+    pub(super) fn scratch(self) -> SegmentList {
+        SegmentList { file: self.file.map(|_| self.name), ..self.list }
     }
 }
 

@@ -13,7 +13,7 @@ pub use dynamo_engine::{fingerprint, long_fingerprint};
 /// A shared value that is hashed once, to 128 bits. Equality compares the values, not only the hashes: a
 /// collision can give two states one fingerprint, but never makes them equal. A mutable borrow copies the
 /// value if it is shared, and resets the hash.
-pub struct Sealed<T>(Arc<Content<T>>);
+pub struct Hashed<T>(Arc<Content<T>>);
 
 struct Content<T> {
     /// The two halves of the hash. The first is 0 until the hash is computed.
@@ -21,9 +21,9 @@ struct Content<T> {
     value: T,
 }
 
-impl<T> Sealed<T> {
+impl<T> Hashed<T> {
     pub fn new(value: T) -> Self {
-        Sealed(Arc::new(Content { hash: Default::default(), value }))
+        Hashed(Arc::new(Content { hash: Default::default(), value }))
     }
 
     /// Whether both point to the same value in memory.
@@ -32,7 +32,7 @@ impl<T> Sealed<T> {
     }
 }
 
-impl<T: Hash> Sealed<T> {
+impl<T: Hash> Hashed<T> {
     fn long_hash(&self) -> [u64; 2] {
         let [short, other] = &self.0.hash;
         match short.load(Ordering::Acquire) {
@@ -58,9 +58,9 @@ impl<T: Clone> Clone for Content<T> {
     }
 }
 
-impl<T> Clone for Sealed<T> {
+impl<T> Clone for Hashed<T> {
     fn clone(&self) -> Self {
-        Sealed(Arc::clone(&self.0))
+        Hashed(Arc::clone(&self.0))
     }
 
     fn clone_from(&mut self, other: &Self) {
@@ -70,20 +70,20 @@ impl<T> Clone for Sealed<T> {
     }
 }
 
-impl<T: fmt::Debug> fmt::Debug for Sealed<T> {
+impl<T: fmt::Debug> fmt::Debug for Hashed<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.value.fmt(f)
     }
 }
 
-impl<T> Deref for Sealed<T> {
+impl<T> Deref for Hashed<T> {
     type Target = T;
     fn deref(&self) -> &T {
         &self.0.value
     }
 }
 
-impl<T: Clone> DerefMut for Sealed<T> {
+impl<T: Clone> DerefMut for Hashed<T> {
     fn deref_mut(&mut self) -> &mut T {
         let content = Arc::make_mut(&mut self.0);
         content.hash = Default::default();
@@ -91,21 +91,21 @@ impl<T: Clone> DerefMut for Sealed<T> {
     }
 }
 
-impl<T: Hash + PartialEq> PartialEq for Sealed<T> {
+impl<T: Hash + PartialEq> PartialEq for Hashed<T> {
     fn eq(&self, other: &Self) -> bool {
         self.is(other) || (self.long_hash() == other.long_hash() && **self == **other)
     }
 }
 
-impl<T: Hash + Eq> Eq for Sealed<T> {}
+impl<T: Hash + Eq> Eq for Hashed<T> {}
 
-impl<T: Hash + Ord> PartialOrd for Sealed<T> {
+impl<T: Hash + Ord> PartialOrd for Hashed<T> {
     fn partial_cmp(&self, other: &Self) -> Option<cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl<T: Hash + Ord> Ord for Sealed<T> {
+impl<T: Hash + Ord> Ord for Hashed<T> {
     fn cmp(&self, other: &Self) -> cmp::Ordering {
         if self.is(other) {
             return cmp::Ordering::Equal;
@@ -114,7 +114,7 @@ impl<T: Hash + Ord> Ord for Sealed<T> {
     }
 }
 
-impl<T: Hash> Hash for Sealed<T> {
+impl<T: Hash> Hash for Hashed<T> {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let [short, other] = self.long_hash();
         hasher.write_u64(short);
