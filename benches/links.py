@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """Measures real nodes on narrow links, and under many writers.
 
-  benches/links.py [links] [writers]
+  benches/links.py [links] [writers] [hot]
 
 links    Repair, handoff, refill and join at 10 and 100 Mbit/s. Each must move its data at half the link's rate or more,
          with at most 1.5 times the bytes of the data. All nodes share one link: loopback, limited by `tc`.
 writers  1 to 200 writers of 100 B, 10 KB and 1 MiB. Beyond its peak, throughput must stay at 70 % of it or more.
+hot      The datagrams of an operation on one key of 10 KB, and on 1,000 keys. No figure is required.
 
-It needs Linux, `tc`, and root or user namespaces, and takes less than three minutes. It exits with 1 if a figure falls short.
+It needs Linux, `tc`, and root or user namespaces, and takes less than four minutes. It exits with 1 if a figure falls short.
 DYNAMO names the command (default: target/release/dynamo). VALUE_BYTES is the size of the values on links (default: 200000).
 """
 import contextlib, json, os, re, shutil, signal, subprocess, sys, tempfile, time, urllib.request
@@ -163,6 +164,24 @@ def write(value_bytes):
     return least >= 0.7
 
 
+def datagrams(keys, clients):
+    """Runs gets and read-modify-writes. Returns the datagrams that the nodes send for each, and the siblings of a key at the end."""
+    with Cluster(3) as cluster:
+        load = ("bench", "--workload", "f", "--distribution", "uniform", "--keys", keys, "--value-bytes", 10_000)
+        cluster.ask(*load, "--clients", 1, "--seconds", 0.01, nodes=3)
+        sent = lambda: sum(node["counters"]["sent"] for node in cluster.ask("status", nodes=3)["nodes"])
+        before = sent()
+        result = cluster.ask(*load, "--no-fill", "--clients", clients, "--seconds", WRITER_SECONDS, nodes=3)
+        each = (sent() - before) / sum(it["succeeded"] for it in result["operations"].values())
+        key = run(DYNAMO, "keys", "--node", "127.0.0.1:7400").split()[0]
+        return each, len(cluster.ask("get", key)["siblings"])
+
+
+def heat(clients):
+    (spread, _), (hot, siblings) = datagrams(1000, clients), datagrams(1, clients)
+    print(f"{clients:7} {spread:10.0f} {hot:8.0f} {hot / spread:6.1f} {siblings:20}", flush=True)
+
+
 def verdict(suffices):
     return "" if suffices else "  SHORT"
 
@@ -176,15 +195,19 @@ def main(parts):
     if "writers" in parts:
         print("puts a second, by writers\nvalue bytes", *(f"{writers:7}" for writers in WRITERS), " least beyond the peak")
         results += [write(value_bytes) for value_bytes in (100, 10_000, 1 << 20)]
+    if "hot" in parts:
+        print("datagrams of an operation\nclients 1,000 keys  one key  times  siblings at the end")
+        for clients in (1, 4, 16, 50):
+            heat(clients)
     return 0 if all(results) else 1
 
 
 if __name__ == "__main__":
-    if not set(sys.argv[1:]) <= {"links", "writers"}:
+    if not set(sys.argv[1:]) <= {"links", "writers", "hot"}:
         sys.exit(__doc__)
     # The limit and the fixed ports must not disturb the machine.
     if "LINKS_HAS_NAMESPACE" not in os.environ:
         os.environ["LINKS_HAS_NAMESPACE"] = "1"
         os.execvp("unshare", ["unshare", "--map-root-user", "--net", sys.executable, *sys.argv])
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
-    sys.exit(main(sys.argv[1:] or ["links", "writers"]))
+    sys.exit(main(sys.argv[1:] or ["links", "writers", "hot"]))
