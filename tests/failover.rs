@@ -9,6 +9,8 @@ use dynamo_node::wire::now_ms;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::versions::{Versioning, Written};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
+use socket2::SockRef;
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::net::{Shutdown, SocketAddr};
@@ -181,6 +183,80 @@ fn an_abandoned_set_does_not_create_its_key() {
     let answer = Answer::NotFound { deletes: Vec::new(), context, replicas };
     node.0.send(read.0, &Frame::Reply { id: read.1.id, view: Default::default(), answer }).unwrap();
     assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
+}
+
+/// Sends commands and the end of the connection in one segment, as `nc -N` nearly does.
+fn send_and_half_close(line: &mut Line, commands: &str) {
+    SockRef::from(&line.0).set_tcp_cork(true).unwrap();
+    line.0.write_all(commands.as_bytes()).unwrap();
+    line.0.shutdown(Shutdown::Write).unwrap();
+}
+
+#[test]
+fn a_client_that_half_closes_at_once_is_served_by_slow_nodes_too() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    // A gateway that this machine has just paused refuses.
+    wait_until("both writes", || {
+        let mut line = node.line(address);
+        send_and_half_close(&mut line, "SET k v\r\nDEL k\r\n");
+        let read = node.request();
+        assert_eq!(node.request_within(PAUSE), None);
+        node.answer(&read);
+        node.serves(|| line.rest()) == "+OK\r\n:1\r\n"
+    });
+}
+
+#[test]
+fn a_set_behind_a_slow_get_is_abandoned_with_it() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    let mut line = node.line(address);
+    line.0.write_all(b"GET k\r\nPING\r\nSET k old\r\n").unwrap();
+    let read = node.request();
+    line.0.shutdown(Shutdown::Write).unwrap();
+    assert_eq!(node.request_within(PAUSE), None);
+    node.answer(&read);
+    assert!(node.serves(|| line.rest()).contains("-ERR not applied: the client has closed"));
+}
+
+#[test]
+fn a_set_that_has_ended_during_a_pause_of_the_gateway_is_abandoned() {
+    let mut node = Mock::new();
+    let (gateway, address) = node.gateway();
+    let mut line = node.line(address);
+    let signal = |signal| kill_process(Pid::from_child(&gateway.0), signal).unwrap();
+    signal(Signal::STOP);
+    waitpid(Some(Pid::from_child(&gateway.0)), WaitOptions::UNTRACED).unwrap();
+    send_and_half_close(&mut line, "SET k old\r\n");
+    thread::sleep(2 * PAUSE);
+    signal(Signal::CONT);
+    assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
+}
+
+/// The second `SET` waits for the first, or has overtaken it: that depends on the speed of this machine.
+#[test]
+fn a_half_closed_set_replaces_no_later_set() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    let [mut old, mut new] = [(); 2].map(|()| node.line(address));
+    send_and_half_close(&mut old, "SET k old\r\n");
+    let read = node.request();
+    new.0.write_all(b"SET k new\r\nQUIT\r\n").unwrap();
+    let mut values = Vec::new();
+    let mut serve = |node: &mut Mock| {
+        while let Some(asked) = node.request_within(PAUSE) {
+            node.answer(&asked);
+            if let Operation::Put { value, .. } = asked.1.operation {
+                values.extend(value);
+            }
+        }
+    };
+    serve(&mut node);
+    node.answer(&read);
+    serve(&mut node);
+    assert!(!values.starts_with(&["new", "old"].map(Value::from)), "{values:?}");
+    assert_eq!(node.serves(|| new.rest()), "+OK\r\n+OK\r\n");
 }
 
 #[test]

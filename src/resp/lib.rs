@@ -5,7 +5,8 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `line`, `tls` | a connection's bytes, and its deadlines |
+//! | `line`, `tls` | a connection's bytes, its deadlines, and whether its client has given up |
+//! | `pauses` | notices a pause of the process |
 //! | `wire` | reads commands, writes replies |
 //! | `commands` | which commands exist; those about the connection |
 //! | `pipeline` | which commands overlap |
@@ -15,6 +16,7 @@
 
 mod commands;
 mod line;
+mod pauses;
 mod pipeline;
 mod scan;
 mod store;
@@ -57,6 +59,7 @@ pub struct Gateway {
     tls: Option<tls::Tls>,
     cursors: Mutex<scan::Cursors>,
     writes: writes::Writes,
+    pauses: pauses::Pauses,
     counts: Counts,
 }
 
@@ -91,6 +94,7 @@ impl Gateway {
             settings,
             cursors: Mutex::default(),
             writes: writes::Writes::default(),
+            pauses: pauses::Pauses::watch()?,
             counts: Counts::default(),
         })
     }
@@ -119,7 +123,7 @@ impl Gateway {
 
     fn converse(&self, socket: TcpStream) -> io::Result<()> {
         let soon = || Some(Instant::now() + self.settings.patience);
-        let line = Line::new(socket, soon())?;
+        let line = Line::new(socket, soon(), self.pauses.clone())?;
         let mut stream = BufReader::with_capacity(BUFFER_BYTES, self.stream(line.clone())?);
         let mut connection = Connection::new(self, line.clone());
         while !connection.has_quit {
@@ -131,6 +135,7 @@ impl Gateway {
                 Err(error) if !is_known => return Err(error),
                 _ => break,
             }
+            line.begin_wait();
             let most = if is_known { wire::MAX_BYTES } else { wire::MAX_BYTES_OF_STRANGER };
             let (replies, ending) = match wire::read(&mut stream, most) {
                 Ok(words) if words.is_empty() => continue,
@@ -144,6 +149,7 @@ impl Gateway {
                 }
                 Err(error) => return Err(error),
             };
+            line.end_wait();
             line.allow(soon());
             let encoded = replies.into_iter().map(|reply| reply.encode(connection.version));
             stream.get_mut().write_all(&encoded.collect::<io::Result<Vec<_>>>()?.concat())?;

@@ -6,14 +6,15 @@
 //! It also takes an id above that of each put in doubt, which may yet turn up as a sibling.
 //!
 //! A slow `SET` can read a write that its client has made after giving up. So the gateway looks at the connection between
-//! the read and the put. If the connection is still open, the client had not given up during the read.
+//! the read and the put. If the connection is still open, the client had not given up during the read. If it is half closed
+//! (`line.rs`), the client probably still waits, but may have gone on: the put leaves unless a later write has overtaken it.
 
 use crate::Gateway;
 use crate::commands::Outcome;
-use crate::line::Line;
+use crate::line::{Line, Peer};
 use crate::pipeline::Width;
 use crate::wire::Reply;
-use crate::writes::Writes;
+use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_node::client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};
 use dynamo_protocol::message::Refusal;
@@ -110,6 +111,10 @@ impl Store<'_> {
     pub(crate) fn run_batch(&mut self, batch: &[&Access<'_>]) -> Vec<Outcome> {
         let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
         let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
+        if writing.is_some() {
+            // After a slow read, an end that is there already would count as giving up.
+            self.line.peer();
+        }
         let may_write =
             writing.as_ref().is_none_or(|it| it.wait(Instant::now() + self.persistence));
         let reads = self.read_all(&Vec::from_iter(batch.iter().map(|it| it.key.clone())));
@@ -125,7 +130,9 @@ impl Store<'_> {
                 Err(why) => Err(why),
             });
         }
-        self.write_all(writes, &mut outcomes);
+        if let Some(writing) = &writing {
+            self.write_all(writing, writes, &mut outcomes);
+        }
         outcomes
     }
 
@@ -163,15 +170,24 @@ impl Store<'_> {
 
     /// Sends the puts, and turns the outcome of each that fails into an error. A put that may be applied is repeated with
     /// the same context: at worst its value is there twice.
-    fn write_all(&mut self, mut writes: Vec<Write>, outcomes: &mut [Outcome]) {
+    fn write_all(
+        &mut self,
+        writing: &Writing<'_>,
+        mut writes: Vec<Write>,
+        outcomes: &mut [Outcome],
+    ) {
         let mut again = self.attempts();
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
             // Even the first version of a key would hide a later write, or replace it under last-writer-wins.
-            if self.line.is_closed() {
-                return writes.iter().for_each(|write| fail(write, CLOSED.into()));
-            }
+            let peer = self.line.peer();
+            let is_abandoned = |write: &mut Write| match peer {
+                Peer::Open => false,
+                Peer::HalfClosed => writing.is_overtaken(&write.put.key),
+                Peer::GaveUp => true,
+            };
+            writes.extract_if(.., is_abandoned).for_each(|write| fail(&write, CLOSED.into()));
             let doubted = self.writes.doubted();
             writes.iter_mut().for_each(|write| write.put.after.extend(doubted));
             let results = self.put_all(&Vec::from_iter(writes.iter().map(|write| &write.put)));
@@ -231,6 +247,7 @@ impl Store<'_> {
         }
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
         let writing = self.writes.begin(vec![&key], Instant::now());
+        self.line.peer();
         if !writing.wait(Instant::now() + self.persistence) {
             return Err(BLOCKED.into());
         }
@@ -274,7 +291,8 @@ impl Store<'_> {
             }
             result.map(drop)
         };
-        self.client.put_all_while(puts, &|| !self.line.is_closed()).into_iter().map(note).collect()
+        let is_wanted = || self.line.peer() != Peer::GaveUp;
+        self.client.put_all_while(puts, &is_wanted).into_iter().map(note).collect()
     }
 
     /// Each call waits for the next attempt, or returns false.

@@ -3,6 +3,7 @@
 //! A client can give up on a slow write without closing its connection, and write the key again on another connection.
 //! So a write waits until earlier slow writes of its key have ended. Each of those is then stored, and the later write
 //! reads and replaces it; or it is in doubt, and the later write takes a higher id.
+//! A write does not wait for a fast one, but marks it as *overtaken*.
 
 use dynamo_node::client::Key;
 use dynamo_protocol::ids::RequestId;
@@ -11,14 +12,19 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// A write is slow from this age on. If writes also waited for younger ones, a hot key would take one at a time.
-const SLOW: Duration = Duration::from_millis(100);
+pub(crate) const SLOW: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(crate) struct Writes {
-    /// The batches under way that write each key.
-    open: Mutex<HashMap<Key, Vec<Arc<Batch>>>>,
+    /// The writes under way of each key.
+    open: Mutex<HashMap<Key, Vec<Open>>>,
     /// The highest id of a put that may be applied.
     doubted: Mutex<Option<RequestId>>,
+}
+
+struct Open {
+    batch: Arc<Batch>,
+    is_overtaken: bool,
 }
 
 struct Batch {
@@ -47,8 +53,13 @@ impl Writes {
         let (mut open, mut earlier) = (lock(&self.open), Vec::new());
         for &key in &keys {
             let others = open.entry(key.clone()).or_default();
-            earlier.extend(others.iter().filter(|other| other.began + SLOW <= began).cloned());
-            others.push(batch.clone());
+            for other in others.iter_mut() {
+                match other.batch.began + SLOW <= began {
+                    true => earlier.push(other.batch.clone()),
+                    false => other.is_overtaken = true,
+                }
+            }
+            others.push(Open { batch: batch.clone(), is_overtaken: false });
         }
         Writing { writes: self, keys, batch, earlier }
     }
@@ -64,6 +75,12 @@ impl Writes {
 }
 
 impl Writing<'_> {
+    /// Whether a later write of the key has begun, and does not wait for this one.
+    pub(crate) fn is_overtaken(&self, key: &Key) -> bool {
+        let is_it = |it: &Open| it.is_overtaken && Arc::ptr_eq(&it.batch, &self.batch);
+        lock(&self.writes.open).get(key).is_some_and(|all| all.iter().any(is_it))
+    }
+
     /// Waits for earlier slow writes of these keys. Returns whether they have ended by `deadline`.
     pub(crate) fn wait(&self, deadline: Instant) -> bool {
         // The latest batch usually ends last, so this thread wakes once.
@@ -80,7 +97,7 @@ impl Drop for Writing<'_> {
         let mut open = lock(&self.writes.open);
         for key in &self.keys {
             let Some((key, mut others)) = open.remove_entry(*key) else { continue };
-            others.retain(|other| !Arc::ptr_eq(other, &self.batch));
+            others.retain(|other| !Arc::ptr_eq(&other.batch, &self.batch));
             if !others.is_empty() {
                 open.insert(key, others);
             }
@@ -107,5 +124,14 @@ mod tests {
         assert!(later.wait(now));
         drop(later);
         assert!(lock(&writes.open).is_empty());
+    }
+
+    #[test]
+    fn a_write_is_overtaken_only_by_a_later_one_that_does_not_wait() {
+        let (writes, now, [a, b]) = (Writes::default(), Instant::now(), ["a", "b"].map(Key::from));
+        let first = writes.begin(vec![&a, &b], now);
+        assert!(!writes.begin(vec![&a], now + SLOW / 2).is_overtaken(&a));
+        drop(writes.begin(vec![&b], now + SLOW));
+        assert!(first.is_overtaken(&a) && !first.is_overtaken(&b));
     }
 }

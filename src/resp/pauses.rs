@@ -1,0 +1,51 @@
+//! Notices that the gateway's process was paused. Then a command may have waited in its socket for longer than its client has.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// Interval at which a thread reads the clock.
+const BEAT: Duration = Duration::from_millis(100);
+
+/// A longer time between two beats is a pause.
+const PAUSE: Duration = Duration::from_millis(300);
+
+/// After a pause, the gateway has read all waiting connections within this time.
+const CATCH_UP: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+pub(crate) struct Pauses(Arc<Mutex<Beats>>);
+
+struct Beats {
+    last: Instant,
+    /// The end of the last pause.
+    resumed: Option<Instant>,
+}
+
+impl Pauses {
+    /// Starts the thread. It ends after the last clone is dropped.
+    pub(crate) fn watch() -> std::io::Result<Pauses> {
+        let beats = Arc::new(Mutex::new(Beats { last: Instant::now(), resumed: None }));
+        let watched = Arc::downgrade(&beats);
+        std::thread::Builder::new().spawn(move || {
+            while let Some(beats) = watched.upgrade() {
+                Pauses(beats).is_recent();
+                std::thread::sleep(BEAT);
+            }
+        })?;
+        Ok(Pauses(beats))
+    }
+
+    /// Whether a pause has just ended.
+    pub(crate) fn is_recent(&self) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).beat(Instant::now())
+    }
+}
+
+impl Beats {
+    fn beat(&mut self, now: Instant) -> bool {
+        if now > std::mem::replace(&mut self.last, now) + PAUSE {
+            self.resumed = Some(now);
+        }
+        self.resumed.is_some_and(|resumed| now < resumed + CATCH_UP)
+    }
+}
