@@ -1,8 +1,9 @@
 //! Nodes and the machine around them: its disk, signals, file modes, addresses and host names.
 
 use crate::support::{Cluster, DYNAMO, PATIENCE, Running, free_address, patient, wait_until};
-use dynamo_node::client::{Client, Read, Value};
+use dynamo_node::client::{Client, Key, PutError, Read, Value};
 use dynamo_node::local::Plan;
+use dynamo_protocol::message::Refusal;
 use dynamo_protocol::settings::Settings;
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
@@ -11,6 +12,11 @@ use std::process::{Command, Stdio};
 
 fn single() -> Plan {
     Plan { cluster: Settings::new(1, 1, 1), ..patient(1) }
+}
+
+fn log_bytes(cluster: &Cluster, node: usize) -> u64 {
+    let files = fs::read_dir(cluster.configs[node].data.join("store")).unwrap();
+    files.filter_map(|file| file.ok()?.metadata().ok()).map(|file| file.len()).sum()
 }
 
 #[test]
@@ -30,17 +36,45 @@ fn a_full_node_compacts_its_log_without_writes() {
     cluster.configs[0].reserve_mib = 1 << 40;
     cluster.write_config(&cluster.configs[0]);
     cluster.restart(0);
-    let store = cluster.configs[0].data.join("store");
-    wait_until("a small log", || {
-        let files = fs::read_dir(&store).unwrap().filter_map(|file| file.ok()?.metadata().ok());
-        files.map(|file| file.len()).sum::<u64>() < 1 << 20
-    });
+    wait_until("a small log", || log_bytes(&cluster, 0) < 1 << 20);
     cluster.stop(0);
     #[cfg(feature = "lab")]
     cluster.succeeds("audit j");
     cluster.restart(0);
     assert_eq!(cluster.values(0, "k"), ["last"]);
     assert!(!cluster.log(0).contains("lacks something"));
+}
+
+#[test]
+fn full_nodes_take_deletes_and_give_the_room_back() {
+    let plan = Plan { cluster: Settings::new(2, 2, 2), ..patient(3) };
+    let mut cluster = Cluster::start_changed(&plan, &|it| it.configs[0].journal = Some("j".into()));
+    let mut client = cluster.client(0).with_timeout(PATIENCE);
+    // Node 0 forwards some of these keys.
+    let keys = Vec::from_iter((0..12).map(|number| Key::from(format!("k{number}").as_str())));
+    keys.iter().for_each(|key| _ = client.put(key, Value(vec![7; 1 << 19]), None).unwrap());
+    for node in 0..3 {
+        cluster.stop(node);
+        cluster.configs[node].reserve_mib = 1 << 40;
+        cluster.write_config(&cluster.configs[node]);
+        cluster.restart(node);
+    }
+    let is_refused = |put| matches!(put, Err(PutError::Refused(Refusal::DiskFull)));
+    for key in &keys {
+        let mut read = None;
+        wait_until("a value", || {
+            read = client.get(key).ok();
+            matches!(read, Some(Read::Found { .. }))
+        });
+        let Some(Read::Found { context, .. }) = read else { unreachable!() };
+        assert!(is_refused(client.put(key, "v".into(), Some(context.clone()))));
+        assert!(is_refused(client.delete(key, None)), "it would remove nothing");
+        client.delete(key, Some(context)).unwrap();
+    }
+    wait_until("small logs", || (0..3).all(|node| log_bytes(&cluster, node) < 2 << 20));
+    cluster.stop(0);
+    #[cfg(feature = "lab")]
+    cluster.succeeds("audit j");
 }
 
 #[test]

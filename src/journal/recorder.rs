@@ -259,12 +259,14 @@ impl<S: Store> Store for Recorder<S> {
     }
 
     fn begins(&mut self, input: &Input) {
+        self.store.begins(input);
         if let Some(tape) = &mut self.tape {
             tape.get_mut().begin(input);
         }
     }
 
     fn ends(&mut self, effects: &Effects) {
+        self.store.ends(effects);
         if let Some(tape) = &mut self.tape {
             tape.get_mut().end(effects);
         }

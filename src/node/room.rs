@@ -1,7 +1,12 @@
 //! Watches the free space of a node's disk. A failed write ends the node. So
 //! below `reserve-mib` (1024 by default) the node refuses puts, ignores objects that other nodes want it to
 //! store, and continues to answer gets. Meanwhile it compacts its log, which may give it room again.
+//!
+//! **Deletes** may use the reserve, or an operator could not make room. To the core the disk then has room for one input, and
+//! is full again for the next. The model allows that: its disks fill and empty between any two steps.
 
+use dynamo_protocol::door::Input;
+use dynamo_protocol::message::{AnyLayout, Message, Operation};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -9,18 +14,43 @@ use std::time::{Duration, Instant};
 /// reserve.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
+/// Deletes leave this much free, or half of a smaller reserve. Compaction needs room for a file of the log.
+const KEPT_FROM_DELETES_MIB: u64 = 128;
+
 #[derive(Debug, Default)]
 pub(super) struct Room {
     reserved_mib: u64,
+    /// The part of the reserve that deletes do not use.
+    kept_mib: u64,
     looked: Option<Instant>,
     /// Whether less than the reserve was free at the last check.
     pub(super) is_full: bool,
+    has_room_for_deletes: bool,
+    /// Whether the core is handling a delete that may use the reserve.
+    is_deleting: bool,
 }
 
 impl Room {
     /// Sets the reserve. The next check is due at once.
     pub(super) fn reserve(&mut self, mib: u64) {
-        (self.reserved_mib, self.looked) = (mib, None);
+        (self.reserved_mib, self.kept_mib, self.looked) = (mib, mib, None);
+    }
+
+    /// The same, and deletes may use most of it.
+    pub(super) fn reserve_for_deletes(&mut self, mib: u64) {
+        self.reserve(mib);
+        self.kept_mib = KEPT_FROM_DELETES_MIB.min(mib.div_ceil(2));
+    }
+
+    /// The core begins to handle this input; `None` when it has ended.
+    pub(super) fn handles(&mut self, input: Option<&Input>) {
+        self.is_deleting =
+            self.is_full && self.has_room_for_deletes && input.is_some_and(only_deletes);
+    }
+
+    /// Whether the core must store no data now.
+    pub(super) fn refuses(&self) -> bool {
+        self.is_full && !self.is_deleting
     }
 
     /// When the next check of a full disk is due.
@@ -35,14 +65,20 @@ impl Room {
         }
         self.looked = Some(Instant::now());
         // If the file system does not say, a full disk shows when a write fails.
-        let Some(free_mib) = free_mib(folder) else { return };
+        if let Some(free_mib) = free_mib(folder) {
+            self.notice(free_mib, folder);
+        }
+    }
+
+    fn notice(&mut self, free_mib: u64, folder: &Path) {
         let is_full = free_mib < self.reserved_mib;
+        self.has_room_for_deletes = free_mib >= self.kept_mib;
         if is_full != std::mem::replace(&mut self.is_full, is_full) {
             let (reserve, folder) = (self.reserved_mib, folder.display());
             match is_full {
                 true => tracing::warn!(
                     "only {free_mib} MiB are free in {folder}, and reserve-mib is {reserve}: the node \
-                     refuses puts until there is more room"
+                     refuses puts until there is more room; free some space, or delete keys"
                 ),
                 false => tracing::info!("there is room in {folder} again: the node accepts puts"),
             }
@@ -50,8 +86,52 @@ impl Room {
     }
 }
 
+/// Whether the input is a delete, or brings tombstones and no value. A delete without a context would remove nothing.
+fn only_deletes(input: &Input) -> bool {
+    match input {
+        Input::Client { request, .. }
+        | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
+            matches!(request.operation, Operation::Put { context: Some(_), value: None })
+        }
+        Input::Peer { message, .. } if !message.is_answer() => {
+            message.objects().next().is_some() && message.objects().all(|(_, it)| it.is_deleted())
+        }
+        _ => false,
+    }
+}
+
 /// The free space of the file system that holds `folder`, in MiB; `None` if it does not say.
 pub(super) fn free_mib(folder: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(folder).ok()?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize) >> 20)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::door::Ambient;
+    use dynamo_protocol::ids::{ClientId, RequestId};
+    use dynamo_protocol::message::Request;
+    use dynamo_protocol::versions::{Epoch, Stamp, Versioning};
+
+    #[test]
+    fn deletes_leave_room_for_compaction() {
+        let operation =
+            Operation::Put { context: Some(Versioning::Dotted.empty_context()), value: None };
+        let id = RequestId { client: ClientId(1), sequence: 1 };
+        let request = Request { id, key: "k".into(), operation, quorum: None };
+        let delete =
+            Input::Client { request, ambient: Ambient { stamp: Stamp(0), epoch: Epoch(0) } };
+        for (reserve, kept) in [(1024, KEPT_FROM_DELETES_MIB), (80, 40)] {
+            let mut room = Room::default();
+            room.reserve_for_deletes(reserve);
+            for (free, refuses) in [(kept, false), (kept - 1, true)] {
+                room.notice(free, Path::new(""));
+                room.handles(Some(&delete));
+                assert_eq!(room.refuses(), refuses);
+                room.handles(None);
+                assert!(room.refuses());
+            }
+        }
+    }
 }

@@ -22,6 +22,7 @@ use super::promise::{self, Promise, Promised};
 use super::replace;
 use super::room::{self, Room};
 use dynamo_journal::words::of_name;
+use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_shell::log::records::Unread;
 use dynamo_shell::log::{Failure, Life, Log, Opened};
@@ -128,7 +129,7 @@ impl Disk {
         Disk::open_with_reserve(folder, 0)
     }
 
-    /// The same, and [`Disk::reserve`]. A repair does not use the reserve for a copy of the store.
+    /// The same, with a reserve that only deletes may use. A repair does not use the reserve for a copy of the store.
     pub(super) fn open_with_reserve(folder: &Path, reserve_mib: u64) -> Result<Disk, DiskError> {
         let io = |error| DiskError::io(folder, error);
         create_private(folder).map_err(io)?;
@@ -180,7 +181,8 @@ impl Disk {
             saboteur: Default::default(),
             _lock: lock,
         };
-        disk.reserve(reserve_mib);
+        disk.room.reserve_for_deletes(reserve_mib);
+        disk.room.look(folder);
         Ok(disk)
     }
 
@@ -381,7 +383,15 @@ impl Store for Disk {
     }
 
     fn is_full(&self) -> bool {
-        self.room.is_full
+        self.room.refuses()
+    }
+
+    fn begins(&mut self, input: &Input) {
+        self.room.handles(Some(input));
+    }
+
+    fn ends(&mut self, _: &Effects) {
+        self.room.handles(None);
     }
 
     fn has_news(&self) -> bool {
