@@ -195,6 +195,15 @@ fn a_member_is_found_where_its_host_name_leads() {
         cluster.restart(node);
     }
     (0..3).for_each(|node| assert_eq!(cluster.values(node, "k"), ["v"]));
+    for asked in [cluster.address(0), moved] {
+        let run =
+            |verb| cluster.succeeds(&format!("{verb} --node {asked} --secrets member.secrets"));
+        assert!(run("status --wait 600").contains(&moved.to_string()));
+        run("export all.jsonl");
+        // An import needs all owners.
+        run("import all.jsonl");
+        fs::remove_file(cluster.folder().join("all.jsonl")).unwrap();
+    }
     cluster.succeeds(&format!("admin address n2 {moved} --secrets member.secrets"));
     cluster.succeeds("admin commit --secrets member.secrets");
     wait_until("the change", || cluster.are_in_layout(&[0, 1, 2], 1));

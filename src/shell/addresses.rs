@@ -94,6 +94,14 @@ impl AddressBook {
         }
     }
 
+    /// The members that were last heard at the address of their host name, unless the layouts have just that address.
+    pub(crate) fn moved(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
+        let used = self.resolved.iter().filter(|(_, it)| it.is_used == Some(true));
+        used.map(|(node, it)| (*node, it.address)).filter(|(node, address)| {
+            self.listed.get(node).is_some_and(|listed| !listed.iter().eq([address]))
+        })
+    }
+
     /// Whether a layout gives `node` this address.
     pub(crate) fn lists(&self, node: NodeId, address: SocketAddr) -> bool {
         self.listed.get(&node).is_some_and(|listed| listed.contains(&address))
@@ -255,6 +263,7 @@ mod tests {
         for port in [11, 21] {
             assert!(book.believes(NodeId(1), at(port), &gossip()));
             assert_eq!(all_of(&book, 1), [at(port)]);
+            assert!(book.moved().eq((port == 21).then_some((NodeId(1), at(21)))));
         }
         assert!(book.resolve(NodeId(2), at(11)));
         assert!(!book.believes(NodeId(1), at(11), &gossip()), "another member has the address");

@@ -25,12 +25,16 @@ use std::time::{Duration, Instant};
 /// When a question is repeated first. The time doubles.
 const REPEAT_AFTER: Duration = Duration::from_millis(100);
 
+type Moved = BTreeMap<NodeId, SocketAddr>;
+
 /// A client of all members of a cluster.
 #[derive(Debug)]
 pub struct Bulk {
     caller: Caller,
     timeout: Duration,
     membership: Arc<Membership>,
+    /// Members that are at other addresses than the layout says.
+    moved: Moved,
     ring: Ring,
     /// Members that gave no whole page. The scan waits for them only if it cannot do without them.
     absent: BTreeSet<NodeId>,
@@ -53,13 +57,14 @@ impl Bulk {
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline {
             for &node in nodes {
-                if let Some(membership) = membership_at(&mut caller, node) {
+                if let Some((membership, moved)) = membership_at(&mut caller, node) {
                     let ring = Ring::new(membership.current());
                     let (absent, missed, versioning) = Default::default();
                     return Ok(Bulk {
                         caller,
                         timeout,
                         membership,
+                        moved,
                         ring,
                         absent,
                         missed,
@@ -227,7 +232,12 @@ impl Bulk {
     fn members(&self) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
         let change =
             self.membership.change().filter(|_| self.membership.view().phase != Phase::Settled);
-        of_layouts([self.membership.current()].into_iter().chain(change.map(|it| &it.layout)))
+        let mut members =
+            of_layouts([self.membership.current()].into_iter().chain(change.map(|it| &it.layout)));
+        for (node, address) in &self.moved {
+            members.entry(*node).and_modify(|listed| *listed = [*address].into());
+        }
+        members
     }
 
     fn name(&self, node: NodeId) -> String {
@@ -235,14 +245,20 @@ impl Bulk {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// Asks the members for a later layout. Returns whether there is one.
+    /// Asks the members for a later layout, and for new addresses of members. Returns whether there is any.
     fn refresh(&mut self) -> bool {
         for address in self.members().into_values().flatten() {
-            if let Some(its) = membership_at(&mut self.caller, address)
-                && its.cluster() == self.membership.cluster()
-                && self.membership.view().is_before(&its.view())
-            {
-                (self.ring, self.membership) = (Ring::new(its.current()), its);
+            let Some((its, moved)) = membership_at(&mut self.caller, address) else { continue };
+            if its.cluster() != self.membership.cluster() {
+                continue;
+            }
+            if self.membership.view().is_before(&its.view()) {
+                (self.ring, self.membership, self.moved) = (Ring::new(its.current()), its, moved);
+                return true;
+            }
+            // Only further members count: nodes that disagree on an address must not keep a scan going.
+            if moved.keys().any(|node| !self.moved.contains_key(node)) {
+                self.moved.extend(moved);
                 return true;
             }
         }
@@ -250,6 +266,8 @@ impl Bulk {
     }
 }
 
-fn membership_at(caller: &mut Caller, node: SocketAddr) -> Option<Arc<Membership>> {
-    Some(caller.examine(node, Digests::Layout, PING_TIMEOUT).ok()??.members?.membership)
+fn membership_at(caller: &mut Caller, node: SocketAddr) -> Option<(Arc<Membership>, Moved)> {
+    let status = caller.examine(node, Digests::Layout, PING_TIMEOUT).ok()??;
+    let moved = status.moved(node);
+    Some((status.members?.membership, moved))
 }

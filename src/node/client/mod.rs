@@ -224,13 +224,16 @@ impl Client {
         let others = self.heard.keys().chain(&self.nodes).copied();
         let nodes = distinct(&Vec::from_iter([drawn].into_iter().chain(others)));
         let mut nodes = self.suspects_last(nodes)?;
-        let status = match self.choose(&mut nodes)? {
+        let asked = self.choose(&mut nodes)?;
+        let status = match asked {
             Some(node) => self.caller.examine(node, Digests::Layout, PING_TIMEOUT)?,
             None => None,
         };
         if let Some(routing) = &mut self.routing {
+            let moved = status.as_ref().zip(asked).map(|(status, node)| status.moved(node));
             let members = status.and_then(|status| status.members);
             routing.polled(members.map(|members| members.membership), Instant::now());
+            routing.follow(moved.unwrap_or_default());
         }
         Ok(())
     }

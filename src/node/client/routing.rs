@@ -151,6 +151,12 @@ impl Routing {
         }
     }
 
+    /// Takes the addresses of members that are elsewhere than the layout says.
+    pub(super) fn follow(&mut self, moved: BTreeMap<NodeId, SocketAddr>) {
+        let Some(known) = &mut self.known else { return };
+        known.addresses.extend(moved.into_iter().map(|(node, address)| (node, [address].into())));
+    }
+
     pub(super) fn refreshes(&self) -> u64 {
         self.refreshes
     }

@@ -4,7 +4,9 @@
 use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
-use crate::wire::status::{CUT_OFF, DISK_FULL, Digests, INDEXING, Members, STORE_ID, Status};
+use crate::wire::status::{
+    CUT_OFF, DISK_FULL, Digests, INDEXING, MOVED_TO, Members, STORE_ID, Status,
+};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::node::Node;
@@ -161,6 +163,7 @@ impl Shell {
             hints: asked.hints.clone(),
         });
         let store_id = self.store_id.filter(|_| asked.digests == Digests::Layout);
+        let moved = self.book.moved().filter(|_| asked.digests == Digests::Layout);
         let states = [
             (DISK_FULL, node.store().is_full()),
             (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
@@ -181,6 +184,7 @@ impl Shell {
                 .chain(states.into_iter().filter(|(_, is)| *is).map(|(name, _)| (name, 1)))
                 .chain(store_id.map(|id| (STORE_ID, id)))
                 .map(|(name, value)| (name.into(), value))
+                .chain(moved.map(|(node, address)| (format!("{MOVED_TO}{address}"), node.0)))
                 .collect(),
             members: members.map(Box::new),
         }

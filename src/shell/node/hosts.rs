@@ -16,8 +16,8 @@ impl Shell {
         let member = self.node.membership().and_then(|all| all.members().find(|it| it.id == node));
         if let Some(member) = member.filter(|_| !self.book.lists(node, address)) {
             tracing::warn!(
-                "the host name of {name} leads to {address}, and this node follows it; clients that read the layout \
-                 find {} there until `dynamo admin address {name} {address}` and `commit`",
+                "the host name of {name} leads to {address}, and this node follows it; the layout \
+                 has {} until `dynamo admin address {name} {address}` and `commit`",
                 member.address,
                 name = member.name,
             );

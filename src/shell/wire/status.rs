@@ -6,6 +6,7 @@ use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::{Member, RangeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +64,27 @@ pub const INDEXING: &str = "indexing";
 /// The entry of [`Status::counters`], under [`Digests::Layout`], with the random number that the node's store was
 /// created with. It tells a cluster from an earlier one with the same configuration.
 pub const STORE_ID: &str = "store-id";
+
+/// Under [`Digests::Layout`], the entry `moved-to ADDRESS` of [`Status::counters`] has the id of a member that was heard at the
+/// new address of its host name.
+pub(crate) const MOVED_TO: &str = "moved-to ";
+
+impl Status {
+    /// The members that are at other addresses than the layout says, by the answer to [`Digests::Layout`] from `asked`. A
+    /// layout has IP addresses, and only the nodes know the host names.
+    #[doc(hidden)]
+    pub fn moved(&self, asked: SocketAddr) -> BTreeMap<NodeId, SocketAddr> {
+        let others = self.counters.iter().filter_map(|(name, id)| {
+            Some((NodeId(*id), name.strip_prefix(MOVED_TO)?.parse().ok()?))
+        });
+        // A node's own name can lead to an address that only its own machine reaches.
+        let me = self.members.as_deref().and_then(|Members { me, membership, .. }| {
+            let listed = membership.members().find(|member| member.id == me.id)?;
+            (listed.address != me.address).then_some((me.id, asked))
+        });
+        others.chain(me).collect()
+    }
+}
 
 /// The membership of a cluster, as one node knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -204,7 +204,9 @@ impl Admin {
 
     /// The status of the node at a member's address, which may be another node now.
     fn examine_member(&self, member: &Member) -> Result<Option<Status>> {
-        let Ok(address) = member.address.parse() else { return Ok(None) };
+        let layout = self.sealing.examine(self.node, Digests::Layout, self.timeout)?;
+        let moved = layout.and_then(|status| status.moved(self.node).remove(&member.id));
+        let Some(address) = moved.or(member.address.parse().ok()) else { return Ok(None) };
         self.sealing.examine(address, Digests::Nothing, self.timeout)
     }
 

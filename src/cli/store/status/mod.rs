@@ -163,10 +163,13 @@ fn default_nodes() -> Result<Vec<SocketAddr>> {
 /// The addresses of all members, as the first of `known` that answers knows them.
 fn members(sealing: &Sealing, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
     for &node in known {
-        if let Some(Status { members: Some(its), .. }) =
-            sealing.examine(node, Digests::Layout, PING_TIMEOUT)?
+        if let Some(status) = sealing.examine(node, Digests::Layout, PING_TIMEOUT)?
+            && let Some(its) = &status.members
         {
-            let addresses = its.membership.members().map(|member| member.address.parse());
+            let moved = status.moved(node);
+            let addresses = its.membership.members().map(|member| {
+                moved.get(&member.id).map_or_else(|| member.address.parse(), |new| Ok(*new))
+            });
             return Ok(addresses.collect::<Result<_, _>>()?);
         }
     }
