@@ -1,33 +1,65 @@
-//! The theorems that are known: the tables of `reports/theorems.md`. Each of their rows was explored to its
-//! end, which takes up to four minutes a row. Tests explore some rows again and compare.
+//! The known theorems, from `theorems.jsonl`: one row a line. Each search ran to completion, which takes minutes for the whole
+//! table. `models/tests/table.rs` measures the rows again and renders the tables of `reports/theorems.md` from them.
 
 use crate::scenario::{Cluster, Fault, FaultCounts, Property};
 use crate::theorems::{Configuration, PROPERTIES};
+use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
 
-const REPORT: &str = include_str!("theorems.md");
-
-/// A row of the tables.
+/// A row of the table.
 #[derive(Clone, Debug)]
 pub struct Row {
     /// The configuration.
     pub configuration: Configuration,
     /// How many states were explored.
     pub states: u64,
-    /// One cell for each of [`PROPERTIES`].
-    cells: Vec<Cell>,
+    /// The row as it is stored.
+    #[doc(hidden)]
+    pub record: Record,
+    /// The minimal sets of faults for each of [`PROPERTIES`].
+    broken_by: Vec<Vec<FaultCounts>>,
 }
 
-/// The faults that break a property.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Cell {
-    /// Minimal sets of faults; none if it holds.
-    broken_by: Vec<FaultCounts>,
-    /// Whether other faults may break it, too.
-    is_example: bool,
+/// A line of `theorems.jsonl`.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Record {
+    pub configuration: String,
+    pub states: u64,
+    pub seconds: f64,
+    /// One cell for each of [`PROPERTIES`], in that order.
+    pub cells: Vec<Cell>,
 }
 
-static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| REPORT.lines().filter_map(parse).collect());
+/// The faults that violate a property.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Cell {
+    pub property: Property,
+    /// One counterexample for each minimal set of faults; none if the property holds.
+    pub broken_by: Vec<Violation>,
+    /// Whether other faults may violate it, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_example: bool,
+}
+
+/// The faults and the length of a counterexample.
+#[doc(hidden)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Violation {
+    pub faults: Vec<Fault>,
+    pub steps: usize,
+}
+
+static ROWS: LazyLock<Vec<Row>> = LazyLock::new(|| {
+    let parse = |(line, number)| {
+        Row::parse(line).unwrap_or_else(|error| panic!("theorems.jsonl:{number}: {error}"))
+    };
+    include_str!("theorems.jsonl").lines().zip(1..).map(parse).collect()
+});
 
 /// All rows.
 pub fn rows() -> &'static [Row] {
@@ -54,45 +86,33 @@ impl Row {
     /// All minimal sets of faults that break a property; none if it holds. `None` if the tables do not speak
     /// of the property.
     pub fn broken_by(&self, property: Property) -> Option<&[FaultCounts]> {
-        Some(&self.cell(property)?.broken_by)
+        Some(&self.broken_by[column(property)?])
     }
 
     /// Whether other faults may break a property, too.
     pub fn is_example(&self, property: Property) -> bool {
-        self.cell(property).is_some_and(|cell| cell.is_example)
+        column(property).is_some_and(|column| self.record.cells[column].is_example)
     }
 
-    fn cell(&self, property: Property) -> Option<&Cell> {
-        let column = PROPERTIES.iter().position(|&known| known == property)?;
-        self.cells.get(column)
+    /// Reads a line of `theorems.jsonl`.
+    #[doc(hidden)]
+    pub fn parse(line: &str) -> Result<Row, String> {
+        let record: Record = serde_json::from_str(line).map_err(|error| error.to_string())?;
+        if !record.cells.iter().map(|cell| cell.property).eq(PROPERTIES) {
+            return Err("the cells are not those of the table's properties, in their order".into());
+        }
+        let counts =
+            |violation: &Violation| violation.faults.iter().map(|&fault| (fault, 1)).collect();
+        let sets = |cell: &Cell| cell.broken_by.iter().map(counts).collect();
+        Ok(Row {
+            configuration: record.configuration.parse()?,
+            states: record.states,
+            broken_by: record.cells.iter().map(sets).collect(),
+            record,
+        })
     }
 }
 
-/// A line such as `| 322-strict-off | holds | l:4 c:3 | ... | 429161 | 3.1 |`. Other lines are no rows, nor is
-/// one that a limit cut short (`<1`).
-fn parse(line: &str) -> Option<Row> {
-    let mut cells = line.strip_prefix('|')?.split('|').map(str::trim);
-    let configuration = cells.next()?.parse().ok()?;
-    let columns: Option<Vec<Cell>> = cells.by_ref().take(PROPERTIES.len()).map(cell).collect();
-    let states = cells.next()?.parse().ok()?;
-    Some(Row { configuration, states, cells: columns? })
-}
-
-/// The sets of faults in a cell: `t:7 p:10` is one premature timeout, or one partition; `t:7 …` is an example.
-fn cell(text: &str) -> Option<Cell> {
-    if text == "holds" {
-        return Some(Cell::default());
-    }
-    let (ways, is_example) = match text.strip_suffix(" …") {
-        Some(ways) => (ways, true),
-        None => (text, false),
-    };
-    let broken_by: Option<_> = ways.split(' ').map(|way| faults(way.split_once(':')?.0)).collect();
-    Some(Cell { broken_by: broken_by?, is_example })
-}
-
-fn faults(letters: &str) -> Option<FaultCounts> {
-    let letters = letters.trim_start_matches('0').chars();
-    let fault = |letter| Fault::ALL.iter().find(|fault| fault.words().letter == letter);
-    letters.map(|letter| Some((*fault(letter)?, 1))).collect()
+fn column(property: Property) -> Option<usize> {
+    PROPERTIES.iter().position(|&known| known == property)
 }

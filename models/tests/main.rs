@@ -36,6 +36,7 @@ mod stateright_actor_defects;
 mod stateright_defects;
 mod stuck;
 mod suite;
+mod table;
 mod theorems;
 mod traces;
 mod verdicts;

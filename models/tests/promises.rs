@@ -8,13 +8,11 @@ use dynamo_models::promises::{
     smallest, table,
 };
 use dynamo_models::scenario::{
-    Cluster, Durability, FaultCounts, Faults, Op, Property, Quorum, Scenario, Schedule, Step,
-    Switch, Versioning,
+    Cluster, Durability, Faults, Op, Property, Quorum, Scenario, Schedule, Step, Versioning,
 };
-use dynamo_models::theorems::{Broken, Configuration, Effort, Gets, PROPERTIES};
+use dynamo_models::theorems::Configuration;
 use dynamo_models::trace::{Found, model_for};
 use dynamo_protocol::settings::Given;
-use std::collections::BTreeSet;
 
 fn cluster(name: &str) -> Cluster {
     name.parse::<Configuration>().expect("a configuration").scenario(0).cluster
@@ -29,24 +27,6 @@ const SMALL: [&str; 6] = [
     "212-sloppy-off",
     "311-strict-off",
 ];
-
-#[test]
-fn the_table_says_what_an_exploration_finds() {
-    assert_eq!(table::rows().len(), 84, "every row of reports/theorems.md is read");
-    let (gets, reductions, limits) = (Gets::Two, Switch::On, Limits::default());
-    let effort = Effort { most: 1, gets, reductions, limits };
-    for name in ["211-strict-off", "212-strict-off", "311-strict-off"] {
-        let configuration: Configuration = name.parse().unwrap();
-        let found = configuration.theorems(&effort, &mut |_| true).unwrap();
-        let row = table::row(&configuration).unwrap();
-        assert_eq!(row.states, found.states, "{name}");
-        for (property, theorem) in PROPERTIES.into_iter().zip(&found.theorems) {
-            let ways: BTreeSet<FaultCounts> = theorem.ways.iter().map(Broken::faults).collect();
-            let known = row.broken_by(property).unwrap().iter().copied().collect();
-            assert_eq!(ways, known, "{name}, {property}");
-        }
-    }
-}
 
 #[test]
 fn what_breaks_a_promise_has_a_run_that_shows_it() {

@@ -24,16 +24,8 @@ pub fn planted(number: usize) -> bool {
 "#;
 
 /// What the copy of the workspace needs to build.
-const PARTS: [&str; 8] = [
-    "Cargo.toml",
-    "Cargo.lock",
-    "src",
-    "models",
-    "tests",
-    "benches",
-    "examples",
-    "reports/theorems.md",
-];
+const PARTS: [&str; 8] =
+    ["Cargo.toml", "Cargo.lock", "src", "models", "tests", "benches", "examples", "reports"];
 
 /// All source files of the core, of the shell and of the reductions, except tests.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {

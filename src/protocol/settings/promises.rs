@@ -80,8 +80,6 @@ impl Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::string::ToString;
-    use alloc::vec::Vec;
 
     #[test]
     fn promises_are_plain_sentences() {
@@ -135,41 +133,5 @@ mod tests {
         ] {
             assert_eq!(settings.promises(nodes), expected);
         }
-    }
-
-    /// Each row of the tables in `reports/theorems.md` was explored exhaustively. A cell says `holds`, or
-    /// names the faults that break the property. A cell that begins with `0:` means that the property is
-    /// violated without any fault.
-    #[test]
-    fn nothing_is_promised_that_was_refuted() {
-        let report = include_str!("../../../reports/theorems.md");
-        let mut rows = 0;
-        for line in report.lines() {
-            let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-            let [_, name, lost, _, monotonic, regular, _, ..] = cells[..] else { continue };
-            let parts: Vec<&str> = name.split('-').collect();
-            let [sizes, quorum, repair] = parts[..] else { continue };
-            let Ok(quorum) = quorum.parse::<Quorum>() else { continue };
-            let size = |index: usize| sizes.as_bytes()[index] - b'0';
-            let read_repair = repair.parse().unwrap();
-            let settings =
-                Settings { quorum, read_repair, ..Settings::new(size(0), size(1), size(2)) };
-            let said = settings.promises(settings.least_nodes().into());
-            let says = |text: &str| said.contains(text);
-            let breaks = |cell: &str, faults: &[&str]| {
-                let mut ways = cell.split_whitespace();
-                ways.any(|way| faults.iter().any(|fault| way.starts_with(fault)))
-            };
-            assert_eq!(says("One lost disk can"), breaks(lost, &["l:"]), "{line}");
-            assert_eq!(says("can miss"), breaks(regular, &["0:"]), "{line}");
-            if !says("can miss") && !says("suspected") {
-                assert!(!breaks(regular, &["c:", "d:", "u:", "t:", "p:"]), "{line}");
-            }
-            if !says("older value") {
-                assert!(!breaks(monotonic, &["0:"]), "{line}");
-            }
-            rows += 1;
-        }
-        assert!(rows >= 54, "{}", rows.to_string());
     }
 }
