@@ -187,6 +187,38 @@ fn files_and_functions_are_short() {
     demand_none(all.iter().flat_map(too_long).collect());
 }
 
+/// A package holds only the files of its own folder, so some files have copies.
+#[test]
+fn copies_equal_their_originals() {
+    let read = |path: &str| fs::read(root().join(path)).unwrap_or_default();
+    let manifest: toml::Table = toml::from_slice(&read("Cargo.toml")).unwrap();
+    let mut copies = vec![("models/simulations/faults.toml", "src/sim/faults.toml".to_owned())];
+    for member in manifest["workspace"]["members"].as_array().unwrap() {
+        let copy = |name| (name, format!("{}/{name}", member.as_str().unwrap()));
+        copies.extend(["LICENSE-APACHE", "LICENSE-MIT"].map(copy));
+    }
+    copies.retain(|(original, copy)| read(original).is_empty() || read(original) != read(copy));
+    demand_none(copies.iter().map(|(original, copy)| format!("cp {original} {copy}")).collect());
+}
+
+#[test]
+fn src_holds_only_crates_and_a_module_with_a_folder_is_its_mod_rs() {
+    let mut wrong = Vec::new();
+    for entry in fs::read_dir(root().join("src")).unwrap() {
+        let path = entry.unwrap().path();
+        let is_top = path.ends_with("lib.rs") || path.ends_with("main.rs");
+        if !is_top && !path.join("Cargo.toml").exists() {
+            wrong.push(format!("{} is not a crate", path.display()));
+        }
+    }
+    for Source { path, .. } in all_sources() {
+        if root().join(&path).with_extension("").is_dir() {
+            wrong.push(format!("{path} belongs into its folder, as mod.rs"));
+        }
+    }
+    demand_none(wrong);
+}
+
 // The following tests show that each rule can fail.
 
 #[test]

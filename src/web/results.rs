@@ -7,11 +7,9 @@ use base64::prelude::BASE64_STANDARD;
 use dynamo_models::promises::{Promise, table};
 use dynamo_models::scenario::{Fault, FaultCounts, Property};
 use dynamo_models::theorems::{Configuration, required};
-use include_dir::{Dir, include_dir};
+use dynamo_reports::FILES as REPORTS;
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{Event, Options, Parser, Tag};
-
-static REPORTS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../reports");
 
 /// The promises in the table, with the headings of their columns.
 const COLUMNS: [(Promise, &str); 7] = [

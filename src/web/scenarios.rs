@@ -10,8 +10,8 @@ use maud::{Markup, html};
 use std::path::Path;
 use std::sync::LazyLock;
 
-static SUITE: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../models/scenarios");
-static EXHIBITS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../models/museum");
+static SUITE: Dir<'_> = include_dir!("$DYNAMO_MODELS/scenarios");
+static EXHIBITS: Dir<'_> = include_dir!("$DYNAMO_MODELS/museum");
 
 pub(crate) static MUSEUM: LazyLock<Museum> = LazyLock::new(|| {
     let mut museum = Museum::default();
