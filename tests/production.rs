@@ -4,6 +4,14 @@ use std::process::Command;
 
 /// The packages that `dynamo` depends on with these arguments.
 fn packages(arguments: &[&str]) -> String {
+    packages_of("dynamo", arguments)
+}
+
+fn has(packages: &str, name: &str) -> bool {
+    packages.lines().any(|line| line.split(' ').next() == Some(name))
+}
+
+fn packages_of(package: &str, arguments: &[&str]) -> String {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args([
         "tree",
@@ -12,7 +20,7 @@ fn packages(arguments: &[&str]) -> String {
         "-e",
         "normal",
         "-p",
-        "dynamo",
+        package,
         "--prefix",
         "none",
     ]);
@@ -24,9 +32,6 @@ fn packages(arguments: &[&str]) -> String {
 #[test]
 fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
     let (node, all) = (packages(&["--no-default-features"]), packages(&[]));
-    let has = |packages: &str, name: &str| {
-        packages.lines().any(|line| line.split(' ').next() == Some(name))
-    };
     for name in ["dynamo-engine", "dynamo-models", "dynamo-sim", "stateright"] {
         assert!(has(&all, name), "{name}");
         assert!(!has(&node, name), "{name}");
@@ -36,4 +41,13 @@ fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
     let features = ["--format", "{p} {f}"];
     assert!(packages(&features).contains("museum"));
     assert!(!packages(&[&["--no-default-features"], &features[..]].concat()).contains("museum"));
+}
+
+#[test]
+fn a_client_compiles_no_storage_engine() {
+    let (client, node) = (packages_of("dynamo-client", &[]), packages_of("dynamo-node", &[]));
+    for name in ["fjall", "lsm-tree", "dynamo-journal", "dynamo-node"] {
+        assert!(has(&node, name), "{name}");
+        assert!(!has(&client, name), "{name}");
+    }
 }

@@ -19,7 +19,6 @@
 //! | [`faults`], [`carrier`] | injected packet loss and latency, for tests |
 
 pub mod carrier;
-pub mod client;
 pub mod config;
 pub mod disk;
 pub mod faults;
@@ -42,8 +41,10 @@ mod sources;
 pub mod start;
 pub mod stepped;
 mod stop;
-pub mod wire;
 
+pub use dynamo_client as client;
+#[doc(hidden)]
+pub use dynamo_client::wire;
 pub use probe::Probe;
 pub use server::Server;
 pub use stop::Stopper;

@@ -9,9 +9,10 @@ use super::gather::Gather;
 use super::hosts::Hosts;
 use super::probe::Probe;
 use super::recording::{self, RecordedDisk};
-use super::socket::{Received, Socket};
+use super::socket::Socket;
 use super::start;
 use super::stop::Stopper;
+use crate::wire::socket::Received;
 use crate::wire::{last_session_of, now_us};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effects, Input};
@@ -151,16 +152,16 @@ impl Server {
         started: (Node<RecordedDisk>, Effects),
     ) -> Result<Server, NodeError> {
         let poll = Poll::new()?;
-        poll.registry().register(&mut socket.udp, SOCKET, Interest::READABLE)?;
+        poll.registry().register(&mut socket.plain.udp, SOCKET, Interest::READABLE)?;
         let waker = Arc::new(Waker::new(poll.registry(), STOP)?);
-        let (listen, data) = (socket.udp.local_addr()?, config.data.display());
+        let (listen, data) = (socket.plain.udp.local_addr()?, config.data.display());
         tracing::info!("{} listens on {listen}, data in {data}", config.name());
         if let Some(why) = config.hides_from_others() {
             tracing::warn!("{why}");
         }
         if let Some(faults) = &config.faults {
             tracing::warn!("{} makes faults on purpose: {faults:?}", config.name());
-            socket.suffer(faults, started.0.id())?;
+            socket.inject_faults(faults, started.0.id())?;
         }
         let clock = Clock::of(config);
         let about = config.about(protocol, started.0.id())?;
@@ -247,7 +248,7 @@ impl Server {
         for _ in 0..MAX_BATCH_DATAGRAMS {
             match self.socket.receive(self.shell.counters_mut())? {
                 Received::From(address, length) => {
-                    self.shell.receive(address, &self.socket.buffer[..length]);
+                    self.shell.receive(address, &self.socket.plain.buffer[..length]);
                 }
                 Received::Nothing => {}
                 Received::Drained => {

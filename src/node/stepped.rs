@@ -5,8 +5,9 @@
 
 use crate::config::NodeConfig;
 use crate::server::Server;
-use crate::socket::{Received, Socket};
+use crate::socket::Socket;
 use crate::start;
+use crate::wire::socket::Received;
 use anyhow::{Result, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Input, Start};
@@ -56,7 +57,7 @@ impl Stepped {
     }
 
     pub fn address(&mut self) -> Result<SocketAddr> {
-        Ok(self.0.socket.udp.local_addr()?)
+        Ok(self.0.socket.plain.udp.local_addr()?)
     }
 
     /// Takes one step: the same commit, and then the same messages, as in a turn of the event loop.
@@ -104,7 +105,7 @@ impl Stepped {
             let server = &mut self.0;
             match server.socket.receive(server.shell.counters_mut())? {
                 Received::From(from, length) => {
-                    server.shell.receive(from, &server.socket.buffer[..length]);
+                    server.shell.receive(from, &server.socket.plain.buffer[..length]);
                     while server.shell.handle_next() {}
                     return Ok(());
                 }

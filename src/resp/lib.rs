@@ -27,7 +27,7 @@ mod writes;
 
 use anyhow::Result;
 use commands::Connection;
-use dynamo_node::client::Secrets;
+use dynamo_client::Secrets;
 use line::{Line, Stream};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};

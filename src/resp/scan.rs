@@ -4,7 +4,7 @@ use crate::commands::{Outcome, is, usage};
 use crate::store::shown;
 use crate::wire::Reply;
 use crate::{Gateway, Settings};
-use dynamo_node::client::{Bulk, Key, Span};
+use dynamo_client::{Bulk, Key, Span};
 use dynamo_protocol::limits::MAX_KEY_BYTES;
 use std::collections::VecDeque;
 use std::str::FromStr;

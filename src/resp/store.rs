@@ -16,7 +16,7 @@ use crate::pipeline::Width;
 use crate::wire::Reply;
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use dynamo_node::client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};
+use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;

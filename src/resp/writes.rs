@@ -5,7 +5,7 @@
 //! reads and replaces it; or it is in doubt, and the later write takes a higher id.
 //! A write does not wait for a fast one, but marks it as *overtaken*.
 
-use dynamo_node::client::Key;
+use dynamo_client::Key;
 use dynamo_protocol::ids::RequestId;
 use std::collections::HashMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

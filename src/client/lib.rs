@@ -2,7 +2,7 @@
 //! or may have been.
 //!
 //! ```no_run
-//! use dynamo_node::client::{Client, Key, Read, Value};
+//! use dynamo_client::{Client, Key, Read, Value};
 //!
 //! let mut client = Client::connect(&["127.0.0.1:7400".parse()?])?;
 //! let read = client.get(&Key::from("cart"))?;
@@ -24,6 +24,8 @@ mod routing;
 mod session;
 mod suspects;
 mod watch;
+#[doc(hidden)]
+pub mod wire;
 
 pub use crate::wire::scan::{Copies, Span};
 pub use crate::wire::seal::Secrets;

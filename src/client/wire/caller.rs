@@ -2,8 +2,8 @@
 
 use super::codec::{Frame, Refused};
 use super::seal::{Seal, Secrets};
+use super::socket::{Received, Socket};
 use super::status::{Digests, Status};
-use crate::socket::{Received, Socket};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, View};
 use dynamo_protocol::message::{Answer, Request};
@@ -229,7 +229,7 @@ impl Caller {
     /// Reads from the first socket that has a datagram, and returns that socket's place.
     fn read(&mut self) -> Result<(usize, Received)> {
         for (place, (_, socket)) in self.sockets.iter_mut().enumerate() {
-            match socket.receive(&mut self.endpoint.counters)? {
+            match socket.receive()? {
                 Received::Drained => {}
                 received => return Ok((place, received)),
             }
@@ -243,9 +243,7 @@ impl Caller {
         self.endpoint.release(now);
         while let Some(datagram) = self.endpoint.next(now) {
             match self.socket_for(datagram.to) {
-                Ok(place) => {
-                    self.sockets[place].1.send(datagram, false, &mut self.endpoint.counters)
-                }
+                Ok(place) => self.sockets[place].1.send(&datagram, &mut self.endpoint.counters),
                 Err(_) => self.endpoint.counters.count("send-failed"),
             }
         }

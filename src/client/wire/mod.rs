@@ -1,6 +1,7 @@
 //! The wire format ([`dynamo_shell::wire`]), the client's socket, and what needs this machine's clock or names.
 
 pub mod caller;
+pub mod socket;
 
 pub use dynamo_shell::wire::{codec, last_session_of, scan, seal, status};
 
@@ -20,7 +21,7 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::SystemTime;
 
 /// The system clock, in microseconds since 1970.
-pub(crate) fn now_us() -> u64 {
+pub fn now_us() -> u64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     now.as_micros() as u64
 }

@@ -1,0 +1,97 @@
+//! A non-blocking UDP socket, for clients and nodes.
+//!
+//! An IPv6 socket shows IPv4 addresses as mapped ones. Callers see and name them as IPv4.
+
+use dynamo_shell::counters::Counters;
+use dynamo_shell::wire::codec::Datagram;
+use dynamo_shell::wire::seal::MAX_SEALED_BYTES;
+use mio::net::UdpSocket;
+use std::io::{ErrorKind, Result};
+use std::net::{IpAddr, SocketAddr};
+
+/// The size of socket buffers to ask the kernel for. A few of the largest objects fit, whose datagrams arrive
+/// in a burst.
+const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
+
+#[derive(Debug)]
+pub struct Socket {
+    pub udp: UdpSocket,
+    is_v6: bool,
+    /// The datagram that was received last.
+    pub buffer: [u8; MAX_SEALED_BYTES + 1],
+}
+
+pub enum Received {
+    /// The sender, and the length of the datagram in [`Socket::buffer`].
+    From(SocketAddr, usize),
+    /// A fault has kept the datagram, or an earlier one of ours was rejected.
+    Nothing,
+    /// No datagram is left to read.
+    Drained,
+}
+
+impl Socket {
+    pub fn bind(address: SocketAddr) -> Result<Socket> {
+        let udp = std::net::UdpSocket::bind(address)?;
+        udp.set_nonblocking(true)?;
+        let is_v6 = udp.local_addr()?.is_ipv6();
+        // The kernel may give smaller buffers; then more datagrams of a burst are lost.
+        let buffers = socket2::SockRef::from(&udp);
+        let received = buffers.set_recv_buffer_size(SOCKET_BUFFER_BYTES);
+        if let Err(error) = received.and(buffers.set_send_buffer_size(SOCKET_BUFFER_BYTES)) {
+            tracing::debug!("the socket buffers keep their default size: {error}");
+        }
+        Ok(Socket { udp: UdpSocket::from_std(udp), is_v6, buffer: [0; MAX_SEALED_BYTES + 1] })
+    }
+
+    /// Reads one datagram into [`Socket::buffer`].
+    pub fn receive(&mut self) -> Result<Received> {
+        self.receive_with(UdpSocket::recv_from)
+    }
+
+    /// Like [`Socket::receive`], with `read` in place of `recv_from`.
+    pub fn receive_with(
+        &mut self,
+        read: impl FnOnce(&UdpSocket, &mut [u8]) -> Result<(usize, SocketAddr)>,
+    ) -> Result<Received> {
+        match read(&self.udp, &mut self.buffer) {
+            Ok((length, from)) => {
+                Ok(Received::From(SocketAddr::new(from.ip().to_canonical(), from.port()), length))
+            }
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Received::Drained),
+            // An earlier datagram of ours was rejected (ICMP), or a signal arrived. The socket still works.
+            Err(error) if is_transient(&error) => Ok(Received::Nothing),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The address `to` in the form that this socket needs for sending.
+    pub fn destination(&self, to: SocketAddr) -> SocketAddr {
+        match to.ip() {
+            IpAddr::V4(ip) if self.is_v6 => SocketAddr::new(ip.to_ipv6_mapped().into(), to.port()),
+            _ => to,
+        }
+    }
+
+    pub fn send(&self, datagram: &Datagram, counters: &mut Counters) {
+        let to = self.destination(datagram.to);
+        count_failure(self.udp.send_to(&datagram.bytes, to), to, counters);
+    }
+}
+
+/// Counts a datagram that the kernel has refused. The datagram is lost, as any datagram may be.
+pub fn count_failure(sent: Result<usize>, to: SocketAddr, counters: &mut Counters) {
+    if let Err(error) = sent {
+        counters.count("send-failed");
+        tracing::debug!(%to, "a datagram is lost: {error}");
+    }
+}
+
+fn is_transient(error: &std::io::Error) -> bool {
+    use ErrorKind::{
+        ConnectionRefused, HostUnreachable, Interrupted, NetworkDown, NetworkUnreachable,
+    };
+    let transient =
+        [Interrupted, ConnectionRefused, HostUnreachable, NetworkDown, NetworkUnreachable];
+    transient.contains(&error.kind())
+}
