@@ -5,7 +5,6 @@ pub mod bench;
 mod completions;
 pub mod contexts;
 pub mod export;
-mod http;
 #[cfg(feature = "lab")]
 mod lab;
 mod settings;

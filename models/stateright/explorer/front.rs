@@ -4,22 +4,26 @@
 use super::ExplorerError;
 use super::ports::Reserved;
 use ::stateright::Model;
+use dynamo_http::{Request, Response};
 use serde_json::Value;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
-use tiny_http::{Header, Request, Response, Server};
 
 /// How often to retry connecting while Stateright's server starts, and the pause between tries.
 const CALLS: u32 = 500;
 const PAUSE: Duration = Duration::from_millis(10);
 
+/// The page sends no bodies, and the relay ignores them.
+const MAX_BODY_BYTES: usize = 64 << 10;
+
 /// Changes to the responses of Stateright's server.
-pub(super) trait Corrections {
+pub(super) trait Corrections: Sync {
     /// JavaScript that runs before Stateright's `app.js`, in the same file.
     fn script(&self) -> String {
         String::new()
@@ -45,19 +49,25 @@ where
     M::State: Debug + Hash + Clone + PartialEq + Send + Sync,
     M::Action: Debug + Clone + PartialEq + Send + Sync,
 {
-    let (front, port) = match (Server::from_listener(listener, None), Reserved::on_loopback()) {
+    let (front, port) = match (listener.local_addr(), Reserved::on_loopback()) {
         (Ok(front), Ok(port)) => (front, port),
         (Err(error), _) => return ExplorerError::Stopped(error.to_string()),
         (_, Err(error)) => return error,
     };
+    let is_over = AtomicBool::new(false);
     let ended = std::thread::scope(|scope| {
         let ended = scope.spawn(|| {
             let serve = || drop(model.checker().serve(port.address));
             let served = catch_unwind(AssertUnwindSafe(serve));
-            front.unblock();
+            is_over.store(true, Ordering::Relaxed);
+            // The front server checks the flag at its next connection.
+            drop(TcpStream::connect(front));
             served
         });
-        relay(&front, port.address, corrections);
+        dynamo_http::serve(&listener, MAX_BODY_BYTES, &is_over, |request| {
+            let refusal = request.refuse_other_sites(front.port());
+            refusal.unwrap_or_else(|| relay(request, port.address, corrections))
+        });
         ended.join().and_then(|served| served)
     });
     ExplorerError::Stopped(match ended {
@@ -70,40 +80,14 @@ where
     })
 }
 
-/// Passes requests on to the Explorer at `explorer`, until the server is unblocked.
-fn relay(server: &Server, explorer: SocketAddr, corrections: &dyn Corrections) {
-    let own = server.server_addr().to_ip().map_or(0, |address| address.port());
-    for request in server.incoming_requests() {
-        if !is_own(&request, own) {
-            let refusal = Response::from_string("This server answers only under its own address.");
-            let _ = request.respond(refusal.with_status_code(403));
-            continue;
+/// Passes a request on to Stateright's server at `explorer`, and corrects the answer.
+fn relay(request: &Request, explorer: SocketAddr, corrections: &dyn Corrections) -> Response {
+    match ask(request, explorer) {
+        Ok((head, body)) => {
+            response(&head, corrected(corrections, &request.path, &body).unwrap_or(body))
         }
-        let answer = ask(&request, explorer).map(|(head, body)| {
-            response(&head, corrected(corrections, request.url(), &body).unwrap_or(body))
-        });
-        // Ignore errors: the browser may have closed the connection.
-        let _ = request.respond(answer.unwrap_or_else(|error| {
-            Response::from_string(format!("The Explorer does not answer: {error}"))
-                .with_status_code(502)
-        }));
+        Err(error) => Response::plain(502, &format!("The Explorer does not answer: {error}")),
     }
-}
-
-/// Whether `Host` and `Origin` name this server. Another site could otherwise make the browser send
-/// requests here.
-fn is_own(request: &Request, port: u16) -> bool {
-    let value = |name: &'static str| {
-        let header = request.headers().iter().find(|header| header.field.equiv(name));
-        header.map(|header| header.value.to_string())
-    };
-    let own = ["127.0.0.1", "localhost"].map(|name| match port {
-        80 => name.to_owned(),
-        _ => format!("{name}:{port}"),
-    });
-    let is_ours = |host: &str| own.iter().any(|own| own == host);
-    let from = value("Origin").is_none_or(|from| from.strip_prefix("http://").is_some_and(is_ours));
-    from && value("Host").is_some_and(|host| is_ours(&host))
 }
 
 /// Forwards a request to Stateright's server, and returns the header and the body of the response.
@@ -116,7 +100,7 @@ fn ask(request: &Request, explorer: SocketAddr) -> io::Result<(String, Vec<u8>)>
         }
         calls += 1;
     };
-    write!(stream, "{} {} HTTP/1.0\r\n\r\n", request.method(), request.url())?;
+    write!(stream, "{} {} HTTP/1.0\r\n\r\n", request.method, request.path)?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer)?;
     let end = answer.windows(4).position(|four| four == b"\r\n\r\n");
@@ -124,14 +108,11 @@ fn ask(request: &Request, explorer: SocketAddr) -> io::Result<(String, Vec<u8>)>
     Ok((String::from_utf8_lossy(&answer[..end]).into_owned(), answer.split_off(end + 4)))
 }
 
-fn response(head: &str, body: Vec<u8>) -> Response<io::Cursor<Vec<u8>>> {
-    let status = head.split(' ').nth(1).and_then(|code| code.parse::<u16>().ok());
-    let kind = head.lines().find(|line| line.to_lowercase().starts_with("content-type:"));
-    let response = Response::from_data(body).with_status_code(status.unwrap_or(502));
-    match kind.and_then(|line| line.parse::<Header>().ok()) {
-        Some(kind) => response.with_header(kind),
-        None => response,
-    }
+fn response(head: &str, body: Vec<u8>) -> Response {
+    let status = head.split(' ').nth(1).and_then(|code| code.parse().ok()).unwrap_or(502);
+    let mut headers = head.lines().filter_map(|line| line.split_once(':'));
+    let kind = headers.find(|(name, _)| name.eq_ignore_ascii_case("Content-Type"));
+    Response { status, content_type: kind.map(|(_, value)| value.trim().into()), body }
 }
 
 /// The corrected response body for `url`; `None` if it needs no change.

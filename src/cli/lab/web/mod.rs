@@ -3,9 +3,9 @@
 mod engine;
 
 use super::{INTERRUPTED, interruptible, say};
-use crate::http::{self, Request, Response};
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
+use dynamo_http::{self as http, Request, Response};
 use dynamo_lab::playground;
 use dynamo_models::explore::{Limits, Progress};
 use dynamo_web::Work;
@@ -127,12 +127,8 @@ struct Site {
 
 impl Site {
     fn respond(&self, request: &Request) -> Response {
-        // A page of another site can make a browser ask here under another name (DNS rebinding).
-        let host = request.header("Host").unwrap_or_default();
-        let (name, port) = host.rsplit_once(':').unwrap_or((host, "80"));
-        let is_own = ["127.0.0.1", "localhost"].contains(&name);
-        if !is_own || port.parse() != Ok(self.address.port()) {
-            return Response::plain(403, "This server answers only under its own address.");
+        if let Some(refusal) = request.refuse_other_sites(self.address.port()) {
+            return refusal;
         }
         match (&request.method[..], &request.path[..]) {
             ("GET", "/" | "/index.html") => Response::html(self.page.clone()),

@@ -1,6 +1,6 @@
 //! `/metrics`, `/livez` and `/readyz` of a node.
 
-use crate::http::{self, Request, Response};
+use dynamo_http::{self as http, Request, Response};
 use dynamo_node::Probe;
 use std::net::TcpListener;
 use std::sync::atomic::AtomicBool;
@@ -26,9 +26,7 @@ fn respond(request: &Request, probe: Option<&Probe>) -> Response {
     };
     let Some(metrics) = probe.metrics(STUCK) else { return Response::plain(503, "stuck\n") };
     match (path, metrics.unready) {
-        ("/metrics", _) => {
-            Response { status: 200, kind: "text/plain; version=0.0.4", text: metrics.text() }
-        }
+        ("/metrics", _) => Response::text(200, "text/plain; version=0.0.4", metrics.text()),
         ("/readyz", Some(why)) => Response::plain(503, &format!("{why}\n")),
         _ => Response::plain(200, "ok\n"),
     }

@@ -1,6 +1,10 @@
-//! A small HTTP server for the page of `dynamo web` and for metrics: one thread and one request a connection. `httparse` reads
-//! the head. The usual small servers do not fit: one allocates as many bytes as a request announces, the other writes
-//! to the terminal each time that a reader leaves.
+//! The HTTP server for a node's metrics, the page of `dynamo web` and the front of the Explorer. It uses one thread and
+//! one request for each connection, and limits connections, sizes and time, so a slow or hostile client cannot stop a node.
+//!
+//! The usual small servers do not fit: `tiny_http` allocates as many bytes as a request announces, and another writes to
+//! the terminal whenever a client disconnects.
+
+#![warn(missing_docs)]
 
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -20,40 +24,73 @@ const MAX_TIME: Duration = Duration::from_secs(10);
 /// How long a connection may send or take nothing, and how long the end of the server waits for one.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-pub(crate) struct Request {
-    pub(crate) method: String,
-    pub(crate) path: String,
+/// A complete request.
+pub struct Request {
+    /// Such as `GET`. A `HEAD` request arrives as `GET`.
+    pub method: String,
+    /// The path with its query.
+    pub path: String,
     headers: Vec<(String, Vec<u8>)>,
-    pub(crate) body: Vec<u8>,
+    /// The body, at most as long as [`serve`] allows.
+    pub body: Vec<u8>,
 }
 
-pub(crate) struct Response {
-    pub(crate) status: u16,
-    pub(crate) kind: &'static str,
-    pub(crate) text: String,
+/// The answer to a request.
+pub struct Response {
+    /// The status code.
+    pub status: u16,
+    /// The value of `Content-Type`. Without one the browser guesses.
+    pub content_type: Option<String>,
+    /// The body.
+    pub body: Vec<u8>,
 }
 
 impl Response {
-    pub(crate) fn plain(status: u16, text: &str) -> Response {
-        Response { status, kind: "text/plain", text: text.into() }
+    /// UTF-8 text of this media type.
+    pub fn text(status: u16, media_type: &str, text: String) -> Response {
+        let content_type = Some(format!("{media_type}; charset=utf-8"));
+        Response { status, content_type, body: text.into() }
     }
 
-    #[cfg(feature = "lab")]
-    pub(crate) fn html(text: String) -> Response {
-        Response { status: 200, kind: "text/html", text }
+    /// Plain text.
+    pub fn plain(status: u16, text: &str) -> Response {
+        Response::text(status, "text/plain", text.into())
+    }
+
+    /// HTML with status 200.
+    pub fn html(text: String) -> Response {
+        Response::text(200, "text/html", text)
     }
 }
 
 impl Request {
     /// The value of a header, if it is text.
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+    pub fn header(&self, name: &str) -> Option<&str> {
+        self.header_bytes(name).and_then(|value| str::from_utf8(value).ok())
+    }
+
+    fn header_bytes(&self, name: &str) -> Option<&[u8]> {
         let found = self.headers.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
-        found.and_then(|(_, value)| str::from_utf8(value).ok())
+        found.map(|(_, value)| &value[..])
+    }
+
+    /// A refusal, unless `Host` and `Origin` name this port on loopback. A page of another site can make a browser send
+    /// requests here, also under that site's own name (DNS rebinding).
+    pub fn refuse_other_sites(&self, port: u16) -> Option<Response> {
+        let is_own = |host: &str| {
+            let (name, named_port) = host.rsplit_once(':').unwrap_or((host, "80"));
+            ["127.0.0.1", "localhost"].contains(&name) && named_port.parse() == Ok(port)
+        };
+        let origin = self.header_bytes("Origin").map(String::from_utf8_lossy);
+        let is_allowed = self.header("Host").is_some_and(is_own)
+            && origin.is_none_or(|origin| origin.strip_prefix("http://").is_some_and(is_own));
+        (!is_allowed)
+            .then(|| Response::plain(403, "This server answers only under its own address."))
     }
 }
 
 /// Answers requests with bodies of at most `most` bytes until `is_over` is set and one more connection comes.
-pub(crate) fn serve(
+pub fn serve(
     listener: &TcpListener,
     most: usize,
     is_over: &AtomicBool,
@@ -96,15 +133,16 @@ fn answer(
         Ok(request) => (respond(&request), true),
         Err(refusal) => (refusal, true),
     };
-    let Response { status, kind, text } = response;
+    let Response { status, content_type, body } = response;
+    let kind = content_type.map(|kind| format!("Content-Type: {kind}\r\n")).unwrap_or_default();
     let head = format!(
-        "HTTP/1.1 {status} {status}\r\nContent-Type: {kind}; charset=utf-8\r\nContent-Length: {}\r\nCache-Control: no-store\r\n\
+        "HTTP/1.1 {status} {status}\r\n{kind}Content-Length: {}\r\nCache-Control: no-store\r\n\
          Content-Security-Policy: frame-ancestors 'none'\r\nConnection: close\r\n\r\n",
-        text.len()
+        body.len()
     );
     stream.write_all(head.as_bytes())?;
     if has_body {
-        stream.write_all(text.as_bytes())?;
+        stream.write_all(&body)?;
     }
     stream.shutdown(Shutdown::Write)?;
     // To close a connection with unread bytes would take the answer back.
@@ -172,7 +210,7 @@ mod tests {
     use super::*;
 
     /// What the server answers to these bytes. The text of its answer is the length of the body.
-    fn told(bytes: &[u8]) -> String {
+    fn answer_to(bytes: &[u8]) -> String {
         let (listener, is_over) =
             (TcpListener::bind("127.0.0.1:0").unwrap(), AtomicBool::new(false));
         let address = listener.local_addr().unwrap();
@@ -190,8 +228,27 @@ mod tests {
     }
 
     #[test]
+    fn only_the_own_host_and_origin_are_allowed() {
+        for (headers, is_allowed) in [
+            ("Host: localhost:7300", true),
+            ("Host: 127.0.0.1:7300\r\nOrigin: http://localhost:7300", true),
+            ("Host: 127.0.0.1:7300\r\nOrigin: http://example.org", false),
+            ("Host: example.org:7300", false),
+            ("Host: localhost", false),
+            ("Accept: */*", false),
+        ] {
+            let text = format!("GET / HTTP/1.1\r\n{headers}\r\n\r\n");
+            let (request, _) = head(text.as_bytes()).unwrap().unwrap();
+            assert_eq!(request.refuse_other_sites(7300).is_none(), is_allowed, "{headers}");
+        }
+    }
+
+    #[test]
     fn head_is_answered_like_get_without_the_body() {
-        assert_eq!(told(b"HEAD / HTTP/1.1\r\n\r\n") + "0", told(b"GET / HTTP/1.1\r\n\r\n"));
+        assert_eq!(
+            answer_to(b"HEAD / HTTP/1.1\r\n\r\n") + "0",
+            answer_to(b"GET / HTTP/1.1\r\n\r\n")
+        );
     }
 
     #[test]
@@ -203,9 +260,11 @@ mod tests {
             (b"POST /ask HTTP/1.1\r\nContent-Length: many\r\n\r\n", "400"),
             (b"hello\r\n\r\n", "400"),
         ] {
-            let answer = told(request);
+            let answer = answer_to(request);
             assert!(answer.starts_with(&format!("HTTP/1.1 {expected} ")), "{answer}");
         }
-        assert!(told(b"POST / HTTP/1.1\r\nContent-Length: 5\r\n\r\nhello").ends_with("\r\n\r\n5"));
+        assert!(
+            answer_to(b"POST / HTTP/1.1\r\nContent-Length: 5\r\n\r\nhello").ends_with("\r\n\r\n5")
+        );
     }
 }
