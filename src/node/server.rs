@@ -1,7 +1,4 @@
-//! The driver of a node: carries its datagrams, shows it the time, and commits its disk.
-//!
-//! [`Shell`] describes a turn. Never send a datagram before the commit: an answer says that a write is on disk, and
-//! after a crash it would not be.
+//! The event loop of a UDP node: a [`Driver`] with a socket, the machine's clocks and a disk.
 
 use super::NodeError;
 use super::config::NodeConfig;
@@ -20,7 +17,9 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::counters::Counters;
+use dynamo_shell::driver::{Commit, Driver};
 use dynamo_shell::node::{About, Now};
+use dynamo_shell::wire::codec::Datagram;
 use mio::{Events, Interest, Poll, Token, Waker};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::SeedableRng as _;
@@ -197,15 +196,15 @@ impl Server {
         let mut events = Events::with_capacity(16);
         while !self.shell.has_closed(!self.readable) {
             self.wait(&mut events)?;
-            self.begin();
-            if self.stopper.is_stopped() {
-                self.shell.close();
-            }
-            self.receive()?;
-            self.handle_frames()?;
-            self.gather()?;
-            self.shell.tick(!self.readable);
-            self.end_turn()?;
+            self.iterate(|server| {
+                if server.stopper.is_stopped() {
+                    server.shell.close();
+                }
+                server.shell.is_faulty = server.socket.is_faulty();
+                server.receive()?;
+                server.handle_frames()?;
+                server.gather()
+            })?;
             self.flush_when_due()?;
             self.compact()?;
             self.probe.answer(&self.shell);
@@ -239,11 +238,6 @@ impl Server {
         Ok(())
     }
 
-    pub(crate) fn begin(&mut self) {
-        self.shell.begin(self.clock.now());
-        self.shell.is_faulty = self.socket.is_faulty();
-    }
-
     fn receive(&mut self) -> Result<(), NodeError> {
         for _ in 0..MAX_BATCH_DATAGRAMS {
             match self.socket.receive(self.shell.counters_mut())? {
@@ -263,11 +257,11 @@ impl Server {
     /// Sends the answers that need no commit, then handles the other frames of the turn.
     fn handle_frames(&mut self) -> Result<(), NodeError> {
         if self.shell.node().store().waiting_bytes() == 0 {
-            self.end_turn()?;
+            self.commit_and_send()?;
         }
         while self.shell.handle_next() {
             if self.shell.node().store().waiting_bytes() > MAX_BATCH_BYTES {
-                self.end_turn()?;
+                self.commit_and_send()?;
             }
         }
         Ok(())
@@ -284,12 +278,46 @@ impl Server {
         self.handle_frames()
     }
 
-    /// Commits what the turn has written, then sends what rests on it.
-    pub(crate) fn end_turn(&mut self) -> Result<(), NodeError> {
-        if self.shell.must_stop() {
-            return Err(start::with_old_data("the data of this node").into());
+    /// Compacts the log of a full disk by one step.
+    fn compact(&mut self) -> Result<(), NodeError> {
+        let before = self.shell.node().store().last_commit();
+        self.shell.node_mut().store_mut().compact()?;
+        // The journal has to name the commit.
+        if self.shell.node().store().last_commit() == before {
+            Ok(())
+        } else {
+            self.commit_and_send()
         }
-        self.send();
+    }
+
+    fn flush_when_due(&mut self) -> Result<(), NodeError> {
+        if self.next_flush.is_some_and(|due| due <= self.clock.now().at) {
+            self.shell.node_mut().store_mut().flush()?;
+            self.shell.counters_mut().count("flushes");
+            self.next_flush = None;
+        }
+        Ok(())
+    }
+}
+
+#[doc(hidden)]
+impl Driver for Server {
+    type Error = NodeError;
+
+    fn shell(&mut self) -> &mut Shell {
+        &mut self.shell
+    }
+
+    fn now(&self) -> Now {
+        self.clock.now()
+    }
+
+    fn send(&mut self, datagram: Datagram) {
+        let is_to_member = self.shell.trusts(datagram.to);
+        self.socket.send(datagram, is_to_member, self.shell.counters_mut());
+    }
+
+    fn commit(&mut self) -> Result<Commit, NodeError> {
         let records = self.shell.node_mut().store_mut().commit()?;
         if records > 0 {
             self.shell.counters_mut().count("commits");
@@ -300,32 +328,17 @@ impl Server {
         }
         let latest = self.next_flush.unwrap_or(self.clock.now().at + self.flush_every);
         self.next_flush = self.shell.node().store().is_buffered().then_some(latest);
-        self.shell.release(self.clock.now().at);
-        self.send();
-        Ok(())
+        Ok(Commit::Done)
     }
 
-    fn send(&mut self) {
-        while let Some(datagram) = self.shell.next_datagram() {
-            let is_to_member = self.shell.trusts(datagram.to);
-            self.socket.send(datagram, is_to_member, self.shell.counters_mut());
+    fn check(&mut self) -> Result<(), NodeError> {
+        match self.shell.must_stop() {
+            true => Err(start::with_old_data("the data of this node").into()),
+            false => Ok(()),
         }
     }
 
-    /// Compacts the log of a full disk by one step.
-    fn compact(&mut self) -> Result<(), NodeError> {
-        let before = self.shell.node().store().last_commit();
-        self.shell.node_mut().store_mut().compact()?;
-        // The journal has to name the commit.
-        if self.shell.node().store().last_commit() == before { Ok(()) } else { self.end_turn() }
-    }
-
-    fn flush_when_due(&mut self) -> Result<(), NodeError> {
-        if self.next_flush.is_some_and(|due| due <= self.clock.now().at) {
-            self.shell.node_mut().store_mut().flush()?;
-            self.shell.counters_mut().count("flushes");
-            self.next_flush = None;
-        }
-        Ok(())
+    fn is_drained(&self) -> bool {
+        !self.readable
     }
 }

@@ -13,6 +13,7 @@ use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Input, Start};
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::versions::Incarnation;
+use dynamo_shell::driver::Driver as _;
 use mio::Events;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -60,17 +61,15 @@ impl Stepped {
         Ok(self.0.socket.plain.udp.local_addr()?)
     }
 
-    /// Takes one step: the same commit, and then the same messages, as in a turn of the event loop.
+    /// Takes one step, with the same commit and the same messages as an iteration of the event loop.
     pub fn take(&mut self, step: Step) -> Result<()> {
-        self.0.begin();
         match step {
             Step::Receive(ambient) => {
                 self.0.shell.ambient = Some(ambient);
                 let inputs = self.0.shell.inputs();
                 // A large message takes many datagrams, and each of them an acknowledgement.
                 while self.0.shell.inputs() == inputs {
-                    self.receive(Instant::now() + PATIENCE)?;
-                    self.0.end_turn()?;
+                    self.receive()?;
                 }
                 self.0.shell.ambient = None;
             }
@@ -80,16 +79,22 @@ impl Stepped {
                 {
                     bail!("the timer {timer} is not set");
                 }
-                self.0.shell.step(input);
+                self.0.iterate_without_timers(|server| {
+                    server.shell.step(input);
+                    Ok(())
+                })?;
             }
-            Step::Flush => self.0.shell.node_mut().store_mut().flush()?,
-            Step::Reserve(mib) => self.0.shell.node_mut().store_mut().reserve(mib),
+            Step::Flush => self.0.iterate_without_timers(|server| {
+                Ok(server.shell.node_mut().store_mut().flush()?)
+            })?,
+            Step::Reserve(mib) => self.0.iterate_without_timers(|server| {
+                server.shell.node_mut().store_mut().reserve(mib);
+                Ok(())
+            })?,
         }
-        self.0.end_turn()?;
-        // The rest of large messages, for which their receivers have to acknowledge pieces.
+        // Send the rest of large messages. Their receivers have to acknowledge the pieces.
         while self.0.shell.is_sending() {
-            self.receive(Instant::now() + PATIENCE)?;
-            self.0.end_turn()?;
+            self.receive()?;
         }
         Ok(())
     }
@@ -98,24 +103,31 @@ impl Stepped {
         self.0.shell.node().digest()
     }
 
-    /// Waits for one datagram, or until the node must send a piece again.
-    fn receive(&mut self, deadline: Instant) -> Result<()> {
+    /// Runs an iteration with the next datagram, or without one when the node may have to send a piece again.
+    fn receive(&mut self) -> Result<()> {
+        let datagram = self.wait()?;
+        Ok(self.0.iterate_without_timers(|server| {
+            if let Some((from, length)) = datagram {
+                server.shell.receive(from, &server.socket.plain.buffer[..length]);
+                while server.shell.handle_next() {}
+            }
+            Ok(())
+        })?)
+    }
+
+    /// Waits for a datagram, and returns its sender and length.
+    fn wait(&mut self) -> Result<Option<(SocketAddr, usize)>> {
+        let (server, deadline) = (&mut self.0, Instant::now() + PATIENCE);
         loop {
-            self.0.begin();
-            let server = &mut self.0;
             match server.socket.receive(server.shell.counters_mut())? {
-                Received::From(from, length) => {
-                    server.shell.receive(from, &server.socket.plain.buffer[..length]);
-                    while server.shell.handle_next() {}
-                    return Ok(());
-                }
+                Received::From(from, length) => return Ok(Some((from, length))),
                 Received::Nothing => continue,
                 Received::Drained => {}
             }
             ensure!(Instant::now() < deadline, "no datagram has arrived within {PATIENCE:?}");
             server.poll.poll(&mut Events::with_capacity(1), Some(LOOK_EVERY))?;
             if server.shell.is_sending() {
-                return Ok(());
+                return Ok(None);
             }
         }
     }

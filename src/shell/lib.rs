@@ -4,6 +4,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`node`] | the node: one turn after the other |
+//! | `driver` | the order of an iteration: inputs, timers, commit, send |
 //! | [`wire`] | frames, datagrams, and what waits to be sent |
 //! | `addresses`, `names` | which address belongs to which member; names for ids |
 //! | [`delays`], [`timers`] | how long the core's delays are, and which timers run |
@@ -22,6 +23,8 @@ pub mod admission;
 pub mod cluster;
 pub mod counters;
 pub mod delays;
+#[doc(hidden)]
+pub mod driver;
 pub mod file;
 pub mod gossip;
 pub mod latency;

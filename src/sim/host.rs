@@ -1,6 +1,7 @@
 //! A simulated machine: the node that ships, with a simulated clock, network and disk under it.
 
 use super::disk::Disk;
+use super::driver::Machine;
 use super::judge::number_of;
 use super::log::SimulatedLog;
 use super::network::uniform;
@@ -18,6 +19,7 @@ use dynamo_protocol::ring::Member;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::delays::Lengths;
+use dynamo_shell::driver::Driver as _;
 use dynamo_shell::gossip::Pace;
 use dynamo_shell::latency::stream;
 use dynamo_shell::node::{About, Now};
@@ -44,7 +46,7 @@ pub(super) struct Host {
     /// Number of crashes. Events of an earlier life are ignored.
     pub(super) life: u32,
     /// Datagrams that have arrived, with their senders.
-    inbox: VecDeque<(SocketAddr, Vec<u8>)>,
+    pub(super) inbox: VecDeque<(SocketAddr, Vec<u8>)>,
     /// Whether a turn is under way.
     is_busy: bool,
     /// Whether it removes a tombstone.
@@ -54,7 +56,7 @@ pub(super) struct Host {
     /// Additional processing time for each datagram, in milliseconds.
     pub(super) slowness: f64,
     /// How far its clock is ahead of the true time, in microseconds.
-    skew: i64,
+    pub(super) skew: i64,
     is_flushing: bool,
 }
 
@@ -172,12 +174,11 @@ impl World {
 
     /// A turn with an input that no datagram brings.
     pub(super) fn order(&mut self, node: u32, input: Input) {
-        let now = self.clock(self.hosts[node as usize].skew);
-        let host = &mut self.hosts[node as usize];
-        host.is_busy = true;
-        host.shell.begin(now);
-        host.shell.step(input);
-        self.commit(node, false);
+        self.hosts[node as usize].is_busy = true;
+        let Ok(()) = Machine::new(self, node).iterate_without_timers(|machine| {
+            machine.shell().step(input);
+            Ok(())
+        });
     }
 
     fn give(&mut self) -> u64 {
@@ -186,7 +187,7 @@ impl World {
     }
 
     /// The time, by the clock of a node.
-    fn clock(&self, skew: i64) -> Now {
+    pub(super) fn clock(&self, skew: i64) -> Now {
         let true_us = (self.now.0 / 1000) as i64;
         Now { at: self.now.since_start(), clock_us: (BEGINNING_US + true_us + skew).max(0) as u64 }
     }
@@ -223,28 +224,18 @@ impl World {
 
     /// The node handles `count` datagrams, and what is due.
     pub(super) fn work(&mut self, node: u32, count: usize) {
-        let now = self.clock(self.hosts[node as usize].skew);
         let taken: Vec<_> = self.hosts[node as usize].inbox.drain(..count).collect();
         if !self.setup.load.probes_ms.is_empty() {
             taken.iter().for_each(|(_, datagram)| self.record_freshness(node, datagram));
         }
-        let shell = &mut self.hosts[node as usize].shell;
-        let reaped = shell.reaped();
-        shell.begin(now);
-        taken.iter().for_each(|(from, datagram)| shell.receive(*from, datagram));
-        if !shell.node().store().has_uncommitted() {
-            shell.release(now.at);
-        }
-        let is_drained = self.hosts[node as usize].inbox.is_empty();
-        let shell = &mut self.hosts[node as usize].shell;
-        shell.tick(is_drained);
-        let reaps = shell.reaped() > reaped;
-        self.commit(node, reaps);
+        let Ok(()) = Machine::new(self, node).iterate(|machine| {
+            machine.receive(&taken);
+            Ok(())
+        });
     }
 
     /// Begins the commit of a turn. `reaps` says that it removes a tombstone.
-    fn commit(&mut self, node: u32, reaps: bool) {
-        self.send(node);
+    pub(super) fn begin_commit(&mut self, node: u32, reaps: bool) {
         let host = &mut self.hosts[node as usize];
         host.reaps = reaps;
         let ms = match host.node().store().has_uncommitted() {
@@ -272,20 +263,12 @@ impl World {
             let flush = Happening::Flush { node, life: host.life };
             self.queue.push(self.now.after_ms(self.setup.machines.flush_ms as f64), flush);
         }
-        let now = self.now.since_start();
-        self.hosts[node as usize].shell.release(now);
-        self.send(node);
+        Machine::new(self, node).release();
         let host = &mut self.hosts[node as usize];
         host.is_busy = false;
         match host.inbox.is_empty() {
             true => self.set_alarm(node),
             false => self.begin_turn(node),
-        }
-    }
-
-    fn send(&mut self, node: u32) {
-        while let Some(datagram) = self.hosts[node as usize].shell.next_datagram() {
-            self.carry(Place::Node(node), datagram);
         }
     }
 

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `setup`, `check` | the file that describes what to simulate, and its checks |
 //! | `world`, `queue` | the state of a run, and its event loop |
-//! | `host`, `disk`, `log` | machines: the node that ships, with a simulated clock and disk |
+//! | `host`, `driver`, `disk`, `log` | machines: the node that ships, with a simulated clock and disk |
 //! | `network`, `bandwidth`, `places` | links, addresses, and the datagrams on their way |
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
@@ -22,6 +22,7 @@ mod bandwidth;
 mod check;
 mod clients;
 mod disk;
+mod driver;
 mod faults;
 mod host;
 mod judge;

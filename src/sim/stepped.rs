@@ -13,11 +13,13 @@ use dynamo_protocol::message::{Answer, Message};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store;
 use dynamo_shell::Shell;
+use dynamo_shell::driver::{Commit, Driver as _, InMemory};
 use dynamo_shell::latency::stream;
 use dynamo_shell::node::Now;
 use dynamo_shell::wire::codec::Frame;
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use std::collections::{BTreeMap, VecDeque};
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -142,9 +144,12 @@ impl Stepped {
             }
             let mut sent = Vec::new();
             if let Ok(shell) = &mut self.nodes[node.0 as usize] {
-                shell.node_mut().store_mut().commit();
-                shell.release(Duration::ZERO);
-                sent.extend(std::iter::from_fn(|| shell.next_datagram()));
+                let commit = |disk: &mut Disk| {
+                    disk.commit();
+                    Ok::<_, Infallible>(Commit::Done)
+                };
+                let Ok(()) = InMemory { shell, now: Now::default(), commit, sent: &mut sent }
+                    .commit_and_send();
             }
             is_quiet &= sent.is_empty();
             for datagram in sent {

@@ -3,6 +3,7 @@
 
 use anyhow::{Result, anyhow};
 use dynamo_node::config::NodeConfig;
+use dynamo_node::disk::DiskError;
 use dynamo_node::local::Plan;
 use dynamo_node::start::{RecordedDisk, start};
 use dynamo_node::wire::codec::Frame;
@@ -16,6 +17,7 @@ use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
+use dynamo_shell::driver::{Commit, Driver as _, InMemory};
 use dynamo_shell::latency::stream;
 use dynamo_shell::node::Now;
 use dynamo_shell::wire::codec::Datagram;
@@ -166,26 +168,34 @@ impl Cluster {
         self.deliver();
     }
 
-    /// A turn of a node, and what it sends.
+    /// Runs an iteration of a node.
     fn turn(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
-        self.commit(at, act);
-        if let (Some(shell), Ok(from)) = (&mut self.nodes[at], self.configs[at].listen()) {
-            shell.release(self.now);
-            let sent = std::iter::from_fn(|| shell.next_datagram());
-            self.network.extend(sent.map(|datagram| (from, datagram)));
-        }
+        self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Done));
     }
 
-    /// A turn of a node without what it sends. If it fails, the node has stopped.
+    /// Runs an iteration of a node up to its commit. The datagrams that rest on the commit stay in the node.
     pub(super) fn commit(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
+        self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Pending));
+    }
+
+    /// If the iteration fails, the node has stopped.
+    fn iterate(
+        &mut self,
+        at: usize,
+        act: impl FnOnce(&mut Shell<RecordedDisk>),
+        commit: fn(&mut RecordedDisk) -> Result<Commit, DiskError>,
+    ) {
         let (now, Some(mut shell)) = (self.clock(), self.nodes[at].take()) else { return };
-        let turn = move || {
-            shell.begin(now);
-            act(&mut shell);
-            shell.tick(true);
-            shell.node_mut().store_mut().commit().map(|_| shell)
+        let mut sent = Vec::new();
+        let mut driver = InMemory { shell: &mut shell, now, commit, sent: &mut sent };
+        let receive = |driver: &mut InMemory<'_, _, _>| {
+            act(driver.shell);
+            Ok(())
         };
-        self.nodes[at] = guarded(&mut self.failures, turn);
+        self.nodes[at] = guarded(&mut self.failures, || driver.iterate(receive)).map(|()| shell);
+        if let Ok(from) = self.configs[at].listen() {
+            self.network.extend(sent.into_iter().map(|datagram| (from, datagram)));
+        }
     }
 
     fn deliver(&mut self) {

@@ -1,0 +1,124 @@
+//! One iteration of a node's event loop, written once for the UDP node, the simulator, replays and disk tests.
+//!
+//! A [`Driver`] supplies a clock, a network and a commit. The provided methods fix the order:
+//!
+//! ```text
+//! begin, inputs, timers | send what rests on no write | commit | release | send the rest
+//! ```
+//!
+//! A datagram that leaves before its commit acknowledges a write that a crash can lose. Do not override the
+//! methods that fix this order.
+
+use crate::node::{Now, Shell};
+use crate::wire::codec::Datagram;
+use dynamo_protocol::store::Store;
+
+/// The state of a commit when [`Driver::commit`] returns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Commit {
+    /// The writes are on disk.
+    Done,
+    /// The driver calls [`Driver::release`] when the writes are on disk.
+    Pending,
+}
+
+/// The clock, network and disk under a [`Shell`].
+pub trait Driver {
+    /// A failure of the disk or the socket. The node must stop, and sends nothing more.
+    type Error;
+
+    fn shell(&mut self) -> &mut Shell;
+
+    fn now(&self) -> Now;
+
+    /// Passes a datagram to the network.
+    fn send(&mut self, datagram: Datagram);
+
+    /// Commits all writes since the last commit as one batch.
+    fn commit(&mut self) -> Result<Commit, Self::Error>;
+
+    /// Fails if the node must stop before it sends or commits anything more.
+    fn check(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    /// Whether no datagram is left to be received. See [`Shell::tick`].
+    fn is_drained(&self) -> bool {
+        true
+    }
+
+    /// Runs a whole iteration. `receive` passes the inputs to the shell; then the timers fire that are due.
+    fn iterate(
+        &mut self,
+        receive: impl FnOnce(&mut Self) -> Result<(), Self::Error>,
+    ) -> Result<(), Self::Error> {
+        self.iterate_without_timers(|driver| {
+            receive(driver)?;
+            let is_drained = driver.is_drained();
+            driver.shell().tick(is_drained);
+            Ok(())
+        })
+    }
+
+    /// Runs an iteration in which nothing happens by itself: for an operator's command, or the step of a trace.
+    fn iterate_without_timers(
+        &mut self,
+        receive: impl FnOnce(&mut Self) -> Result<(), Self::Error>,
+    ) -> Result<(), Self::Error> {
+        let now = self.now();
+        self.shell().begin(now);
+        receive(self)?;
+        self.commit_and_send()
+    }
+
+    /// Ends a batch: commits its writes, then sends the datagrams that rest on them.
+    fn commit_and_send(&mut self) -> Result<(), Self::Error> {
+        self.check()?;
+        send_ready(self);
+        if self.commit()? == Commit::Done {
+            self.release();
+        }
+        Ok(())
+    }
+
+    /// Sends the datagrams that have waited for the commit.
+    fn release(&mut self) {
+        let at = self.now().at;
+        self.shell().release(at);
+        send_ready(self);
+    }
+}
+
+fn send_ready(driver: &mut (impl Driver + ?Sized)) {
+    while let Some(datagram) = driver.shell().next_datagram() {
+        driver.send(datagram);
+    }
+}
+
+/// A driver whose clock stands still, and that collects the datagrams.
+pub struct InMemory<'a, S, E> {
+    pub shell: &'a mut Shell<S>,
+    pub now: Now,
+    pub commit: fn(&mut S) -> Result<Commit, E>,
+    pub sent: &'a mut Vec<Datagram>,
+}
+
+impl<S: Store, E> Driver for InMemory<'_, S, E> {
+    type Error = E;
+
+    fn shell(&mut self) -> &mut Shell {
+        self.shell
+    }
+
+    fn now(&self) -> Now {
+        self.now
+    }
+
+    fn send(&mut self, datagram: Datagram) {
+        self.sent.push(datagram);
+    }
+
+    fn commit(&mut self) -> Result<Commit, E> {
+        (self.commit)(self.shell.node_mut().store_mut())
+    }
+}

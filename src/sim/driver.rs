@@ -1,0 +1,66 @@
+//! The [`Driver`] of a simulated node: its clock, network and commits are those of the [`World`].
+
+use super::host::Host;
+use super::places::Place;
+use super::world::World;
+use dynamo_shell::Shell;
+use dynamo_shell::driver::{Commit, Driver};
+use dynamo_shell::node::Now;
+use dynamo_shell::wire::codec::Datagram;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+
+/// One node of the world, for one iteration.
+pub(super) struct Machine<'a> {
+    world: &'a mut World,
+    node: u32,
+    /// How many tombstones the node had removed before the iteration.
+    reaped: u64,
+}
+
+impl Machine<'_> {
+    pub(super) fn new(world: &mut World, node: u32) -> Machine<'_> {
+        let reaped = world.hosts[node as usize].shell.reaped();
+        Machine { world, node, reaped }
+    }
+
+    fn host(&self) -> &Host {
+        &self.world.hosts[self.node as usize]
+    }
+
+    /// Passes datagrams to the shell. As in the UDP node, answers that rest on no write do not wait for the commit.
+    pub(super) fn receive(&mut self, datagrams: &[(SocketAddr, Vec<u8>)]) {
+        datagrams.iter().for_each(|(from, datagram)| self.shell().receive(*from, datagram));
+        if !self.host().node().store().has_uncommitted() {
+            let at = self.now().at;
+            self.shell().release(at);
+        }
+    }
+}
+
+impl Driver for Machine<'_> {
+    type Error = Infallible;
+
+    fn shell(&mut self) -> &mut Shell {
+        &mut self.world.hosts[self.node as usize].shell
+    }
+
+    fn now(&self) -> Now {
+        self.world.clock(self.host().skew)
+    }
+
+    fn send(&mut self, datagram: Datagram) {
+        self.world.carry(Place::Node(self.node), datagram);
+    }
+
+    /// A commit takes simulated time. [`World::committed`] releases the datagrams.
+    fn commit(&mut self) -> Result<Commit, Infallible> {
+        let reaps = self.host().shell.reaped() > self.reaped;
+        self.world.begin_commit(self.node, reaps);
+        Ok(Commit::Pending)
+    }
+
+    fn is_drained(&self) -> bool {
+        self.host().inbox.is_empty()
+    }
+}
