@@ -1,7 +1,7 @@
 //! Tests nodes on bad disks: damage, restored backups, power cuts, deleted folders, full disks.
 #![cfg(feature = "lab")]
 
-use crate::support::{Cluster, wait_until};
+use crate::support::{Cluster, Signal, wait_until};
 use dynamo::torture::{DiskReport, torture_disks};
 use dynamo_node::client::{Client, PutError, Read};
 use dynamo_node::config::NodeConfig;
@@ -117,9 +117,9 @@ fn a_backup_of_a_moment_ago_is_noticed() {
     put(&cluster, "a");
     // Marks rise every 150 ms while three nodes are busy.
     std::thread::sleep(Duration::from_millis(200));
-    cluster.signal(0, "-STOP");
+    cluster.signal(0, Signal::STOP);
     copy(&cluster.configs[0].data, &backup);
-    cluster.signal(0, "-CONT");
+    cluster.signal(0, Signal::CONT);
     put(&cluster, "b");
     cluster.kill(0);
     restore(&cluster, 0, &backup);

@@ -1,6 +1,8 @@
 //! Nodes and the machine around them: its disk, signals, file modes, addresses and host names.
 
-use crate::support::{Cluster, DYNAMO, PATIENCE, Running, free_address, patient, wait_until};
+use crate::support::{
+    Cluster, DYNAMO, PATIENCE, Running, Signal, free_address, patient, wait_until,
+};
 use dynamo_node::client::{Client, Key, PutError, Read, Value};
 use dynamo_node::local::Plan;
 use dynamo_protocol::message::Refusal;
@@ -171,9 +173,9 @@ fn founders_agree_on_their_layout_although_their_names_resolve_differently() {
     assert_eq!(cluster.ended(2), Some(1), "without its own address, but worth another start");
     // Neither node can ask the other before its start.
     cluster.restart(0);
-    cluster.signal(0, "-STOP");
+    cluster.signal(0, Signal::STOP);
     cluster.restart(1);
-    cluster.signal(0, "-CONT");
+    cluster.signal(0, Signal::CONT);
     // A node that starts again refuses requests until it has verified its disk.
     let serves = |node| matches!(cluster.client(node).get(&"k".into()), Ok(Read::NotFound { .. }));
     wait_until("both nodes serve", || serves(0) && serves(1));

@@ -1,7 +1,7 @@
 //! Tests clusters of real processes whose membership changes.
 #![cfg(feature = "lab")]
 
-use crate::support::{Cluster, free_address, wait_until};
+use crate::support::{Cluster, Signal, free_address, wait_until};
 use dynamo::torture::judge::{Outcome, Seen, Write, judge};
 use dynamo::torture::siblings;
 use dynamo_node::client::{Client, ClientError, PutError, Read};
@@ -250,7 +250,7 @@ fn a_node_removed_while_down_does_not_rejoin() {
 #[test]
 fn a_paused_node_is_suspected_and_comes_back() {
     let cluster = Cluster::start(4, 3, 2, 2);
-    cluster.signal(1, "-STOP");
+    cluster.signal(1, Signal::STOP);
     let mut client = cluster.client(0);
     let suspects = |cluster: &Cluster| cluster.status(0).suspects.len();
     let mut turn = 0;
@@ -260,7 +260,7 @@ fn a_paused_node_is_suspected_and_comes_back() {
         suspects(&cluster) == 1
     });
     assert!(cluster.obeyed(0, &["status"]).contains("suspect"));
-    cluster.signal(1, "-CONT");
+    cluster.signal(1, Signal::CONT);
     let started = Instant::now();
     wait_until("it is trusted", || suspects(&cluster) == 0);
     println!("trusted {:.1?} after it went on", started.elapsed());

@@ -1,6 +1,6 @@
 //! What an operator relies on: metrics, probes, logs, fairness, and rolling upgrades.
 
-use crate::support::{Cluster, DYNAMO, PATIENCE, free_tcp_address, patient, wait_until};
+use crate::support::{Cluster, DYNAMO, PATIENCE, Signal, free_tcp_address, patient, wait_until};
 use dynamo_node::client::{Key, Read};
 use dynamo_node::local::Plan;
 use dynamo_node::wire::caller::Caller;
@@ -63,7 +63,7 @@ fn metrics_and_probes_say_how_a_node_is() {
         ["/livez", "/readyz"].map(|path| http(&cluster, path)),
         ["200 ok\n", "503 refilling\n"]
     );
-    cluster.signal(0, "-TERM");
+    cluster.signal(0, Signal::TERM);
     assert_eq!(cluster.ended(0), Some(0));
     let log: Vec<Value> =
         cluster.log(0).lines().map(|line| serde_json::from_str(line).unwrap()).collect();

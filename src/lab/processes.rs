@@ -1,21 +1,17 @@
 //! The nodes of a cluster on this machine: processes that can be killed, paused and started again one by one.
 
 use anyhow::{Context, Result, bail, ensure};
-use dynamo_node::config::{JoinerConfig, NodeConfig};
-use dynamo_node::local::{self, Plan};
+use dynamo_node::config::NodeConfig;
+use dynamo_node::local::{self, NodeProcess, Plan, START_TIMEOUT, Startup};
 use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::status::{Digests, Status};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
-
-/// How long a node may take to answer after its start.
-const START_TIMEOUT: Duration = Duration::from_secs(30);
+use std::time::Duration;
 
 /// How long to wait for the answer to a ping before the next one.
 const PING_TIMEOUT: Duration = Duration::from_millis(100);
@@ -38,7 +34,7 @@ pub struct Processes {
 struct Node {
     config: NodeConfig,
     address: SocketAddr,
-    process: Option<Child>,
+    process: Option<NodeProcess>,
     /// Keeps other processes from taking the address while the node is down. Datagrams sent there are lost.
     socket: Option<UdpSocket>,
 }
@@ -117,7 +113,6 @@ impl Processes {
         let node = &mut self.nodes[node];
         if let Some(mut process) = node.process.take() {
             process.kill()?;
-            process.wait()?;
             node.socket = Some(UdpSocket::bind(node.address)?);
         }
         Ok(())
@@ -127,7 +122,7 @@ impl Processes {
     pub fn pause(&self, node: usize, is_paused: bool) -> Result<()> {
         let Some(process) = &self.nodes[node].process else { return Ok(()) };
         let signal = if is_paused { Signal::STOP } else { Signal::CONT };
-        Ok(kill_process(Pid::from_child(process), signal)?)
+        process.signal(signal)
     }
 
     pub fn erase(&self, node: usize) -> Result<()> {
@@ -143,12 +138,8 @@ impl Processes {
     pub fn add(&mut self) -> Result<usize> {
         let node = self.nodes.len();
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).context("there is no free port")?;
-        let (name, id, zone) = (format!("n{node}"), Some(node as u64), None);
-        let address = socket.local_addr()?;
-        let mut config = self.nodes[0].config.clone();
-        config.data = self.folder.join(&name);
-        config.node = String::new();
-        config.joiner = Some(JoinerConfig { name, id, address, weight: 1, zone });
+        let (founder, address) = (&self.nodes[0].config, socket.local_addr()?);
+        let config = local::joiner(founder, &self.folder, node, Some(node as u64), address);
         self.nodes.push(Node::new(config, socket)?);
         self.begin(node, true)?;
         Ok(node)
@@ -169,19 +160,16 @@ impl Processes {
 
     /// Stops all nodes in order, and waits for them.
     pub fn stop(&mut self) -> Result<()> {
-        for process in self.nodes.iter_mut().filter_map(|node| node.process.as_mut()) {
-            // Closing its standard input stops the node.
-            drop(process.stdin.take());
-        }
-        let deadline = Instant::now() + STOP_TIMEOUT;
+        let running = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
+        running.for_each(NodeProcess::request_stop);
         for (number, node) in self.nodes.iter_mut().enumerate() {
             let Some(process) = &mut node.process else { continue };
-            while process.try_wait()?.is_none() {
-                if Instant::now() > deadline {
-                    bail!("n{number} does not stop; see its log in {}", self.folder.display());
-                }
-                sleep(Duration::from_millis(10));
-            }
+            let has_exited = process.await_exit(STOP_TIMEOUT)?.is_some();
+            ensure!(
+                has_exited,
+                "n{number} does not stop; see its log in {}",
+                self.folder.display()
+            );
         }
         Ok(())
     }
@@ -203,48 +191,37 @@ impl Processes {
         let node = &mut self.nodes[number];
         (self.adjust)(&mut node.config);
         let file = local::write_config(&self.folder, &node.config)?;
-        let mut command = local::command(&self.binary, &file, bootstrap);
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
+        let flags: &[&str] = if bootstrap { &["--bootstrap"] } else { &[] };
         // Until the child has bound its address, another process could take it.
         node.socket = None;
-        let process = command.spawn();
-        let process = process.with_context(|| format!("cannot start {}", self.binary.display()))?;
-        node.process = Some(process);
+        node.process = Some(NodeProcess::start(&self.binary, &file, flags, log)?);
         Ok(())
     }
 
     /// Waits until a node answers. Returns false if its process has ended.
     fn await_answer(&mut self, node: usize, stop: &AtomicBool) -> Result<bool> {
         let address = self.address(node);
-        let deadline = Instant::now() + START_TIMEOUT;
-        while Caller::towards(address)?.ping(address, PING_TIMEOUT)?.is_none() {
-            let Some(process) = &mut self.nodes[node].process else { break };
-            if process.try_wait()?.is_some() {
-                return Ok(false);
-            }
-            ensure!(!stop.load(Ordering::SeqCst), "interrupted while n{node} was starting");
+        let Some(process) = &mut self.nodes[node].process else { return Ok(true) };
+        let ping = || {
+            let answers = Caller::towards(address)?.ping(address, PING_TIMEOUT)?.is_some();
             ensure!(
-                Instant::now() < deadline,
-                "n{node} does not answer within {START_TIMEOUT:?}; see {}",
-                self.log(node).display()
+                answers || !stop.load(Ordering::SeqCst),
+                "interrupted while n{node} was starting"
             );
-        }
-        Ok(true)
+            Ok(answers)
+        };
+        let startup = process.await_answer(START_TIMEOUT, ping)?;
+        ensure!(
+            startup != Startup::TimedOut,
+            "n{node} does not answer within {START_TIMEOUT:?}; see {}",
+            self.log(node).display()
+        );
+        Ok(startup == Startup::Answers)
     }
 
     fn kill_all(&mut self) {
         for node in &mut self.nodes {
-            if let Some(mut process) = node.process.take() {
-                let _ = process.kill();
-                let _ = process.wait();
-            }
-            node.socket = None;
+            (node.process, node.socket) = (None, None);
         }
-    }
-}
-
-impl Drop for Processes {
-    fn drop(&mut self) {
-        self.kill_all();
     }
 }

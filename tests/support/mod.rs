@@ -2,11 +2,12 @@
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
 
 use dynamo_node::client::{Bulk, Client, Key, Read, Secrets};
-use dynamo_node::config::{JoinerConfig, NodeConfig};
-use dynamo_node::local::Plan;
+use dynamo_node::config::NodeConfig;
+use dynamo_node::local::{self, NodeProcess, Plan, Startup};
 use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::settings::Settings;
+pub use rustix::process::Signal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
@@ -31,9 +32,10 @@ pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// The nodes of a cluster, one process each. Their data is deleted with this value.
 pub struct Cluster {
+    /// Before `folder`: the processes must be killed before their data is deleted.
+    processes: Vec<Option<NodeProcess>>,
     folder: tempfile::TempDir,
     pub configs: Vec<NodeConfig>,
-    processes: Vec<Option<Child>>,
     /// The program with which the next node starts.
     pub program: PathBuf,
 }
@@ -169,11 +171,7 @@ impl Cluster {
     /// Starts a node that is not a member yet, and returns its number.
     pub fn start_joiner(&mut self) -> usize {
         let node = self.configs.len();
-        let (name, id, zone) = (format!("n{node}"), None, None);
-        let joiner = JoinerConfig { name, id, address: free_address(), weight: 1, zone };
-        let mut config = self.configs[0].clone();
-        config.data = self.folder().join(&joiner.name);
-        (config.node, config.joiner) = (String::new(), Some(joiner));
+        let config = local::joiner(&self.configs[0], self.folder(), node, None, free_address());
         self.write_config(&config);
         self.configs.push(config);
         self.processes.push(None);
@@ -223,14 +221,13 @@ impl Cluster {
         digests.len() == 1 && all.iter().all(is_done)
     }
 
-    pub fn signal(&self, node: usize, signal: &str) {
-        let id = self.processes[node].as_ref().expect("it runs").id().to_string();
-        assert!(Command::new("kill").args([signal, &id]).status().unwrap().success());
+    pub fn signal(&self, node: usize, signal: Signal) {
+        self.processes[node].as_ref().expect("it runs").signal(signal).unwrap();
     }
 
     /// The peak memory of a node's process, in bytes.
     pub fn peak_memory(&self, node: usize) -> u64 {
-        let id = self.processes[node].as_ref().expect("it runs").id();
+        let id = self.processes[node].as_ref().expect("it runs").child.id();
         let status = fs::read_to_string(format!("/proc/{id}/status")).unwrap();
         let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));
         let kib = line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse().ok());
@@ -244,33 +241,19 @@ impl Cluster {
     }
 
     pub fn kill(&mut self, node: usize) {
-        let mut process = self.processes[node].take().expect("it runs");
-        process.kill().unwrap();
-        process.wait().unwrap();
+        self.processes[node].take().expect("it runs").kill().unwrap();
     }
 
     /// Waits until a node has ended by itself, and returns its exit code.
     pub fn ended(&mut self, node: usize) -> Option<i32> {
         let mut process = self.processes[node].take().expect("it was started");
-        let mut status = None;
-        wait_until("the node ends", || {
-            status = process.try_wait().unwrap();
-            status.is_some()
-        });
-        status.unwrap().code()
+        process.await_exit(PATIENCE).unwrap().expect("the node exits").code()
     }
 
     /// Stops a node with SIGTERM, and returns its counters.
     pub fn stop(&mut self, node: usize) -> BTreeMap<String, u64> {
-        let mut process = self.processes[node].take().expect("it runs");
-        let killed = Command::new("kill").arg(process.id().to_string()).status().unwrap();
-        assert!(killed.success());
-        let mut status = None;
-        wait_until("the node ends", || {
-            status = process.try_wait().unwrap();
-            status.is_some()
-        });
-        assert!(status.unwrap().success(), "{}", self.log(node));
+        self.signal(node, Signal::TERM);
+        assert_eq!(self.ended(node), Some(0), "{}", self.log(node));
         counters(&self.log(node))
     }
 
@@ -293,40 +276,16 @@ impl Cluster {
     pub fn spawn(&mut self, node: usize, flags: &[&str]) {
         let log = File::create(self.log_file(node)).unwrap();
         let config = self.folder().join(format!("n{node}.toml"));
-        let child = Command::new(&self.program)
-            .args(["node", "--until-stdin-ends", "--config"])
-            .arg(config)
-            .args(flags)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .unwrap();
-        self.processes[node] = Some(child);
+        let process = NodeProcess::start(&self.program, &config, flags, log).unwrap();
+        self.processes[node] = Some(process);
     }
 
     pub fn came_up(&mut self, node: usize) -> bool {
         let mut client = self.client(node);
-        let deadline = Instant::now() + PATIENCE;
-        while Instant::now() < deadline {
-            if client.ping().unwrap().is_some() {
-                return true;
-            }
-            let process = self.processes[node].as_mut().expect("it was started");
-            if process.try_wait().unwrap().is_some() {
-                return false;
-            }
-        }
-        panic!("node {node} does not answer: {}", self.log(node));
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for mut process in self.processes.drain(..).flatten() {
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        let process = self.processes[node].as_mut().expect("it was started");
+        let startup = process.await_answer(PATIENCE, || Ok(client.ping()?.is_some())).unwrap();
+        assert_ne!(startup, Startup::TimedOut, "node {node}: {}", self.log(node));
+        startup == Startup::Answers
     }
 }
 

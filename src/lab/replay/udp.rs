@@ -11,6 +11,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_models::trace::Trace;
 use dynamo_models::world::{Disk, State};
 use dynamo_node::disk::{Disk as RealDisk, Sabotage};
+use dynamo_node::local::NodeProcess;
 use dynamo_node::stepped::Step;
 use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::codec::Frame;
@@ -23,7 +24,7 @@ use std::collections::VecDeque;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -37,6 +38,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(1);
 /// The cluster. Dropping it kills the processes and removes their data.
 pub struct Cluster {
     binary: PathBuf,
+    /// Before `folder`: the processes must be killed before their data is deleted.
+    machines: Vec<Machine>,
     folder: TempDir,
     /// The scenario as a file, which tells each process its configuration.
     scenario: String,
@@ -44,7 +47,6 @@ pub struct Cluster {
     goes_back: bool,
     /// The part of a data folder that goes back: the store alone, which the node notices, or all of it.
     backed_up: &'static str,
-    machines: Vec<Machine>,
     sabotage: Option<(NodeId, Sabotage)>,
     /// The socket of all clients.
     clients: Caller,
@@ -55,7 +57,7 @@ pub struct Cluster {
 struct Machine {
     mailbox: Caller,
     /// The running process, and where its answers arrive.
-    process: Option<(Child, Receiver<String>)>,
+    process: Option<(NodeProcess, Receiver<String>)>,
     /// Where the process listens.
     address: SocketAddr,
     digest: [u8; 32],
@@ -105,15 +107,14 @@ impl Cluster {
 
     fn start(&mut self, node: NodeId, start: Start) -> Result<()> {
         let mut command = Command::new(&self.binary);
-        command.arg("stepped-node").stdin(Stdio::piped()).stdout(Stdio::piped());
-        let child = command.stderr(Stdio::null()).spawn();
-        let mut child = child.with_context(|| format!("cannot start {}", self.binary.display()))?;
-        let output = BufReader::new(child.stdout.take().context("its output is a pipe")?);
+        command.arg("stepped-node").stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut process = NodeProcess::spawn(&mut command)?;
+        let output = BufReader::new(process.child.stdout.take().context("its output is a pipe")?);
         let (tell, told) = channel();
         std::thread::spawn(move || {
             output.lines().map_while(Result::ok).try_for_each(|line| tell.send(line))
         });
-        self.machine(node).process = Some((child, told));
+        self.machine(node).process = Some((process, told));
         let members = self.machines.iter().map(|machine| machine.mailbox.address());
         let opening = Opening {
             scenario: self.scenario.clone(),
@@ -131,8 +132,8 @@ impl Cluster {
         let line = serde_json::to_string(order)? + "\n";
         let deadline = Instant::now() + PATIENCE;
         let process = self.machine(node).process.as_mut();
-        let (child, _) = process.with_context(|| format!("{node} is down"))?;
-        let orders = child.stdin.as_mut().context("its input is a pipe")?;
+        let (process, _) = process.with_context(|| format!("{node} is down"))?;
+        let orders = process.child.stdin.as_mut().context("its input is a pipe")?;
         orders.write_all(line.as_bytes()).context("its process has ended")?;
         while let Some((_, told)) = &self.machine(node).process {
             match told.recv_timeout(LOOK_EVERY) {
@@ -173,11 +174,7 @@ impl Cluster {
     }
 
     fn kill(&mut self, node: NodeId) -> Result<()> {
-        if let Some((mut child, _)) = self.machine(node).process.take() {
-            child.kill()?;
-            child.wait()?;
-        }
-        Ok(())
+        self.machine(node).process.take().map_or(Ok(()), |(mut process, _)| process.kill())
     }
 }
 
@@ -246,14 +243,6 @@ impl stage::Cluster for Cluster {
 
     fn digest(&mut self, node: NodeId) -> Result<[u8; 32]> {
         Ok(self.machine(node).digest)
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for node in (0..self.machines.len() as u64).map(NodeId) {
-            let _ = self.kill(node);
-        }
     }
 }
 

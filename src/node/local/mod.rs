@@ -3,11 +3,13 @@
 //! A child runs with `--until-stdin-ends` and stops when its standard input closes. So children never outlive
 //! their parent, however it ends, and closing a child's input stops it.
 
+mod process;
 mod roll;
 
+pub use process::{NodeProcess, Startup};
 pub use roll::Roll;
 
-use super::config::{MemberConfig, NodeConfig};
+use super::config::{JoinerConfig, MemberConfig, NodeConfig};
 use super::disk::Disk;
 use super::lock::Lock;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
@@ -211,6 +213,19 @@ impl LocalCluster {
     }
 }
 
+/// The configuration of the node `n{number}` that joins the cluster of `founder`. Its data is in `folder`.
+pub fn joiner(
+    founder: &NodeConfig,
+    folder: &Path,
+    number: usize,
+    id: Option<u64>,
+    address: SocketAddr,
+) -> NodeConfig {
+    let joiner = JoinerConfig { name: format!("n{number}"), id, address, weight: 1, zone: None };
+    let data = folder.join(&joiner.name);
+    NodeConfig { node: String::new(), data, joiner: Some(joiner), ..founder.clone() }
+}
+
 fn check_free(address: SocketAddr) -> Result<()> {
     let free = UdpSocket::bind(address).map(drop);
     free.with_context(|| {
@@ -267,10 +282,9 @@ fn spawn(
     name: &str,
     events: &Sender<Event>,
 ) -> Result<ChildStdin> {
-    let mut command = command(binary, config, bootstrap);
-    let piped = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = piped.spawn().with_context(|| format!("cannot start {}", binary.display()))?;
-    let (input, output) = (child.stdin.take(), child.stderr.take());
+    let flags: &[&str] = if bootstrap { &["--bootstrap"] } else { &[] };
+    let mut process = NodeProcess::start(binary, config, flags, Stdio::piped())?;
+    let (input, output) = (process.child.stdin.take(), process.child.stderr.take());
     let (name, events) = (name.to_owned(), events.clone());
     std::thread::spawn(move || {
         // The receiver may be gone. Then there is nobody to tell.
@@ -278,7 +292,7 @@ fn spawn(
         for line in lines.map_while(Result::ok) {
             let _ = events.send(Event::Line(name.clone(), line));
         }
-        if let Ok(status) = child.wait() {
+        if let Ok(status) = process.child.wait() {
             let _ = events.send(Event::Ended(name, status));
         }
     });
