@@ -36,6 +36,8 @@ use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
 use std::sync::Arc;
 
+/// A scenario as a transition system. [`Check`](crate::check::Check) searches it; to step through
+/// it by hand, use [`initial`](Self::initial), [`actions`](Self::actions) and [`step`](Self::step).
 #[derive(Clone, Debug)]
 pub struct ClusterModel {
     pub(super) scenario: Arc<Scenario>,
@@ -55,11 +57,14 @@ pub struct ClusterModel {
     pub(super) views: Arc<Views>,
 }
 
+/// Why the model of a scenario cannot be built.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ModelError {
+    /// The nodes cannot be placed on a ring with these settings.
     #[error(transparent)]
     Layout(#[from] LayoutError),
+    /// The cluster's settings are invalid.
     #[error(transparent)]
     Config(#[from] Problem),
     /// A step of the setup is impossible, or does not lead to the state that it names.
@@ -69,7 +74,12 @@ pub enum ModelError {
     #[error(
         "`{write}` of the past cannot be on node {node}: that node does not own the key, or is no fallback"
     )]
-    Past { node: u8, write: String },
+    Past {
+        /// The node that cannot hold the write.
+        node: u8,
+        /// The write, as the scenario spells it.
+        write: String,
+    },
 }
 
 impl ClusterModel {
@@ -121,14 +131,17 @@ impl ClusterModel {
         self
     }
 
+    /// Whether states include the history of operations, see [`ClusterModel::with_history`].
     pub fn has_history(&self) -> bool {
         self.with_history
     }
 
+    /// The scenario that this model was built from.
     pub fn scenario(&self) -> &Scenario {
         &self.scenario
     }
 
+    /// The protocol configuration that all nodes share.
     pub fn config(&self) -> &Arc<Config> {
         &self.config
     }
@@ -137,12 +150,14 @@ impl ClusterModel {
         &self.memo.variant
     }
 
+    #[doc(hidden)]
     pub fn plan(&self) -> &Plan {
         &self.plan
     }
 
     /// The phrase on reductions for the description of a verdict's bounds. Empty in the default
     /// case.
+    #[doc(hidden)]
     pub fn leaves_out(&self) -> &'static str {
         match (self.is_unpruned, self.is_symmetric()) {
             (true, _) => ", nothing left out",
@@ -157,6 +172,8 @@ impl ClusterModel {
         [self.has_history(), self.is_symmetric(), self.is_unpruned]
     }
 
+    /// The properties that this model checks: `linearizable` with a history, and otherwise the
+    /// scenario's other properties.
     pub fn asked(&self) -> impl Iterator<Item = Property> + '_ {
         let judged = |p: &Property| (*p == Property::Linearizable) == self.with_history;
         self.scenario.expect.iter().map(|&(property, _)| property).filter(judged)
@@ -196,6 +213,7 @@ impl ClusterModel {
         actions
     }
 
+    /// The state after an action. The action must be among [`ClusterModel::actions`] of `before`.
     pub fn step(&self, before: &State, action: &Action) -> State {
         self.explain(before, action, &mut |_, _| {})
     }
@@ -347,6 +365,7 @@ impl ClusterModel {
     }
 
     /// Clears the caches. They only make the search faster.
+    #[doc(hidden)]
     pub fn forget_steps(&self) {
         self.memo.clear();
         self.views.clear();

@@ -1,42 +1,54 @@
-//! The model checker: explores every state of small Dynamo clusters and judges the properties of a scenario.
+//! The model checker for Dynamo: it explores every state of a small cluster, and checks the
+//! properties of a scenario.
 //!
-//! Read these files of this folder first.
+//! To use the crate, load a [`scenario::Scenario`] and run a [`check::Check`].
+//!
+//! | module | what it is for |
+//! |---|---|
+//! | [`scenario`] | the input, read from a TOML file: cluster, clients, faults, properties |
+//! | [`check`] | decides each property of a scenario with the cheapest sufficient search |
+//! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
+//! | `stateright` | the cluster as a Stateright model and as Stateright actors |
+//! | [`world`] | the cluster model: real protocol nodes, a network, clients and faults |
+//! | [`explore`] | the limits, progress and results of a search, from `dynamo-engine` |
+//! | [`hashed`] | shared values that cache their hash, from which states are built |
+//!
+//! To read the source, start with these files:
 //!
 //! | file | what it is |
 //! |---|---|
 //! | `actor.rs` | the protocol's node as a Stateright actor |
 //! | `actor_model.rs` | a cluster of these actors as a Stateright model |
 //! | `cluster_model.rs` | the cluster model: the same runs, without Stateright |
-//! | `properties.rs` | the properties that Stateright checks, and the view of a state for properties of users |
+//! | `properties.rs` | the properties that Stateright checks, and user-defined ones |
 //!
-//! To use the crate, begin with [`scenario`] and [`check`].
+//! The remaining modules implement verbs of the `dynamo` command, and are hidden from this
+//! documentation:
 //!
 //! | module | what it is for |
 //! |---|---|
-//! | [`scenario`] | the question, read from a TOML file: cluster, clients, faults, properties |
-//! | [`world`] | the cluster model: the protocol's own nodes, network, clients, faults, judged properties |
-//! | [`explore`] | the searches of `dynamo-engine`, with Dynamo's properties and faults |
-//! | [`check`] | decides each property of a scenario by the cheapest search that can |
-//! | `families` | generated scenarios, tried by seeded runs |
-//! | [`hashed`] | values that cache their hash |
-//! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
-//! | [`situation`] | what a node was given and did, to compare real runs with a state space |
-//! | [`numbers`] | numbers as texts show them |
-//! | `stateright` | the same cluster as a Stateright model and as Stateright actors |
-//! | [`theorems`] | for each configuration, which properties hold, and the minimal faults that break the others |
-//! | [`promises`] | the same for one given cluster, in terms of what its clients can rely on |
-//! | [`ways`] | the minimal sets of faults that break a property in some worlds |
-//! | [`shrink`] | finds what makes a scenario too large to explore |
-//! | [`incident`] | from a broken promise in a long run to the shortest run that breaks it |
-//! | [`moment`] | what real nodes held of a key at some step, as a scenario |
-//! | [`museum`] | known bugs of Dynamo-like stores, each as a scenario that shows it |
+//! | `promises` | what one cluster configuration guarantees, and the faults that break it |
+//! | `theorems` | the same for many configurations, as a table |
+//! | `ways` | the search for minimal sets of faults that both of these use |
+//! | `museum` | known bugs of Dynamo-like stores, each with a scenario that shows it |
+//! | `families` | randomly generated scenarios, tested by seeded runs |
+//! | `shrink` | finds the parts that make a scenario too large to check |
+//! | `incident` | reduces a violation in a long run to a shortest counterexample |
+//! | `moment` | turns the state of a key in a real cluster into a scenario |
+//! | `situation` | compares the steps of real nodes with those of a state space |
+//! | `numbers` | formats numbers for messages |
+
+#![warn(missing_docs)]
 
 pub mod check;
+#[doc(hidden)]
 mod compat;
 pub mod explore;
 #[doc(hidden)]
 pub mod families;
+#[doc(hidden)]
 pub mod museum;
+#[doc(hidden)]
 pub mod promises;
 mod questions;
 pub mod scenario;
@@ -48,6 +60,7 @@ pub mod world;
 
 #[doc(hidden)]
 pub use compat::seal;
+#[doc(hidden)]
 pub use dynamo_engine::clock;
 pub use questions::{incident, moment, shrink, theorems, ways};
 use shared::placements;
@@ -55,4 +68,5 @@ pub use shared::{hashed, numbers, situation};
 
 /// A hash of the sources of the core, of the engine and of this crate. Stored results are reused only if this hash is the
 /// same: other sources may have given other results.
+#[doc(hidden)]
 pub const SOURCES: &str = env!("DYNAMO_SOURCES");

@@ -160,6 +160,7 @@ pub struct Stored<'a> {
     pub node: NodeId,
     /// The owner that a hint is kept for. For an owner's own copy this equals `node`.
     pub home: NodeId,
+    /// The key.
     pub key: &'a Key,
     /// The siblings with their clocks.
     pub object: &'a Object,

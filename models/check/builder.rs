@@ -78,6 +78,7 @@ pub struct Check<'a> {
 type EarlyVerdicts<'a> = dyn FnMut(&Judgement, Method) + 'a;
 
 impl<'a> Check<'a> {
+    /// A check of `scenario` with the default settings.
     pub fn new(scenario: &'a Scenario) -> Check<'a> {
         Check {
             scenario,
@@ -204,6 +205,8 @@ impl<'a> Check<'a> {
         Check { early: Box::new(found), ..self }
     }
 
+    /// Runs the check. Fails if the scenario's cluster is invalid, if the settings conflict, or on
+    /// an I/O error; a refuted property is not an error.
     pub fn run(mut self) -> Result<Report, CheckError> {
         self.refuse_conflicts()?;
         let (scenario, options) = (self.scenario, self.options.clone());

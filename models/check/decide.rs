@@ -38,6 +38,7 @@ pub enum Method {
 }
 
 impl Method {
+    /// The name in reports and JSON, such as `exhaustive`.
     pub const fn name(self) -> &'static str {
         match self {
             Method::Exhaustive => "exhaustive",
@@ -48,6 +49,7 @@ impl Method {
 }
 
 /// What to search for, and with how much effort.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Strategy {
     /// The caller's limits. The state limit is shared by all stages.
@@ -78,6 +80,7 @@ impl From<Limits> for Strategy {
 }
 
 /// The result of all searches on one model.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Decision {
     /// The counterexamples and the summed statistics of all stages. Marks and coverage come from
@@ -112,6 +115,7 @@ impl Decision {
 }
 
 /// Decides the properties in `asked`, in memory. The search stops if `report` returns false.
+#[doc(hidden)]
 pub fn decide(
     model: &ClusterModel,
     asked: &[Property],

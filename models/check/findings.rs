@@ -10,12 +10,15 @@ use std::fmt;
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Finding {
+    /// The name of the property or goal, such as `no-lost-write`.
     pub name: &'static str,
+    /// The verdict.
     pub status: Status,
     /// The counterexample of a refuted property, or the run that reaches a goal.
     pub trace: Option<Trace>,
 }
 
+/// The verdict on a property, or on a goal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {

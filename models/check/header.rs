@@ -80,6 +80,7 @@ impl Report {
         is_judged.then(|| self.model.fairness())
     }
 
+    /// The kinds of fault, and the layout changes, that the scenario excludes.
     pub fn excluded(&self) -> Vec<&'static str> {
         let scenario = self.model.scenario();
         let faults = Fault::ALL.iter().filter(|&&fault| scenario.faults[fault] == 0);
@@ -87,6 +88,7 @@ impl Report {
         faults.map(|fault| fault.words().many).chain(changes).collect()
     }
 
+    #[doc(hidden)]
     pub fn header(&self) -> String {
         let scenario = self.model.scenario();
         let cluster = &scenario.cluster;

@@ -52,15 +52,21 @@ pub enum Verdict {
     Inconclusive,
 }
 
+/// The verdict on one property, and the verdict that the scenario expects.
 #[derive(Clone, Debug)]
 pub struct Judgement {
+    /// The property that was checked.
     pub property: Property,
+    /// The verdict.
     pub verdict: Verdict,
+    /// The verdict in the scenario's `[expect]`, if it has one.
     pub expected: Option<Expectation>,
 }
 
+/// The result of a [`Check`]. Start with [`Report::findings`], or print it.
 #[derive(Clone, Debug)]
 pub struct Report {
+    /// The model of the main pass.
     pub model: ClusterModel,
     /// The search for all properties except `linearizable`. `None` if the scenario has no such
     /// property.
@@ -83,6 +89,7 @@ pub struct Report {
     own: Vec<Finding>,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Options {
     /// Whether to use the state-space reductions that are sound for the scenario: client symmetry
@@ -107,13 +114,17 @@ impl From<Limits> for Options {
     }
 }
 
+/// Why a check could not run.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CheckError {
+    /// The scenario's cluster cannot be built.
     #[error(transparent)]
     Model(#[from] ModelError),
+    /// A checkpoint cannot be read or written.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
+    /// A search on disk failed.
     #[error(transparent)]
     Spill(#[from] SpillError),
     /// [`Limits::memory_bytes`] was set for a Stateright checker, which does not report its memory
@@ -130,12 +141,14 @@ pub enum CheckError {
 pub enum Outcome {
     /// Every verdict is the expected one, or the scenario expects none.
     AsExpected,
+    /// A search hit a limit, and no verdict differs from what is expected.
     Inconclusive,
     /// Some verdict differs from what is expected.
     Different,
 }
 
 /// Shorthand for a plain [`Check`] with these options.
+#[doc(hidden)]
 pub fn check(
     scenario: &Scenario,
     options: &Options,
@@ -145,6 +158,7 @@ pub fn check(
 }
 
 /// Shorthand for [`Check`] with [`Check::overflow`] and [`Check::early_verdicts`].
+#[doc(hidden)]
 pub fn check_watched(
     scenario: &Scenario,
     options: &Options,
@@ -157,6 +171,7 @@ pub fn check_watched(
 }
 
 /// Shorthand for [`Check`] with [`Check::on_disk`] and [`Check::team`].
+#[doc(hidden)]
 pub fn check_spilled(
     scenario: &Scenario,
     options: &Options,
@@ -169,6 +184,7 @@ pub fn check_spilled(
 }
 
 /// Shorthand for [`Check`] with [`Engine::DynamoDfs`]. It writes no checkpoint.
+#[doc(hidden)]
 pub fn check_depth_first(
     scenario: &Scenario,
     options: &Options,
@@ -180,6 +196,7 @@ pub fn check_depth_first(
 
 /// Whether the depth-first search can check a property. Convergence needs the state graph, which
 /// that search does not keep.
+#[doc(hidden)]
 pub fn can_judge_depth_first(property: Property) -> bool {
     !property.is_about_convergence()
 }
@@ -192,6 +209,7 @@ fn key(model: &ClusterModel, asked: &[Property]) -> String {
 }
 
 impl Verdict {
+    /// The name in reports and JSON: `holds`, `refuted` or `inconclusive`.
     pub fn name(&self) -> &'static str {
         match self {
             Verdict::Holds => "holds",
@@ -202,6 +220,7 @@ impl Verdict {
 }
 
 impl Judgement {
+    /// Whether the verdict is the expected one.
     pub fn outcome(&self) -> Outcome {
         match (&self.verdict, self.expected) {
             (Verdict::Inconclusive, _) => Outcome::Inconclusive,
@@ -267,6 +286,7 @@ impl Report {
         }
     }
 
+    /// The worst outcome of all properties, goals and required mechanisms.
     pub fn outcome(&self) -> Outcome {
         let reached = match self.unreached().next() {
             None => Outcome::AsExpected,
@@ -277,6 +297,7 @@ impl Report {
         self.judgements.iter().map(Judgement::outcome).chain(own).fold(reached, Ord::max)
     }
 
+    /// The mechanisms that some step exercised.
     pub fn reached(&self) -> impl Iterator<Item = Mechanism> {
         let marks = self.marks();
         Mechanism::ALL.iter().copied().filter(move |&it| marks.has(it as u32))
@@ -300,39 +321,48 @@ impl Report {
         self.passes().fold(Coverage::default(), |all, pass| all.with(pass.coverage))
     }
 
+    /// The kinds of action that the scenario allows, but that no step took.
     pub fn never_taken(&self) -> impl Iterator<Item = Kind> {
         let coverage = self.coverage();
         self.allowed().filter(move |&kind| coverage.of(kind as u8).steps == 0)
     }
 
+    /// The kinds of action that the scenario's budgets and settings allow.
     pub fn allowed(&self) -> impl Iterator<Item = Kind> {
         Kind::ALL.iter().copied().filter(|kind| kind.is_allowed(self.model.scenario()))
     }
 
+    /// The results of the passes that ran.
     pub fn passes(&self) -> impl Iterator<Item = &Exploration<Action>> {
         self.main.iter().chain(&self.history)
     }
 
+    /// The number of unique states, summed over both passes.
     pub fn unique(&self) -> u64 {
         self.passes().map(|pass| pass.progress.unique).sum()
     }
 
+    /// The number of generated states including duplicates, summed over both passes.
     pub fn generated(&self) -> u64 {
         self.passes().map(|pass| pass.progress.generated).sum()
     }
 
+    /// The greatest depth that a pass reached.
     pub fn depth(&self) -> u32 {
         self.passes().map(|pass| pass.progress.depth).max().unwrap_or(0)
     }
 
+    /// The running time, summed over both passes.
     pub fn elapsed(&self) -> Duration {
         self.passes().map(|pass| pass.elapsed).sum()
     }
 
+    /// Why a checkpoint or an overflow folder could not be written, if that failed.
     pub fn unkept(&self) -> Option<&str> {
         self.passes().find_map(|pass| pass.unkept.as_deref())
     }
 
+    /// What stopped a search early, as a phrase such as `the limit of time`.
     pub fn limited_by(&self) -> Option<&'static str> {
         let limited = self.passes().find(|pass| pass.hit_limit())?;
         limited.stopped.map(|stopped| match stopped {
@@ -344,6 +374,7 @@ impl Report {
 
 /// A sentence on what the model cannot express, and so no verdict covers. `docs/check.md` has the
 /// whole list.
+#[doc(hidden)]
 pub const NEVER_COVERED: &str = "requests that are lost or late on the way to a node, real time, limits of size, and all that lies outside the protocol core (docs/check.md has the whole list)";
 
 impl Report {

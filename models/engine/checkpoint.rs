@@ -21,11 +21,20 @@ pub struct Checkpoint {
     is_eager: bool,
 }
 
+/// Why a checkpoint cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CheckpointError {
+    /// A file operation failed.
     #[error("cannot {what} {}: {error}", path.display())]
-    Io { what: &'static str, path: PathBuf, error: io::Error },
+    Io {
+        /// The operation, such as `read` or `write`.
+        what: &'static str,
+        /// The file or folder.
+        path: PathBuf,
+        /// The error from the operating system.
+        error: io::Error,
+    },
     /// The checksum, the format or the key is wrong.
     #[error("{} is no checkpoint, or damaged: remove it to begin anew", .0.display())]
     Damaged(PathBuf),
@@ -49,6 +58,7 @@ impl Checkpoint {
     }
 
     /// A checkpoint that is written after each batch of states, without the minimum time in between.
+    #[doc(hidden)]
     #[must_use]
     pub fn eager(self) -> Checkpoint {
         Checkpoint { is_eager: true, ..self }

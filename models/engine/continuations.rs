@@ -113,6 +113,7 @@ impl Continuations {
 
 /// Searches for the goal from `state` without further faults. Returns the number of states that it visited, `state`
 /// included. `None` if the goal is reachable, or if the search would visit more than `most` states.
+#[doc(hidden)]
 pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     let mut seen = HashSet::from([fingerprint(state)]);
     let mut work = vec![state.clone()];

@@ -6,9 +6,12 @@ use serde::{Deserialize, Serialize};
 /// An upper bound on the number of kinds of action in a space.
 pub const KINDS: usize = 32;
 
+/// The step counts for one kind of action.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Taken {
+    /// The number of steps taken.
     pub steps: u64,
+    /// The number of those steps that led to a new state.
     pub new: u64,
 }
 
@@ -30,14 +33,17 @@ impl Coverage {
         self.0[usize::from(kind)].new += 1;
     }
 
+    /// The counts for one kind of action.
     pub fn of(&self, kind: u8) -> Taken {
         self.0[usize::from(kind)]
     }
 
+    /// The counts summed over all kinds.
     pub fn all(&self) -> Taken {
         self.0.into_iter().fold(Taken::default(), Taken::with)
     }
 
+    /// The sum of two coverages.
     #[must_use]
     pub fn with(self, other: Coverage) -> Coverage {
         let mut sum = self;

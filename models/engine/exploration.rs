@@ -7,11 +7,15 @@ use std::time::Duration;
 /// Why a search ended before its space was exhausted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stopped {
+    /// The search hit [`Limits::states`](crate::Limits::states).
     States,
     /// One nested search ([`crate::Space::violated_ahead`]) alone exceeded the state limit.
     StatesAhead,
+    /// The search hit a memory limit.
     Memory,
+    /// The search hit [`Limits::time`](crate::Limits::time).
     Time,
+    /// The progress callback or [`Limits::stop`](crate::Limits::stop) stopped the search.
     Interrupted,
     /// Every property is refuted, so nothing is left to decide. This is not a limit.
     AllRefuted,
@@ -20,6 +24,7 @@ pub enum Stopped {
 }
 
 impl Stopped {
+    /// The reason as a phrase for messages.
     pub const fn reason(self) -> &'static str {
         match self {
             Stopped::States => "the limit of states",
@@ -36,6 +41,7 @@ impl Stopped {
 /// The counts of a search.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
+    /// Unique states visited.
     pub unique: u64,
     /// States generated, repetitions included.
     pub generated: u64,
@@ -62,13 +68,18 @@ pub struct Progress {
 /// The result of a search. `A` is the type of actions, and `P` the type of properties.
 #[derive(Clone, Debug)]
 pub struct Exploration<A, P = Property> {
+    /// The final counts.
     pub progress: Progress,
+    /// Why the search stopped early; `None` if it exhausted the space.
     pub stopped: Option<Stopped>,
+    /// The running time, including earlier runs that this one resumed.
     pub elapsed: Duration,
     /// For each refuted property, the actions that lead to a state that violates it. A breadth-first search finds a
     /// shortest sequence. For liveness the sequence is a lasso: a shortest stem, and one round of the cycle.
     pub refuted: Vec<(P, Vec<A>)>,
+    /// The marks that some step has set.
     pub marks: Marks,
+    /// The step counts for each kind of action.
     pub coverage: Coverage,
     /// Why the final checkpoint could not be written, if checkpoints were requested.
     pub unkept: Option<String>,
@@ -111,6 +122,7 @@ impl<A, P> Exploration<A, P> {
         odds(unique) / 2f64.powi(extra_bits.into()) + odds(known)
     }
 
+    /// The counterexample of a property, if it was refuted.
     pub fn trace(&self, property: P) -> Option<&[A]>
     where
         P: PartialEq,

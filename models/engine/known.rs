@@ -26,6 +26,7 @@ pub struct Known {
 const LOOK_EVERY: usize = 256;
 
 impl Known {
+    /// Whether the configuration with this fingerprint is cached.
     #[inline]
     pub fn has(&self, fingerprint: u64) -> bool {
         let is_in =
@@ -33,16 +34,19 @@ impl Known {
         is_in(&self.own) || is_in(&self.shared)
     }
 
+    /// Caches a configuration in which all undecided properties hold.
     pub fn add(&mut self, fingerprint: u64) {
         if !self.has(fingerprint) {
             self.own.insert_unique(fingerprint, fingerprint, |&other| other);
         }
     }
 
+    /// The number of cached configurations.
     pub fn len(&self) -> usize {
         self.shared.len() + self.own.len()
     }
 
+    /// Whether no configuration is cached.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -75,6 +79,7 @@ impl Known {
 
     /// Sets the limits for nested searches. The time limit counts from `began`; the state and
     /// memory limits apply to each nested search separately.
+    #[doc(hidden)]
     pub fn keep_to(&mut self, limits: Limits, began: Instant) {
         self.limits = Some((limits, began));
     }

@@ -130,6 +130,7 @@ impl Survey {
 
 /// The number of actions before the cycle, if the run is a lasso. `states` must have one more
 /// element than `actions`.
+#[doc(hidden)]
 pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -> Option<usize> {
     let (last, is_off_goal) =
         (states.last()?, |state: &&S::State| space.goal(state) == Goal::Missed);
@@ -161,6 +162,7 @@ fn is_fair<S: Space>(space: &S, states: &[&S::State], cycle: &[&S::Action]) -> b
 
 /// The run of [`fair_steps`] if it is a lasso. It always is one if the goal is unreachable from
 /// `start`.
+#[doc(hidden)]
 pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     let (actions, is_lasso) = fair_steps(space, start);
     is_lasso.then_some(actions)
@@ -168,6 +170,7 @@ pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>>
 
 /// Follows one fair run from `start` until it ends or repeats, always taking the duty that has
 /// waited longest. Returns its actions, and whether it is a lasso.
+#[doc(hidden)]
 pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     let (mut states, mut actions) = (vec![start.clone()], Vec::new());
     let (mut last_taken, mut visits) = (HashMap::new(), HashMap::new());

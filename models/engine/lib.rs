@@ -29,8 +29,11 @@
 //!
 //! A search is generic, so it is compiled in the crate that names the space. Optimise that crate as well as this one.
 
+#![warn(missing_docs)]
+
 mod breadth;
 mod checkpoint;
+#[doc(hidden)]
 pub mod clock;
 mod continuations;
 mod coverage;

@@ -9,27 +9,34 @@ use std::time::Duration;
 /// The limits of a search. If one is hit, each property that is not yet refuted is inconclusive.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
+    /// The maximum number of unique states.
     pub states: Option<u64>,
     /// The maximum memory of the engine in bytes, by its own estimate.
     pub memory_bytes: Option<u64>,
+    /// A limit on the measured memory of the whole process.
     pub process: Option<ProcessMemory>,
+    /// The maximum running time.
     pub time: Option<Duration>,
     /// The number of threads; `None` means one for each core. Results do not depend on it.
     pub threads: Option<NonZero<usize>>,
+    /// A flag that interrupts the search when it is set, for example by a signal handler.
     pub stop: Option<&'static AtomicBool>,
 }
 
 /// A memory limit for the process, shared by all explorations that run in it at the same time.
 #[derive(Clone, Copy, Debug)]
 pub struct ProcessMemory {
+    /// The maximum resident memory of the process.
     pub limit_bytes: u64,
     /// Measures the memory of the process; `None` if the system does not report it.
     pub taken: fn() -> Option<u64>,
+    /// The number of searches that share the limit.
     pub explorations: usize,
 }
 
 impl Limits {
     /// The same limits with half of the time.
+    #[doc(hidden)]
     #[must_use]
     pub fn halved(self) -> Limits {
         Limits { time: self.time.map(|time| time / 2), ..self }
@@ -37,6 +44,7 @@ impl Limits {
 
     /// The limit that is hit, if any. `growth_bytes` is memory that a hash table is about to
     /// allocate, which must also fit.
+    #[doc(hidden)]
     pub fn met(
         &self,
         progress: &Progress,

@@ -19,10 +19,12 @@ impl ProcessMemory {
     }
 
     /// Three quarters of the memory that is available now. `root` contains `proc` and `sys`; tests use another folder.
+    #[doc(hidden)]
     pub fn of_machine(root: &Path) -> Option<ProcessMemory> {
         Some(ProcessMemory::limited_to(available(root)? / 4 * DEFAULT_QUARTERS))
     }
 
+    /// A limit of `limit_bytes` for a process that runs one search at a time.
     pub fn limited_to(limit_bytes: u64) -> ProcessMemory {
         ProcessMemory { limit_bytes, taken, explorations: 1 }
     }

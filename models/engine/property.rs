@@ -35,10 +35,12 @@ impl Property {
         Property { number, kind }
     }
 
+    /// The invariant with this number. Panics like [`Property::new`].
     pub const fn invariant(number: u8) -> Property {
         Property::new(number, PropertyKind::Invariant)
     }
 
+    /// The number that identifies this property in its space.
     #[inline]
     pub const fn number(self) -> u8 {
         self.number
@@ -64,11 +66,13 @@ impl PropertyKind {
 pub struct Violated(pub u64);
 
 impl Violated {
+    /// Whether the set contains `property`.
     #[inline]
     pub fn has(self, property: Property) -> bool {
         self.0 >> property.number & 1 == 1
     }
 
+    /// The union of both sets.
     #[inline]
     #[must_use]
     pub fn with(self, other: Violated) -> Violated {
@@ -85,9 +89,11 @@ impl FromIterator<Property> for Violated {
 /// Whether a state is at the goal of liveness and reachability. A space has one goal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
+    /// Not a goal state.
     Missed,
     /// At the goal, but only because nothing has happened yet that could miss it. Only the counts differ from `Met`.
     Vacuous,
+    /// A goal state.
     Met,
 }
 

@@ -9,9 +9,12 @@ use std::hash::Hash;
 
 /// A state space with one initial state. Only `initial`, `actions`, `step` and `violated` are required.
 pub trait Space: Sync {
+    /// A state. States with equal hashes count as the same state.
     type State: Clone + Hash + Send + Sync;
+    /// The label of a transition.
     type Action: Clone;
 
+    /// The initial state.
     fn initial(&self) -> Self::State;
     /// All actions that are possible at a state. The order must be the same at each call: checkpoints contain
     /// indexes into this list, and counterexamples depend on the order.
@@ -131,21 +134,25 @@ pub trait Space: Sync {
 pub struct Marks(pub u32);
 
 impl Marks {
+    /// Sets a bit, which must be below 32.
     #[inline]
     pub fn add(&mut self, bit: u32) {
         self.0 |= 1 << bit;
     }
 
+    /// Whether a bit is set.
     #[inline]
     pub fn has(self, bit: u32) -> bool {
         self.0 >> bit & 1 == 1
     }
 
+    /// Whether every bit of `others` is set.
     #[inline]
     pub fn include(self, others: Marks) -> bool {
         others.0 & !self.0 == 0
     }
 
+    /// The union of both sets.
     #[must_use]
     #[inline]
     pub fn with(self, other: Marks) -> Marks {

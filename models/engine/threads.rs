@@ -6,6 +6,7 @@ use std::thread;
 
 /// The number of threads for a parallel map. With one, the calling thread does all the work and none is
 /// started.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Threads(usize);
 

@@ -32,6 +32,7 @@ pub type Exploration<A> = dynamo_engine::Exploration<A, Property>;
 /// Explores `space` breadth-first and checks the properties in `asked`, see
 /// [`Search::breadth_first`]. Calls `report` from time to time with the progress, and stops if it
 /// returns false.
+#[doc(hidden)]
 pub fn explore<S: Space>(
     space: &S,
     asked: &[Property],
@@ -43,6 +44,7 @@ pub fn explore<S: Space>(
 }
 
 /// Finds every minimal set of faults that violates a property: [`Search::minimal_faults`].
+#[doc(hidden)]
 pub fn explore_frontier<S: Space>(
     space: &S,
     asked: &[Property],
@@ -54,6 +56,7 @@ pub fn explore_frontier<S: Space>(
 }
 
 /// Explores like [`explore`], and continues from a checkpoint: [`Search::with_checkpoint`].
+#[doc(hidden)]
 pub fn explore_kept<S: Space>(
     space: &S,
     asked: &[Property],
@@ -67,6 +70,7 @@ pub fn explore_kept<S: Space>(
 }
 
 /// Explores like [`explore`], with the visited states on disk: [`Search::on_disk`].
+#[doc(hidden)]
 pub fn explore_spilled<S: Space>(
     space: &S,
     asked: &[Property],
@@ -79,6 +83,7 @@ pub fn explore_spilled<S: Space>(
 }
 
 /// Runs one worker of a distributed [`explore_spilled`]: [`Search::in_team`].
+#[doc(hidden)]
 pub fn explore_in_team<S: Space>(
     space: &S,
     asked: &[Property],
@@ -93,6 +98,7 @@ pub fn explore_in_team<S: Space>(
 
 /// Explores on one thread, in a fraction of the memory: [`Search::depth_first`]. It cannot check
 /// `converges` or `can-converge`, so `asked` must not contain them.
+#[doc(hidden)]
 pub fn explore_depth_first<S: Space>(
     space: &S,
     asked: &[Property],
@@ -117,6 +123,7 @@ pub(crate) fn explore_walks<S: Space>(
 
 /// Searches for agreement from `state` without further faults. Returns `None` if it is reachable, and
 /// otherwise the number of states that the search visited, `state` included.
+#[doc(hidden)]
 pub fn cut_off<S: Space>(space: &S, state: &S::State) -> Option<usize> {
     cut_off_within(space, state, usize::MAX)
 }

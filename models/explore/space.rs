@@ -8,6 +8,7 @@ use std::hash::Hash;
 
 /// A state space with Dynamo's properties and faults. The methods mean the same as those of
 /// [`dynamo_engine::Space`]. The goal is that the replicas agree, and the marks are mechanisms.
+#[doc(hidden)]
 pub trait Space: Sync {
     type State: Clone + Hash + Send + Sync;
     type Action: Clone;
@@ -99,6 +100,7 @@ pub trait Space: Sync {
     }
 }
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
     /// The replicas differ, or background work is left.

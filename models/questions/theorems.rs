@@ -58,7 +58,7 @@ named! {
         /// At most two, in the standard worlds. Where fallbacks answer reads, one example of a fault that breaks them is
         /// enough.
         Two = "2",
-        /// Three, in one freer world, and every set of faults. This takes ten times as long.
+        /// Three, in one larger scenario, and every set of faults. This takes ten times as long.
         Three = "3",
     }
 }

@@ -6,10 +6,12 @@ use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::{Given, Settings};
 use std::ops::{Deref, DerefMut};
 
+/// The `[cluster]` and `[policy]` tables of a scenario. It dereferences to its [`Settings`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Cluster {
     /// Number of nodes: 1 to [`MAX_NODES`].
     pub nodes: u8,
+    /// N, R, W and the other protocol settings.
     pub settings: Settings,
     /// Decisions that differ from the safe protocol, to re-create a known bug.
     pub policy: Policy,
@@ -18,14 +20,15 @@ pub struct Cluster {
 named! {
     /// An on/off setting.
     pub enum Switch: "switch" {
-        /// It is not.
+        /// Turned off.
         Off = "off",
-        /// It is.
+        /// Turned on.
         On = "on",
     }
 }
 
 impl Switch {
+    /// Whether this is [`Switch::On`].
     pub fn is_on(self) -> bool {
         self == Switch::On
     }
@@ -52,6 +55,7 @@ impl Cluster {
 
     /// The cluster in one line, such as `3 nodes, N=3 R=2 W=2, strict quorum, dotted versions, read
     /// repair off`. `nodes` is the text at its start.
+    #[doc(hidden)]
     pub fn line(&self, nodes: &str) -> String {
         let limit = match self.versioning.clock_limit() {
             Some(limit) => format!(" of at most {limit} pairs"),

@@ -12,7 +12,9 @@ pub struct ScenarioError {
     pub line: Option<usize>,
     /// The column in characters, from 1; `None` unless the text is not valid TOML.
     pub column: Option<usize>,
+    /// What is wrong.
     pub message: String,
+    /// How to fix it.
     pub help: String,
 }
 

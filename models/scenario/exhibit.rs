@@ -19,6 +19,7 @@ pub(super) const CASES_KEYS: &[&str] = &["bug", "source", "enumeration"];
 const MAX_WITHIN: u8 = 60;
 
 /// A known bug, shown by a counterexample.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exhibit {
     /// Its id in the catalogue, such as `D1`.
@@ -35,6 +36,7 @@ pub struct Exhibit {
 }
 
 /// A known bug of a single rule, shown by enumerating all small cases.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Enumerated {
     pub bug: String,
@@ -44,6 +46,7 @@ pub struct Enumerated {
     pub enumeration: String,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Museum {
     /// The bugs shown by counterexamples.

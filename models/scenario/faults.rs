@@ -46,6 +46,7 @@ named! {
 }
 
 /// The names of a kind of fault in files, tables and sentences.
+#[doc(hidden)]
 pub struct Words {
     /// The key of its budget in `[faults]` and `--faults`.
     pub budget: &'static str,
@@ -68,11 +69,13 @@ impl Fault {
     ];
 
     /// The kinds that are not [`Fault::USUAL`], in words: `full disks, repeated puts, ...`.
+    #[doc(hidden)]
     pub fn unusual() -> String {
         let others = Fault::ALL.iter().filter(|fault| !Fault::USUAL.contains(fault));
         others.map(|fault| fault.words().many).collect::<Vec<_>>().join(", ")
     }
 
+    #[doc(hidden)]
     pub const fn words(self) -> Words {
         let (budget, letter, one, many) = match self {
             Fault::Crash => ("crashes", 'c', "crash", "crashes"),
@@ -110,6 +113,7 @@ impl Fault {
         matches!(self, Fault::Crash | Fault::Drop | Fault::Duplicate | Fault::Timeout)
     }
 
+    #[doc(hidden)]
     pub fn budgets() -> String {
         Fault::ALL.iter().map(|fault| fault.budget()).collect::<Vec<_>>().join(", ")
     }
@@ -176,14 +180,17 @@ impl FaultCounts {
         counts.filter(|(_, times)| *times > 0)
     }
 
+    /// The sum over all kinds.
     pub fn total(self) -> u8 {
         self.0.iter().sum()
     }
 
+    /// Whether all counts are 0.
     pub fn is_none(self) -> bool {
         self == FaultCounts::default()
     }
 
+    /// Whether no count exceeds the corresponding one in `other`.
     pub fn is_within(self, other: FaultCounts) -> bool {
         self.0.iter().zip(other.0).all(|(mine, other)| *mine <= other)
     }
@@ -233,6 +240,7 @@ impl Index<Fault> for Faults {
 }
 
 impl Faults {
+    /// These budgets, with no limit on their total.
     pub fn of(budgets: impl IntoIterator<Item = (Fault, u8)>) -> Faults {
         Faults { budgets: budgets.into_iter().collect(), ..Faults::default() }
     }
@@ -246,10 +254,12 @@ impl Faults {
         Faults { budgets, total: Some(total), ..Faults::default() }
     }
 
+    /// These budgets, with their sum as the total.
     pub fn at_most(budgets: FaultCounts) -> Faults {
         Faults { budgets, total: Some(budgets.total()), ..Faults::default() }
     }
 
+    /// The budgets that remain after `spent`. All are 0 once the total is used up.
     pub fn left(&self, spent: FaultCounts) -> FaultCounts {
         if self.total.is_some_and(|total| spent.total() >= total) {
             return FaultCounts::default();

@@ -75,6 +75,7 @@ const _: () = assert!(Mechanism::ALL.len() <= 32);
 type RuledOut = (&'static str, &'static str);
 
 impl Mechanism {
+    /// One sentence that says what has happened when the mechanism is reached.
     pub const fn meaning(self) -> &'static str {
         Mechanism::NAMES[self as usize].1
     }

@@ -5,8 +5,10 @@
 use super::Problem;
 use std::{fmt, str::FromStr};
 
+/// The maximum number of operators, and of orders for each.
 pub const MAX_OPERATORS: usize = 3;
 
+/// The `[membership]` table of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Membership {
     /// The number of founding members. They are the first nodes of the cluster.
@@ -21,15 +23,21 @@ pub struct Membership {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Gossip(pub u8, pub u8);
 
+/// One command of an operator, such as `join 3@0`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Order {
+    /// The changes that it asks for.
     pub what: Vec<Move>,
+    /// The node that receives the order.
     pub contact: u8,
 }
 
+/// One membership change within an [`Order`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Move {
+    /// The node joins the cluster.
     Join(u8),
+    /// The node leaves the cluster.
     Leave(u8),
     /// The first node leaves and the second takes its place.
     Replace(u8, u8),
@@ -37,6 +45,7 @@ pub enum Move {
     Down(u8),
     /// The node is declared up again: the change waits for it.
     Up(u8),
+    /// The change in progress is withdrawn.
     Abort,
 }
 
@@ -60,6 +69,7 @@ impl Order {
 }
 
 impl Membership {
+    /// Whether node `from` may start a gossip with node `to`.
     pub fn gossips(&self, from: u64, to: u64) -> bool {
         let is_it = |pair: &Gossip| (u64::from(pair.0), u64::from(pair.1)) == (from, to);
         self.gossips.is_empty() || self.gossips.iter().any(is_it)

@@ -98,15 +98,22 @@ use std::{
 
 /// The version of the file format that this crate reads and prints.
 pub const FORMAT: u8 = 1;
+/// The maximum number of nodes.
 pub const MAX_NODES: u8 = 7;
+/// The maximum number of clients.
 pub const MAX_CLIENTS: usize = 4;
+/// The maximum number of steps in one client's script.
 pub const MAX_STEPS: usize = 8;
 const _: () = assert!(MAX_CLIENTS * MAX_STEPS <= dynamo_judge::small::MAX_PUTS);
 /// The largest budget of one kind of fault.
 pub const MAX_BUDGET: u8 = 8;
+/// The maximum length of the title.
 pub const MAX_TITLE_CHARS: usize = 100;
+/// The maximum length of the note.
 pub const MAX_NOTE_CHARS: usize = 4_000;
+/// The maximum length of a key, or of a zone's name.
 pub const MAX_KEY_CHARS: usize = 32;
+/// The maximum size of a scenario file.
 pub const MAX_FILE_BYTES: usize = 64 * 1024;
 
 named! {
@@ -153,9 +160,13 @@ named! {
 /// verdicts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Scenario {
+    /// One line that says what the scenario is about.
     pub title: String,
+    /// How the clients' scripts interleave.
     pub schedule: Schedule,
+    /// Whether `dynamo check` includes the scenario by default.
     pub tier: Tier,
+    /// The sizes of pages, batches and Merkle leaves.
     pub batches: Batches,
     /// The number of failures to tolerate: lost disks for [`Property::DurableF`], and nodes that
     /// are down for [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
@@ -163,7 +174,9 @@ pub struct Scenario {
     pub f: u8,
     /// A free-text note, usually on what the scenario fixes to keep the state space small, and why.
     pub note: Option<String>,
+    /// The number of nodes and their settings.
     pub cluster: Cluster,
+    /// The nodes' weights and zones.
     pub placement: Placement,
     /// Steps that run in this fixed order before the search begins.
     pub setup: Vec<SetupStep>,
@@ -174,6 +187,7 @@ pub struct Scenario {
     pub past: Vec<PastWrite>,
     /// Changes of the layout. Without it all nodes are members and stay members.
     pub membership: Option<Membership>,
+    /// The fault budgets.
     pub faults: Faults,
     /// The mechanisms that the search must exercise, so that `holds` is not vacuous. Sorted as in
     /// [`Mechanism::ALL`], without duplicates.
@@ -185,16 +199,19 @@ pub struct Scenario {
 
 impl Scenario {
     /// Whether the exploration begins with a cluster that was just founded and holds nothing.
+    #[doc(hidden)]
     pub fn begins_empty(&self) -> bool {
         self.setup.is_empty() && self.past.is_empty()
     }
 
     /// Whether any request may use a sloppy quorum. Final reads use the quorum of the cluster.
+    #[doc(hidden)]
     pub fn asks_sloppily(&self) -> bool {
         let mut steps = self.clients.iter().flatten();
         self.cluster.quorum == Quorum::Sloppy || steps.any(|s| s.quorum == Some(Quorum::Sloppy))
     }
 
+    #[doc(hidden)]
     pub fn declares_down(&self) -> bool {
         let operators = self.membership.iter().flat_map(|membership| &membership.operators);
         let mut moves = operators.flatten().flat_map(|order| &order.what);
@@ -209,6 +226,7 @@ impl Scenario {
         })
     }
 
+    /// Reads and parses a scenario file.
     pub fn load(path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
         let (text, file) = read(path.as_ref())?;
         Self::parse(&text, &file)
@@ -222,11 +240,13 @@ impl Scenario {
     }
 
     /// The name of the scenario in a file: the file name without the extension.
+    #[doc(hidden)]
     pub fn name_of(file: &Path) -> String {
         file.file_stem().unwrap_or(file.as_os_str()).to_string_lossy().into_owned()
     }
 
     /// Finds the file of the scenario called `name`, in a folder or its subfolders.
+    #[doc(hidden)]
     pub fn find(folder: impl AsRef<Path>, name: &str) -> Result<PathBuf, ScenarioError> {
         let folder = folder.as_ref();
         let mut files = files(folder)?;
@@ -257,6 +277,7 @@ impl Scenario {
     }
 
     /// Like [`Self::to_toml`], but without comments, so that it is short enough for a link.
+    #[doc(hidden)]
     pub fn to_bare_toml(&self) -> String {
         print::file(self, Style::Bare)
     }
@@ -268,6 +289,7 @@ impl Scenario {
         blake3::hash(print::file(self, Style::Hashed).as_bytes()).to_hex().to_string()
     }
 
+    /// The number of nodes that are members at the start.
     pub fn founders(&self) -> u8 {
         self.membership.as_ref().map_or(self.cluster.nodes, |membership| membership.founders)
     }
@@ -337,6 +359,7 @@ impl Scenario {
     }
 
     /// Whether a property needs several writes to be violated, and so holds trivially with one.
+    #[doc(hidden)]
     pub fn needs_writes(property: Property, versioning: Versioning) -> bool {
         match property {
             Property::UniqueDots | Property::NoResurrection => true,
@@ -347,6 +370,7 @@ impl Scenario {
 
     /// The standard scenario for properties that [need several writes](Scenario::needs_writes): one
     /// client writes a key and deletes it, while another one reads and writes it.
+    #[doc(hidden)]
     pub fn of_writers(cluster: Cluster, faults: Faults) -> Self {
         let contacts = cluster.n.max(cluster.nodes.min(2)).max(1);
         let step = |op, node: u8| Step::at(op, Some(node % contacts));

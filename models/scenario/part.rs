@@ -4,6 +4,7 @@ use super::{Durability, Fault, Op, Problem, Property, Quorum, ReadRepair, Scenar
 use dynamo_protocol::{named, names::unknown};
 use std::{fmt, str::FromStr};
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Part {
     /// A client with all its steps: `c1`.
@@ -42,6 +43,7 @@ impl Scenario {
     /// left out, one step remains: the first that writes, or else the first.
     ///
     /// Empty for a scenario with a setup or a past, which may need any part.
+    #[doc(hidden)]
     pub fn parts(&self) -> Vec<Part> {
         if !self.begins_empty() {
             return Vec::new();
@@ -64,6 +66,7 @@ impl Scenario {
 
     /// The scenario without some parts. Its expected verdicts are dropped, because they may no
     /// longer apply.
+    #[doc(hidden)]
     pub fn without(&self, parts: &[Part]) -> Result<Scenario, Problem> {
         let mut smaller = Scenario { reaches: Vec::new(), ..self.clone() };
         smaller.expect.iter_mut().for_each(|(_, expected)| *expected = None);

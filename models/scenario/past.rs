@@ -27,6 +27,7 @@ use std::{fmt, str::FromStr};
 
 pub(super) const KEYS: &[&str] = &["writes"];
 
+/// A write that was made before the search begins, such as `v2 over v1 on 0 1`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PastWrite {
     /// The number of its value, from 1, as in [`super::Put::value`].

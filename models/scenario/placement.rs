@@ -4,6 +4,7 @@ use super::cluster::between;
 use super::{MAX_KEY_CHARS, Problem, ScenarioError, table::Table};
 use std::fmt::Write;
 
+/// The maximum weight of a node.
 pub const MAX_WEIGHT: u8 = 8;
 
 /// The weights and zones of the nodes.
@@ -20,6 +21,7 @@ pub struct Placement {
 }
 
 impl Placement {
+    /// The weight of a node; 1 if the scenario has no weights.
     pub fn weight(&self, node: u64) -> u32 {
         self.weights.get(node as usize).map_or(1, |&weight| weight.into())
     }

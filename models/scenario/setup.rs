@@ -23,11 +23,15 @@ use crate::world::Kind;
 use dynamo_protocol::membership::Phase;
 use std::{fmt, str::FromStr};
 
+/// The maximum number of steps in a setup.
 pub const MAX_SETUP: usize = 32;
 
+/// One step of a scenario's `setup`, such as `crash 1` or `moving`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum SetupStep {
+    /// Takes one action, then delivers the resulting messages.
     Once {
+        /// The kind of action.
         kind: Kind,
         /// The client, operator or node that takes the action.
         of: Option<u8>,

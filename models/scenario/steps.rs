@@ -19,8 +19,10 @@ named! {
     }
 }
 
+/// One step of a client's script, such as `put k@0`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Step {
+    /// The operation.
     pub op: Op,
     /// The key: 1 to [`MAX_KEY_CHARS`] letters, digits, `.`, `_`, `/`, `:` and `-`. A suffix such
     /// as `~7` moves the key to another position on the same ring.
@@ -38,6 +40,7 @@ impl Step {
         Step { op, key: "k".into(), contact, quorum: None }
     }
 
+    /// Whether the step writes: a put, a blind put or a delete.
     pub fn is_put(&self) -> bool {
         self.op != Op::Get
     }
@@ -104,13 +107,17 @@ impl FromStr for Step {
     }
 }
 
+/// A write in a scenario's scripts, see [`Scenario::puts`](super::Scenario::puts).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Put<'s> {
     /// The number of the value, from 1, in script order: the puts of client 0 come first. A delete's tombstone
     /// has a number too. Displayed as `v1`, `v2` and so on.
     pub value: u8,
+    /// The client's index.
     pub client: usize,
+    /// The index of the step in the client's script.
     pub index: usize,
+    /// The step itself.
     pub step: &'s Step,
 }
 

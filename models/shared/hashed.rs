@@ -22,6 +22,7 @@ struct Content<T> {
 }
 
 impl<T> Hashed<T> {
+    /// Wraps a value. Its hash is computed on first use.
     pub fn new(value: T) -> Self {
         Hashed(Arc::new(Content { hash: Default::default(), value }))
     }
@@ -47,6 +48,7 @@ impl<T: Hash> Hashed<T> {
         }
     }
 
+    /// The lower 64 bits of the hash.
     pub fn short_hash(&self) -> u64 {
         self.long_hash()[0]
     }

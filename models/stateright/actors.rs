@@ -18,10 +18,14 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
+/// A message between actors.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Msg {
+    /// A client's request to a node.
     Ask(Request),
+    /// A node's answer to a client.
     Answer(RequestId, Answer),
+    /// A message between nodes, with the sender's view of the layout.
     Peer(View, Message),
 }
 
@@ -36,6 +40,7 @@ impl fmt::Debug for Msg {
 }
 
 /// The state of an actor that survives a crash.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Saved {
     Disk(Disk),
@@ -48,6 +53,7 @@ pub type OwnedTimer = (NodeId, Timer);
 
 /// An actor of the cluster: a node or a client. All actors of a Stateright model have the same type, and
 /// Stateright's own `Choice` drops `on_random` and is shown badly by the Explorer.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Participant {
     /// Runs the protocol's own [`Node`] and turns its effects into commands.
@@ -62,6 +68,7 @@ pub enum Participant {
     Client { model: ClusterModel, client: usize },
 }
 
+#[doc(hidden)]
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum ParticipantState {
     Node(Box<Node<Disk>>),

@@ -19,12 +19,14 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::thread::sleep;
 use std::time::Duration;
 
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
     BreadthFirst,
     DepthFirst,
 }
 
+#[doc(hidden)]
 pub trait Judged:
     Model<State: Hash + Clone + PartialEq + Send + Sync, Action: Clone + PartialEq>
 {
@@ -164,11 +166,13 @@ impl<M: Judged> Numbered for Watched<M> {
 
 /// Whether Stateright's checker can decide a property of the cluster model. It cannot decide
 /// convergence or availability.
+#[doc(hidden)]
 pub fn can_judge(property: Question) -> bool {
     !property.is_about_continuations()
 }
 
 /// [`Check`] with one of Stateright's checkers on the cluster model.
+#[doc(hidden)]
 pub fn check(
     scenario: &Scenario,
     reductions: Switch,
@@ -186,6 +190,7 @@ pub fn check(
 /// Explores a whole model with Stateright's checker. It uses one thread, because with more the
 /// traces and limits would differ from run to run. Stateright reports neither its memory nor the
 /// actions taken, so the result has no coverage, and only the process memory limit applies.
+#[doc(hidden)]
 pub fn run<M: Judged + Send + Sync + 'static>(
     model: M,
     asked: &[Question],

@@ -16,10 +16,13 @@ use dynamo_protocol::node::Node;
 
 /// A scenario as a plain `ActorModel`: nodes first, then clients. Its configuration is the cluster
 /// model, which supplies the settings, the scripts and the property checks.
+#[doc(hidden)]
 pub type Encoded = ActorModel<Participant, ClusterModel>;
 
+#[doc(hidden)]
 pub type EncodedState = ActorModelState<Participant>;
 
+#[doc(hidden)]
 pub type EncodedAction = ActorModelAction<Msg, OwnedTimer, ()>;
 
 /// Builds the actors of a scenario.
@@ -61,12 +64,14 @@ pub type EncodedAction = ActorModelAction<Msg, OwnedTimer, ()>;
 /// checker.assert_properties();
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ActorEncoding {
     model: ClusterModel,
     has_timers: bool,
 }
 
+#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum EncodingError {
@@ -158,6 +163,7 @@ impl ActorEncoding {
 /// The answers and the pending request of each client, as the cluster model would see them. There,
 /// sending and receiving an answer are one step, so an answer in flight counts as received. A
 /// request in flight counts as not yet sent.
+#[doc(hidden)]
 pub fn seen(state: &EncodedState) -> Vec<Seen> {
     let clients = state.actor_states.iter().filter_map(|actor| match &**actor {
         ParticipantState::Client(answers) => Some(answers),
@@ -194,6 +200,7 @@ fn answer_in_flight(state: &EncodedState, is_open: &dyn Fn(RequestId) -> bool) -
 }
 
 /// Converts a state of the actors into a state of the cluster model, and evaluates its properties.
+#[doc(hidden)]
 pub fn observed(model: &ClusterModel, state: &EncodedState) -> State {
     let nodes = state.actor_states.iter().enumerate().filter_map(|(index, actor)| match &**actor {
         ParticipantState::Node(node) => {

@@ -8,6 +8,7 @@ use ::stateright::{Model, Path, Property};
 
 /// The name of a dummy property that is always true. Stateright stops once every property has a
 /// discovery; this one never gets any, so the search continues.
+#[doc(hidden)]
 pub const EXPLORE_EVERYTHING: &str = "explore everything";
 
 impl Model for ClusterModel {

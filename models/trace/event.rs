@@ -14,17 +14,57 @@ use std::fmt;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A node's own copy of a key has changed.
-    Holds { node: NodeId, key: Key, object: Object },
+    Holds {
+        /// The node whose copy it is.
+        node: NodeId,
+        /// The key.
+        key: Key,
+        /// The new content of the copy.
+        object: Object,
+    },
     /// A node has removed its own copy of a key.
-    Removes { node: NodeId, key: Key },
+    Removes {
+        /// The node whose copy it is.
+        node: NodeId,
+        /// The key.
+        key: Key,
+    },
     /// A node stores or changes a hint for the owner `home`.
-    Keeps { node: NodeId, home: NodeId, key: Key, object: Object },
+    Keeps {
+        /// The node that keeps the hint.
+        node: NodeId,
+        /// The owner that the hint is for.
+        home: NodeId,
+        /// The key.
+        key: Key,
+        /// The new content of the hint.
+        object: Object,
+    },
     /// A message leaves a node.
-    Sends { from: NodeId, to: NodeId, message: Message },
+    Sends {
+        /// The sender.
+        from: NodeId,
+        /// The receiver.
+        to: NodeId,
+        /// The message.
+        message: Message,
+    },
     /// A node starts to suspect that a peer has failed.
-    Suspects { node: NodeId, peer: NodeId },
+    Suspects {
+        /// The node that suspects.
+        node: NodeId,
+        /// The suspected node.
+        peer: NodeId,
+    },
     /// A client has received its answer. `client` is the index of its script, whatever its session.
-    Answers { node: NodeId, client: usize, answer: Answer },
+    Answers {
+        /// The node that answered.
+        node: NodeId,
+        /// The client's index.
+        client: usize,
+        /// The answer.
+        answer: Answer,
+    },
     /// A node starts or stops coordinating a request. Diagrams omit this, because their arrows show
     /// it.
     Coordinates(String),

@@ -8,8 +8,10 @@ use crate::placements::Placements;
 use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
 use crate::world::{Action, ClusterModel, ModelError};
 
+/// The result of a search for a counterexample or an example.
 #[derive(Clone)]
 pub enum Found {
+    /// A run was found.
     Trace(Box<Trace>),
     /// There is no such run within the scenario's bounds: the property holds, or no run reaches the mechanisms.
     Holds,

@@ -18,7 +18,9 @@ pub const FORMAT: u8 = 2;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TraceFile {
+    /// The version of the file format, see [`FORMAT`].
     pub format: u8,
+    /// The scenario that the trace belongs to.
     pub scenario: ScenarioCopy,
     /// The version of the core that ran it.
     pub core_version: String,
@@ -30,17 +32,23 @@ pub struct TraceFile {
     /// The mechanisms that the run reaches, if the trace is an example of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reaches: Vec<String>,
+    /// All steps, including those of the scenario's setup.
     pub steps: Vec<StepRecord>,
 }
 
+/// The scenario of a trace, embedded so that the file is self-contained.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScenarioCopy {
+    /// The scenario's title.
     pub title: String,
+    /// The scenario's [content hash](crate::scenario::Scenario::content_hash).
     pub content_hash: String,
+    /// The text of the scenario file.
     pub toml: String,
 }
 
+/// One step in a trace file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StepRecord {
@@ -48,10 +56,12 @@ pub struct StepRecord {
     pub action: ActionName,
     /// The action as text.
     pub text: String,
+    /// The digest of each node after the step, in hexadecimal, by node name.
     pub digests: BTreeMap<String, String>,
 }
 
 /// The stable name of an action. It is unique among the actions that are possible in the same state.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum ActionName {
@@ -80,6 +90,7 @@ pub enum ActionName {
 }
 
 /// The stable name of a message in flight.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageName {
     pub from: String,
@@ -103,6 +114,7 @@ fn is_zero(set: &u8) -> bool {
 }
 
 impl TraceFile {
+    /// Converts a trace to its file form.
     pub fn of(trace: &Trace) -> TraceFile {
         let scenario = trace.model.scenario();
         let record = |step: &super::Step| StepRecord {
@@ -126,11 +138,13 @@ impl TraceFile {
         }
     }
 
+    /// Parses a trace file. It does not replay the steps.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn from_json(text: &str) -> Result<TraceFile, serde_json::Error> {
         serde_json::from_str(text)
     }
 
+    /// The file's content, as indented JSON.
     pub fn to_json(&self) -> String {
         let mut text = serde_json::to_string_pretty(self).expect("strings and numbers only");
         text.push('\n');

@@ -36,6 +36,7 @@ impl Trace {
     }
 
     /// The index of the first step of the cycle, and the label to print before it.
+    #[doc(hidden)]
     pub fn cycle_mark(&self) -> Option<(usize, String)> {
         let lasso = self.lasso().filter(|lasso| lasso.cycle > 0)?;
         Some((lasso.stem, format!("cycle: {} for ever", lasso.repeats())))

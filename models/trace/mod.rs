@@ -49,10 +49,13 @@ use std::sync::OnceLock;
 /// A run: its steps, and all messages sent in it.
 #[derive(Clone)]
 pub struct Trace {
+    /// The model that the trace is a run of.
     pub model: ClusterModel,
     /// The property that the trace refutes or was recorded for.
     pub property: Option<Property>,
+    /// The founded cluster, before the scenario's setup.
     pub initial: State,
+    /// All steps, including those of the scenario's setup.
     pub steps: Vec<Step>,
     /// All messages, in the order in which they were sent.
     pub flights: Vec<Flight>,
@@ -64,14 +67,18 @@ pub struct Trace {
     ahead: OnceLock<Option<String>>,
 }
 
+/// One step of a [`Trace`].
 #[derive(Clone)]
 pub struct Step {
+    /// The action taken.
     pub action: Action,
     /// The stable text of the action.
     pub text: String,
     /// The message that the action delivers or loses, as an index into [`Trace::flights`].
     pub flight: Option<usize>,
+    /// What the action caused.
     pub events: Vec<Event>,
+    /// The state after the step.
     pub after: State,
     /// The digest of each node after the step, from n0.
     pub digests: Vec<[u8; 32]>,
@@ -80,8 +87,11 @@ pub struct Step {
 /// One message, from when it is sent until it arrives or is lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flight {
+    /// The sender.
     pub from: NodeId,
+    /// The receiver.
     pub to: NodeId,
+    /// The message.
     pub message: Message,
     /// The step that sent it, from 0.
     pub sent: usize,
@@ -93,7 +103,9 @@ pub struct Flight {
 /// The length of a trace, counted in several ways.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Length {
+    /// All actions.
     pub actions: usize,
+    /// Client operations, including the final read.
     pub operations: usize,
     /// Faults that count against a budget.
     pub faults: usize,
@@ -220,6 +232,7 @@ impl Trace {
         Some(place)
     }
 
+    /// The last state.
     pub fn last(&self) -> &State {
         self.steps.last().map_or(&self.initial, |step| &step.after)
     }
@@ -229,6 +242,7 @@ impl Trace {
         step.checked_sub(1).map_or(&self.initial, |previous| &self.steps[previous].after)
     }
 
+    /// The number of actions, operations, faults and background exchanges.
     pub fn length(&self) -> Length {
         let count = |counts: &dyn Fn(&Action) -> bool| {
             self.steps.iter().filter(|step| counts(&step.action)).count()
@@ -258,6 +272,7 @@ impl Trace {
     }
 
     /// Whether the violation is the trace's last answer to a client.
+    #[doc(hidden)]
     pub fn breaks_an_answer(&self) -> bool {
         let is_answer = |property: Property| {
             property.subject() == Subject::Answer || property == Property::Linearizable
@@ -272,6 +287,7 @@ impl Trace {
         self.model.plan().clients() + usize::from(self.steps.iter().any(reads))
     }
 
+    /// The number of nodes.
     pub fn nodes(&self) -> usize {
         self.initial.nodes.len()
     }

@@ -14,9 +14,24 @@ pub enum Mismatch {
     File(String),
     /// The action is not possible in this state.
     #[error("step {step}: `{text}` cannot happen there")]
-    Action { step: usize, text: String },
+    Action {
+        /// The number of the step.
+        step: usize,
+        /// The action as text.
+        text: String,
+    },
+    /// A node's state differs from the one that the file records.
     #[error("step {step}: {node} has the digest {found}, but the trace says {named}")]
-    Digest { step: usize, node: String, named: String, found: String },
+    Digest {
+        /// The number of the step.
+        step: usize,
+        /// The node's name.
+        node: String,
+        /// The digest in the file.
+        named: String,
+        /// The digest in the replay.
+        found: String,
+    },
 }
 
 /// Runs the steps of a file on the core and compares the digest of every node after each step. Returns the run

@@ -11,6 +11,7 @@ use std::fmt::Write;
 /// A vector clock: for each process, the number of its events that happened before.
 type Clock = BTreeMap<String, u64>;
 
+/// The trace as a ShiViz log.
 pub fn shiviz(trace: &Trace) -> String {
     let mut log = Log { text: String::new(), clocks: BTreeMap::new(), sent: Vec::new() };
     for step in &trace.steps {

@@ -8,6 +8,7 @@ use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
 use dynamo_protocol::versions::Object;
 
 impl Trace {
+    /// One plain-language paragraph for each step.
     pub fn story(&self) -> Vec<String> {
         let mut story: Vec<String> = self.steps.iter().map(|step| self.tell(step)).collect();
         if let Some((stem, words)) = self.cycle_mark() {

@@ -60,10 +60,12 @@ pub fn diagram(trace: &Trace) -> String {
 /// in groups with `data-step`, the step in which they happen, counted from 1. Messages also have
 /// `data-sent`, the step that sent them. Each step has a rectangle of class `row`. The page must
 /// supply the styles and the arrow [`heads`].
+#[doc(hidden)]
 pub fn played(trace: &Trace) -> String {
     Picture::new(trace, true).draw()
 }
 
+#[doc(hidden)]
 pub fn heads() -> String {
     let heads = [("m", "#1a5fb4"), ("call", "#222"), ("fault", "#c01c28")].map(|(id, color)| {
         format!(

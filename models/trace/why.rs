@@ -141,6 +141,7 @@ fn holdings(state: &State, node: usize) -> String {
 }
 
 /// What a node has on its disk: each copy, such as `k = v1 {n0:1}`, and each hint, such as `for n2: k = v1 {n0:1}`.
+#[doc(hidden)]
 pub fn copies(host: &Host) -> Vec<String> {
     let copies = host.disk().records().filter_map(|(name, record)| match (name, record) {
         (RecordKey::Object(key), Record::Object(object)) => Some(format!("{key} = {object}")),

@@ -13,9 +13,21 @@ use std::fmt;
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Action {
     /// A client sends its next request to a node, which handles it in the same step.
-    Call { client: usize, node: NodeId, what: String },
+    Call {
+        /// The client's index.
+        client: usize,
+        /// The node that receives the request.
+        node: NodeId,
+        /// The request as text.
+        what: String,
+    },
     /// After all scripts have ended, one read of any key through any node.
-    FinalRead { key: Key, node: NodeId },
+    FinalRead {
+        /// The key to read.
+        key: Key,
+        /// The node that receives the request.
+        node: NodeId,
+    },
     /// A message arrives.
     Deliver(Hashed<Envelope>),
     /// A message is lost without spending a fault: its receiver is down or cut off, or its sender has crashed
@@ -27,7 +39,14 @@ pub enum Action {
     Duplicate(Hashed<Envelope>),
     /// A timer fires. A `premature` timeout, one that fires while a response could still arrive,
     /// counts as a fault.
-    Fire { node: NodeId, timer: Timer, premature: bool },
+    Fire {
+        /// The node that set the timer.
+        node: NodeId,
+        /// The timer.
+        timer: Timer,
+        /// Whether a response could still have arrived.
+        premature: bool,
+    },
     /// Fault: a node crashes and keeps only what is durable on its disk.
     Crash(NodeId),
     /// A node restarts with its disk, or with an empty one if the disk was lost.
@@ -41,24 +60,53 @@ pub enum Action {
     /// The partition ends.
     Heal,
     /// An operator sends a membership command to a node, which executes it in the same step.
-    Order { operator: usize, node: NodeId, what: String },
+    Order {
+        /// The operator's index.
+        operator: usize,
+        /// The node that receives the order.
+        node: NodeId,
+        /// The order as text.
+        what: String,
+    },
     /// A client gives up, because its node has lost the request.
-    GiveUp { client: usize, node: NodeId },
+    GiveUp {
+        /// The client's index.
+        client: usize,
+        /// The node that the client was waiting for.
+        node: NodeId,
+    },
     /// Fault: the disk of a node becomes full.
     Fill(NodeId),
     /// A full disk has room again.
     MakeRoom(NodeId),
     /// Fault: a client's pending put reaches its node a second time.
-    Repeat { client: usize, node: NodeId },
+    Repeat {
+        /// The client's index.
+        client: usize,
+        /// The node that receives the request.
+        node: NodeId,
+    },
     /// Fault: messages from the nodes in this bit set do not reach the other nodes.
     OneWayPartition(u8),
     /// Fault: a client sends a request whose answer will be lost. The client may continue at any
     /// later time.
-    LoseAnswer { client: usize, node: NodeId, what: String },
+    LoseAnswer {
+        /// The client's index.
+        client: usize,
+        /// The node that receives the request.
+        node: NodeId,
+        /// The request as text.
+        what: String,
+    },
     /// The operator empties a restored disk on which the node refused to start.
     Wipe(NodeId),
     /// Fault: the failure detector of `node` suspects `peer`.
-    Suspect { node: NodeId, peer: NodeId },
+    Suspect {
+        /// The node that suspects.
+        node: NodeId,
+        /// The suspected node.
+        peer: NodeId,
+    },
 }
 
 /// The names of the nodes in a bit set.
@@ -97,14 +145,17 @@ impl Action {
         }
     }
 
+    /// The fault that this action spends, if any.
     pub fn fault(&self) -> Option<Fault> {
         Kind::of(self).fault()
     }
 
+    /// Whether this action spends a fault.
     pub fn is_fault(&self) -> bool {
         self.fault().is_some()
     }
 
+    /// Whether this is a client's request, or the final read.
     pub fn is_client_operation(&self) -> bool {
         matches!(self, Action::Call { .. } | Action::LoseAnswer { .. } | Action::FinalRead { .. })
     }

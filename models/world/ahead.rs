@@ -32,6 +32,7 @@ use dynamo_protocol::message::{Answer, Operation, Request};
 use smallvec::{SmallVec, smallvec};
 use std::collections::HashSet;
 
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unanswered {
     pub property: Property,
@@ -57,6 +58,7 @@ pub(super) const FRESH_SESSION: u8 = u8::MAX / 2;
 impl ClusterModel {
     /// For each `available-*` property in `open`, the first request that cannot succeed from
     /// `state`. The list may be incomplete if `known` reports that a search hit a limit.
+    #[doc(hidden)]
     pub fn unanswered(
         &self,
         state: &State,

@@ -89,6 +89,7 @@ impl ClusterModel {
         }
     }
 
+    /// Whether all client scripts have ended and no message is in flight.
     pub fn has_ended(&self, state: &State) -> bool {
         let mut clients = 0..self.plan().clients();
         clients.all(|client| self.has_finished(state, client)) && state.network.is_empty()
@@ -258,6 +259,7 @@ impl ClusterModel {
     }
 
     /// The puts whose values or tombstones a get returned. Empty for other answers.
+    #[doc(hidden)]
     pub fn returned(&self, answer: &Answer) -> Puts {
         match answer {
             Answer::Found { siblings, .. } => self.puts(siblings.iter().map(|written| written.by)),

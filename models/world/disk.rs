@@ -43,10 +43,12 @@ impl Disk {
 
     /// Whether two disks share their records in memory: neither was written since one was cloned from the
     /// other.
+    #[doc(hidden)]
     pub fn untouched_since(&self, other: &Disk) -> bool {
         self.visible.ptr_eq(&other.visible)
     }
 
+    /// All records that the node can read, buffered or durable, sorted by key.
     pub fn records(&self) -> impl Iterator<Item = (&RecordKey, &Record)> {
         self.visible.iter()
     }
@@ -56,6 +58,7 @@ impl Disk {
         self.durable.is_some()
     }
 
+    /// The disk after a crash, which loses the buffered writes.
     #[must_use]
     pub fn after_crash(&self) -> Disk {
         let visible = self.durable.as_ref().unwrap_or(&self.visible).clone();
@@ -63,27 +66,32 @@ impl Disk {
         Disk { visible, durable: None, is_older, is_full: false, ..*self }
     }
 
+    /// The disk after its buffered writes have become durable.
     #[must_use]
     pub fn flushed(&self) -> Disk {
         Disk { durable: None, ..self.clone() }
     }
 
     /// A copy of this disk that a crash rolls back to its last flush, like restoring a backup.
+    #[doc(hidden)]
     #[must_use]
     pub fn that_goes_back(&self) -> Disk {
         Disk { goes_back: true, ..self.clone() }
     }
 
+    #[doc(hidden)]
     #[must_use]
     pub fn replaced(&self) -> Disk {
         Disk { goes_back: self.goes_back, ..Disk::empty(self.has_small_leaves) }
     }
 
+    #[doc(hidden)]
     pub fn goes_back(&self) -> bool {
         self.goes_back
     }
 
     /// Whether the last crash rolled the disk back and lost a write.
+    #[doc(hidden)]
     pub fn is_older(&self) -> bool {
         self.is_older
     }

@@ -92,6 +92,7 @@ impl ClusterModel {
 
     /// The inputs that found the cluster, in order: each node starts, then the copies of past
     /// writes arrive. Messages that the nodes send meanwhile are discarded.
+    #[doc(hidden)]
     pub fn founding(&self) -> Vec<(NodeId, Input)> {
         let nodes = (0..u64::from(self.scenario.cluster.nodes)).map(NodeId);
         let start = Start::Bootstrap { incarnation: Incarnation(0) };

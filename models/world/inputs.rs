@@ -8,6 +8,7 @@ use dynamo_protocol::ids::NodeId;
 impl ClusterModel {
     /// The inputs that nodes handle in the step from `before` by `action`, in order. Empty if the action does
     /// something else: a crash, a flush, a partition, the loss of a message.
+    #[doc(hidden)]
     pub fn inputs(&self, before: &State, action: &Action) -> Vec<(NodeId, Input)> {
         let events = match action {
             Action::Recover(node) => {

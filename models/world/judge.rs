@@ -219,6 +219,7 @@ impl ClusterModel {
     /// The acknowledged puts that would be lost if the disks in the bit set `removed` were lost. A
     /// put survives if it is in the merge of the remaining owner copies and hints, or if a put in
     /// that merge or a reaped tombstone covers it.
+    #[doc(hidden)]
     pub fn lost(&self, state: &State, removed: u32) -> Puts {
         self.lost_by(&self.disks(state), &state.run.ghost, removed)
     }
@@ -228,6 +229,7 @@ impl ClusterModel {
     }
 
     /// The puts in the merge of all disks, for all keys and including hints.
+    #[doc(hidden)]
     pub fn held(&self, state: &State) -> Puts {
         self.held_by(&self.disks(state), 0)
     }
@@ -259,6 +261,7 @@ impl ClusterModel {
     }
 
     /// Every set of disks in exactly `f` zones, or in all zones if there are fewer.
+    #[doc(hidden)]
     pub fn removals(&self, state: &State) -> impl Iterator<Item = u32> {
         let (placement, sets) = (&self.scenario().placement, 1u32 << state.nodes.len());
         let f = u32::from(self.scenario().f).min(placement.zones_of(sets - 1));

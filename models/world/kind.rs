@@ -8,44 +8,74 @@ use dynamo_protocol::named;
 named! {
     /// A kind of [`Action`].
     pub enum Kind: "kind of action" {
+        /// A client sends a request.
         Call = "call",
+        /// A client gives up on a request that its node has lost.
         GiveUp = "give-up",
+        /// The read after all scripts have ended.
         FinalRead = "final-read",
+        /// A message arrives.
         Deliver = "deliver",
+        /// A message is lost because of an earlier fault.
         Lose = "lose",
+        /// Fault: a message is lost.
         Drop = "drop",
+        /// Fault: a message arrives, and a copy stays in flight.
         Duplicate = "duplicate",
+        /// A request times out when no response can arrive any more.
         RequestTimeout = "request-timeout",
+        /// A coordinator that has answered its client stops waiting for the other replicas.
         StragglerTimeout = "straggler-timeout",
         /// A request or straggler timeout while an answer could still come: a fault.
         PrematureTimeout = "premature-timeout",
+        /// A node stops suspecting a peer.
         Retry = "retry",
+        /// A fallback offers its hints to their home.
         Handoff = "handoff",
+        /// A node starts anti-entropy with a peer, or asks it for a refill page.
         Exchange = "exchange",
+        /// A node starts the next round of removing tombstones.
         Reap = "reap",
+        /// A node starts a gossip about the membership.
         Gossip = "gossip",
+        /// A node continues the cleanup of a layout change.
         Settle = "settle",
         /// A restarted node stops waiting for its neighbours to confirm that its disk was not
         /// rolled back.
         Verify = "verify",
+        /// Fault: a node crashes.
         Crash = "crash",
+        /// A node restarts.
         Recover = "recover",
+        /// Fault: a node crashes and loses its disk.
         LoseDisk = "lose-disk",
+        /// Buffered writes reach the disk.
         Flush = "flush",
+        /// Fault: the network splits.
         Partition = "partition",
+        /// The partition ends.
         Heal = "heal",
+        /// An operator gives a membership order.
         Order = "order",
+        /// Fault: a disk becomes full.
         Fill = "fill",
+        /// A full disk has room again.
         MakeRoom = "make-room",
+        /// Fault: a client's put reaches its node again.
         Repeat = "repeat",
+        /// Fault: messages from some nodes do not reach the others.
         OneWayPartition = "one-way-partition",
+        /// Fault: a client sends a request whose answer will be lost.
         LoseAnswer = "lose-answer",
+        /// The operator empties a restored disk that its node refuses.
         Wipe = "wipe",
+        /// Fault: a failure detector suspects a peer.
         Suspect = "suspect",
     }
 }
 
 impl Kind {
+    /// The kind of an action.
     pub fn of(action: &Action) -> Kind {
         match action {
             Action::Call { .. } => Kind::Call,
@@ -84,6 +114,7 @@ impl Kind {
         }
     }
 
+    /// The fault that actions of this kind spend, if any.
     pub const fn fault(self) -> Option<Fault> {
         match self {
             Kind::Crash => Some(Fault::Crash),

@@ -40,6 +40,7 @@ pub(crate) use describe::write_node;
 pub use disk::Disk;
 #[cfg(feature = "stateright")]
 pub(crate) use driver::Hosts;
+#[doc(hidden)]
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
 pub use kind::Kind;
 pub(crate) use memo::{Event, Handled};

@@ -13,6 +13,7 @@ use crate::scenario::{Property, Subject};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Request};
 
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
     pub answers: Vec<Answer>,
@@ -23,6 +24,7 @@ pub struct Seen {
 impl ClusterModel {
     /// Whether `property` can be evaluated in one state, without the global order of client
     /// operations.
+    #[doc(hidden)]
     pub fn is_observable(property: Property) -> bool {
         let needs_history = matches!(
             property,
@@ -33,6 +35,7 @@ impl ClusterModel {
 
     /// Builds the model state for these nodes, messages and clients, and evaluates every observable
     /// property in it. A wrong answer at any earlier time counts as a violation.
+    #[doc(hidden)]
     pub fn observed(&self, nodes: Nodes, mut network: Network, clients: &[Seen]) -> State {
         network.sort();
         let mut state = self.blank(nodes, network);
@@ -55,6 +58,7 @@ impl ClusterModel {
     }
 
     /// A client's next request after these answers; none when its script has ended.
+    #[doc(hidden)]
     pub fn next_request(&self, client: usize, answers: &[Answer]) -> Option<Request> {
         self.plan().step(client, answers.len())?;
         let mut state = self.blank(Nodes::new(), Network::new());

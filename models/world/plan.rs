@@ -6,6 +6,7 @@ use dynamo_judge::small::Puts;
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::Answer;
 
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Plan {
     scripts: Vec<Vec<Step>>,
@@ -133,11 +134,13 @@ impl Plan {
 const SESSION_STRIDE: u64 = 16;
 
 /// The request id of a client's step, in the session that began at step `session`.
+#[doc(hidden)]
 pub fn request_id(client: usize, session: u8, step: usize) -> RequestId {
     let client = client as u64 + SESSION_STRIDE * u64::from(session);
     RequestId { client: ClientId(client), sequence: step as u64 + 1 }
 }
 
+#[doc(hidden)]
 pub fn client_of(session: ClientId) -> usize {
     (session.0 % SESSION_STRIDE) as usize
 }

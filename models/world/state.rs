@@ -32,6 +32,7 @@ pub struct State {
     pub network: Network,
     /// Clients, history, epochs and operators. Most steps leave them unchanged.
     pub run: Hashed<Run>,
+    /// The faults that the run has spent so far.
     pub spent: FaultCounts,
     /// The nodes that a partition separates from n0, as a bit set; 0 without a partition. If the
     /// highest bit is set, the partition is one-way: these nodes cannot send to the others.
@@ -43,6 +44,7 @@ pub struct State {
 
 /// The parts of a state that change only when a client calls or is answered, an operator gives an order, or a
 /// node takes an epoch.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Run {
     /// The clients with scripts, then the client of the final read.
@@ -54,10 +56,13 @@ pub struct Run {
     pub ordered: SmallVec<[u8; 8]>,
 }
 
+/// The hosts of a state, n0 first.
 pub type Nodes = SmallVec<[Hashed<Host>; 4]>;
 
+/// The messages in flight, sorted and without duplicates.
 pub type Network = SmallVec<[Hashed<Envelope>; 8]>;
 
+/// The machine of one node: its process or its disk, and its timers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Host {
     /// The running process, or the disk of a node that is down.
@@ -66,19 +71,26 @@ pub struct Host {
     pub timers: BTreeSet<Timer>,
 }
 
+/// A node that is running or down.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[allow(clippy::large_enum_variant)] // Nearly all processes run.
 pub enum Process {
+    /// The running node, which owns its disk.
     Up(Node<Disk>),
+    /// The disk of a node that is down.
     Down(Disk),
 }
 
+/// A message in flight between two nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Envelope {
+    /// The sender.
     pub from: NodeId,
+    /// The receiver.
     pub to: NodeId,
     /// The sender's view of the layout when it sent the message.
     pub view: View,
+    /// The message.
     pub message: Message,
     /// Whether the sender has crashed since. Then the message may be lost without spending a fault.
     pub orphan: bool,
@@ -89,6 +101,7 @@ pub struct Envelope {
 }
 
 /// A client between two steps of its script, or waiting for an answer.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Client {
     pub done: u8,
@@ -100,6 +113,7 @@ pub struct Client {
     pub memory: BTreeMap<u8, Memory>,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Waiting {
     pub node: NodeId,
@@ -109,6 +123,7 @@ pub struct Waiting {
     pub acknowledged: Puts,
 }
 
+#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Memory {
     /// The context of the client's last get, kept while a later put needs it.
@@ -119,6 +134,7 @@ pub struct Memory {
     pub own: Puts,
 }
 
+/// A set of violated properties, with one bit for each [`Property`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Violated(pub u16);
 
@@ -132,6 +148,7 @@ impl Hash for Violated {
 }
 
 impl Violated {
+    #[doc(hidden)]
     pub const fn all_of(subject: Subject) -> Violated {
         let (mut set, mut place) = (0, 0);
         while place < Property::ALL.len() {
@@ -144,27 +161,32 @@ impl Violated {
         Violated(set)
     }
 
+    /// This set without the properties in `other`.
     #[must_use]
     pub const fn without(self, other: Violated) -> Violated {
         Violated(self.0 & !other.0)
     }
 
+    #[doc(hidden)]
     pub fn judge(&mut self, property: Property, holds: bool) {
         let bit = 1 << property as u16;
         self.0 = if holds { self.0 & !bit } else { self.0 | bit };
     }
 
+    /// The union of both sets.
     #[must_use]
     pub fn with(self, other: Violated) -> Violated {
         Violated(self.0 | other.0)
     }
 
+    /// Whether the set contains `property`.
     pub fn has(self, property: Property) -> bool {
         self.0 >> property as u16 & 1 == 1
     }
 }
 
 impl Host {
+    /// The running node; `None` if it is down.
     pub fn up(&self) -> Option<&Node<Disk>> {
         match &self.process {
             Process::Up(node) => Some(node),
@@ -172,6 +194,7 @@ impl Host {
         }
     }
 
+    /// The disk, whether or not the node is running.
     pub fn disk(&self) -> &Disk {
         match &self.process {
             Process::Up(node) => node.store(),
@@ -198,19 +221,23 @@ impl Clone for State {
 }
 
 impl State {
+    /// The host of a node. Panics if the cluster has no such node.
     pub fn host(&self, node: NodeId) -> &Hashed<Host> {
         &self.nodes[node.0 as usize]
     }
 
+    /// The running node; `None` if it is down or does not exist.
     pub fn up(&self, node: NodeId) -> Option<&Node<Disk>> {
         self.nodes.get(node.0 as usize)?.up()
     }
 
+    /// Whether a partition blocks messages from `from` to `to`.
     pub fn is_cut_off(&self, from: NodeId, to: NodeId) -> bool {
         is_cut_off(self.far_side, from, to)
     }
 
     /// Starts the reap delay of `reaper`: its timer now waits for every message that is in flight.
+    #[doc(hidden)]
     pub fn let_die(&mut self, reaper: NodeId) {
         let lives_on = |envelope: &Envelope| !envelope.dies_for(reaper);
         self.relabel(lives_on, |envelope| envelope.dying |= 1 << reaper.0);
@@ -234,11 +261,13 @@ impl State {
         }
     }
 
+    #[doc(hidden)]
     pub fn set_host(&mut self, node: NodeId, host: Host) {
         self.nodes[node.0 as usize] = Hashed::new(host);
     }
 
     /// Puts a message in flight; one already in flight is not added twice.
+    #[doc(hidden)]
     pub fn send(&mut self, envelope: Envelope) {
         self.put_in_flight(Hashed::new(envelope));
     }
@@ -250,12 +279,14 @@ impl State {
         }
     }
 
+    #[doc(hidden)]
     pub fn take(&mut self, envelope: &Hashed<Envelope>) -> Option<Hashed<Envelope>> {
         let same = self.network.iter().position(|other| other.is(envelope));
         let place = same.or_else(|| self.network.binary_search(envelope).ok());
         Some(self.network.remove(place?))
     }
 
+    #[doc(hidden)]
     pub fn client_index(&self, client: ClientId) -> Option<usize> {
         Some(client_of(client)).filter(|&index| index < self.run.clients.len())
     }
@@ -271,6 +302,7 @@ pub(super) fn is_cut_off(far_side: u8, from: NodeId, to: NodeId) -> bool {
 
 impl Envelope {
     /// Whether the reap timer of `reaper` must wait for this message.
+    #[doc(hidden)]
     pub fn dies_for(&self, reaper: NodeId) -> bool {
         self.dying >> reaper.0 & 1 == 1
     }

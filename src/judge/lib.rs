@@ -20,15 +20,20 @@
 //! writes that no answer can depend on any more, so it has its own history. `tests/clients.rs`
 //! compares it with the other two.
 
+#![warn(missing_docs)]
 #![no_std]
 
 extern crate alloc;
 
 pub mod clients;
+#[doc(hidden)]
 mod compat;
+#[doc(hidden)]
 pub mod linear;
+#[doc(hidden)]
 pub mod long;
 mod property;
+#[doc(hidden)]
 pub mod small;
 
 pub use property::{Property, Subject};

@@ -67,6 +67,7 @@ impl Property {
         self.about().0
     }
 
+    /// What the property depends on.
     pub const fn subject(self) -> Subject {
         self.about().1
     }
@@ -98,10 +99,12 @@ impl Property {
         !matches!(self, Property::CanConverge | Property::OnlyMerges)
     }
 
+    /// Whether this is `converges` or `can-converge`.
     pub const fn is_about_convergence(self) -> bool {
         matches!(self, Property::Converges | Property::CanConverge)
     }
 
+    /// Whether the property depends on the states that can follow: convergence and availability.
     pub const fn is_about_continuations(self) -> bool {
         matches!(self.subject(), Subject::Continuations)
     }

@@ -40,12 +40,14 @@ macro_rules! named {
         }
 
         impl $Type {
+            /// All variants, in the order of their declaration.
             pub const ALL: &'static [Self] = &[$(Self::$Variant),+];
 
             /// The name and the help text of each variant.
             pub const NAMES: &'static [(&'static str, &'static str)] =
                 &[$(($name, concat!($($about),*).trim_ascii_start())),+];
 
+            /// The name in files, flags and JSON.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$Variant => $name,)+

@@ -12,6 +12,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// `HOST:PORT` of each worker.
+#[doc(hidden)]
 pub struct Hosts(pub(super) Vec<String>);
 
 /// The port of the first worker of a host, if the file names none. Further workers there take the next ones.

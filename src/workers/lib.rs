@@ -6,6 +6,8 @@
 //! Timely has no fault tolerance: if a connection breaks, its threads panic. Here that becomes
 //! [`SpillError::Lost`], and the search can be resumed from its checkpoint.
 
+#![warn(missing_docs)]
+
 mod hosts;
 mod local;
 
@@ -33,6 +35,7 @@ use timely::worker::Worker;
 /// A message between workers: (receiver, number of the exchange, sender, content).
 type Parcel = (usize, u64, usize, ByteBuf);
 
+#[doc(hidden)]
 pub struct Timely {
     index: usize,
     size: usize,

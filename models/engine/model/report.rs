@@ -25,8 +25,11 @@ pub struct Report<State, Action> {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Finding<State, Action> {
+    /// The property's name in the model.
     pub name: &'static str,
+    /// Whether the property is an `always`, a `sometimes` or an `eventually`.
     pub expectation: Expectation,
+    /// The verdict.
     pub verdict: Verdict,
     /// The counterexample of an `always` or an `eventually`, or the example of a `sometimes`.
     pub path: Option<Path<State, Action>>,
@@ -34,6 +37,7 @@ pub struct Finding<State, Action> {
     pub cycle_start: Option<usize>,
 }
 
+/// The verdict on a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// The property holds. For a `sometimes`: some state meets the condition.

@@ -59,6 +59,7 @@ impl Spill {
 
     /// For tests: makes a small search behave like a large one, with many chunks, real files, and a
     /// checkpoint after each level.
+    #[doc(hidden)]
     #[must_use]
     pub fn eager(self) -> Spill {
         Spill { sizes: TINY, ..self }

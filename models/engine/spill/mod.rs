@@ -43,23 +43,38 @@ use std::{io, thread};
 /// The maximum number of workers. Each needs at least one bucket of fingerprints.
 pub const MOST_WORKERS: usize = owner::BUCKETS;
 
+/// Why a search on disk failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SpillError {
+    /// A file operation failed.
     #[error("cannot {what} {}: {error}", path.display())]
-    Io { what: &'static str, path: PathBuf, error: io::Error },
+    Io {
+        /// The operation, such as `read` or `write`.
+        what: &'static str,
+        /// The file or folder.
+        path: PathBuf,
+        /// The error from the operating system.
+        error: io::Error,
+    },
+    /// This file is missing, or its checksum is wrong.
     #[error("{} is damaged or missing: remove the folders of all workers to begin anew", .0.display())]
     Damaged(PathBuf),
+    /// Another search has locked this folder.
     #[error("another search uses {}: wait for it, or name another folder", .0.display())]
     Taken(PathBuf),
+    /// This worker lacks the checkpoint that the others have.
     #[error(
         "worker {0} does not have the checkpoint of the others: give it its folder again, or remove the folders of all"
     )]
     Missing(usize),
+    /// A worker has exited, or its connection broke. The search can be resumed.
     #[error("a worker has ended, or its connection is lost")]
     Lost,
+    /// This worker runs a different search, or a different version.
     #[error("worker {0} has another question or another version: give all the same command")]
     Stranger(usize),
+    /// A state has more than 1,024 actions.
     #[error("a state has more than {} actions, too many for a search on disk", paths::MOST_ACTIONS)]
     TooManyActions,
 }

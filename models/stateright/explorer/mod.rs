@@ -31,13 +31,21 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::net::SocketAddr;
 
+/// Why the Explorer cannot start, or has stopped.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ExplorerError {
+    /// The address cannot be bound.
     #[error(
         "{address} cannot be listened on ({error}): choose another port, or 0 for any free one"
     )]
-    Address { address: SocketAddr, error: std::io::Error },
+    Address {
+        /// The address to listen on.
+        address: SocketAddr,
+        /// The error from the operating system.
+        error: std::io::Error,
+    },
+    /// Stateright's server has stopped, for this reason.
     #[error("the Explorer has stopped unexpectedly: {0}")]
     Stopped(String),
     /// A run has an action that the encoding does not offer.
@@ -46,6 +54,7 @@ pub enum ExplorerError {
 }
 
 /// A model that both the Explorer and our own engine can explore. All encodings implement it.
+#[doc(hidden)]
 pub trait Explorable:
     Model<
         State: Debug + Hash + Clone + PartialEq + Send + Sync,
@@ -74,11 +83,13 @@ impl Explorable for Encoded {}
 impl Explorable for ActorCluster {}
 
 /// An encoding that [`Explorer`] can show: it has the actions of the cluster model.
+#[doc(hidden)]
 pub trait Encodes: Explorable + Model<Action = Action> {}
 
 impl<M: Explorable + Model<Action = Action>> Encodes for M {}
 
 /// The page at which to open the Explorer.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Opening {
     pub progress: Progress,
@@ -90,6 +101,7 @@ pub struct Opening {
 }
 
 /// The object-safe form of [`Explorable`].
+#[doc(hidden)]
 pub trait Browsable: Send {
     fn search(
         &self,
@@ -123,11 +135,13 @@ impl<M: Explorable> Browsable for M {
     }
 }
 
+#[doc(hidden)]
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn browse_cluster(model: ClusterModel) -> Box<dyn Browsable> {
     Box::new(model)
 }
 
+#[doc(hidden)]
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
     Box::new(model)
@@ -135,6 +149,7 @@ pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
 
 /// Serves the Explorer at `address` and returns only if it fails. The Explorer checks nothing until its user
 /// asks it to run to completion.
+#[doc(hidden)]
 pub fn serve<M: Explorable>(model: M, address: SocketAddr) -> ExplorerError {
     match listen(address) {
         Ok(listener) => front::serve(model.clone(), listener, &OnDemand(model)),
@@ -173,6 +188,7 @@ fn hide_the_dummy(answer: &mut Value) {
 
 /// The path of the page that shows the state after `actions`, such as `/#/steps/0/3/1`. The first number is the
 /// initial state. Each further number is the index of an action among the possible ones.
+#[doc(hidden)]
 pub fn explorer_path<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> String {
     match actions {
         [] => "/#/steps".into(),

@@ -14,6 +14,7 @@ pub fn listen(address: SocketAddr) -> Result<TcpListener, ExplorerError> {
 
 /// Finds a free address to serve at: `address` itself, or a free port of it if its port is 0. Another process may
 /// take the port before the caller does; [`listen`] keeps it.
+#[doc(hidden)]
 pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
     listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })
 }

@@ -33,6 +33,7 @@ use cache::{Shards, spread};
 use parts::{Packet, Parts};
 use std::hash::{Hash, Hasher};
 
+#[doc(hidden)]
 pub struct Packed {
     model: ClusterModel,
     parts: Parts,
@@ -44,6 +45,7 @@ pub struct Packed {
 
 /// A state as the interned numbers of its parts. They are valid only for the [`Packed`] that
 /// created the state.
+#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct PackedState {
     /// The sum of the hashes of all parts. Unlike the part numbers, it is the same in every
@@ -60,6 +62,7 @@ pub struct PackedState {
 
 /// An action in compact form. `number` is the interned message if the action has one, and otherwise
 /// the interned action.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PackedAction {
     pub(crate) kind: Kind,
@@ -69,6 +72,7 @@ pub struct PackedAction {
 }
 
 impl ClusterModel {
+    #[doc(hidden)]
     pub fn packed(&self) -> Packed {
         let asks = |property| self.asked().any(|asked| asked == property);
         let mut packed = Packed {
@@ -84,6 +88,7 @@ impl ClusterModel {
     }
 
     /// The same as [`explore`] on this model, in a fraction of the time.
+    #[doc(hidden)]
     pub fn search(
         &self,
         asked: &[Property],
@@ -95,6 +100,7 @@ impl ClusterModel {
     }
 
     /// The same as [`explore_frontier`] on this model, in a fraction of the time.
+    #[doc(hidden)]
     pub fn search_frontier(
         &self,
         asked: &[Property],
@@ -106,6 +112,7 @@ impl ClusterModel {
     }
 
     /// The same as [`explore_depth_first`] on this model, in a fraction of the time.
+    #[doc(hidden)]
     pub fn search_depth_first(
         &self,
         asked: &[Property],

@@ -4,18 +4,25 @@ use super::Store;
 use crate::Property;
 use alloc::{string::String, vec::Vec};
 
+/// The result for one property.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
+    /// The property that was checked.
     pub property: Property,
+    /// The verdict.
     pub verdict: Verdict,
+    /// The number of violations found.
     pub violations: u64,
     /// One or two sentences: the first violation, or why there is no verdict.
     pub why: Option<String>,
 }
 
+/// The verdict on a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
+    /// No answer violates the property.
     Holds,
+    /// Some answer violates the property.
     Refuted,
     /// The checker hit a limit, or the history is ambiguous.
     Inconclusive,

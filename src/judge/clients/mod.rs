@@ -95,13 +95,18 @@ pub enum Store {
 pub struct Event {
     /// The event's position in the history, for reporting violations.
     pub line: u64,
+    /// The client that calls, or receives the answer.
     pub client: Name,
+    /// The call or the answer.
     pub what: EventKind,
 }
 
+/// A call, or one of its possible answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventKind {
+    /// The client calls an operation on this key.
     Call(Name, Operation),
+    /// The write succeeded.
     Stored,
     /// The read returns values, and perhaps a context for the client's next writes.
     Returned(Vec<Name>, Option<Name>),
@@ -112,25 +117,34 @@ pub enum EventKind {
     Unknown,
 }
 
+/// An operation on one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
+    /// Reads the key's values.
     Read {
         /// Whether the store was quiescent before the read: no faults, no writes, all replicas
         /// equal. Only such a read can tell a lost write from a late one.
         is_final: bool,
     },
+    /// Writes a value.
     Write {
+        /// The value, which also identifies the write.
         name: Name,
         /// The context of the read whose values it replaces. A register ignores it.
         context: Option<Name>,
     },
+    /// Deletes values.
     Delete {
+        /// A name that identifies the delete.
         name: Name,
+        /// The context of the read whose values it deletes. A register ignores it.
         context: Option<Name>,
     },
     /// Replaces one value of a register by another, if it is there (compare-and-set).
     Swap {
+        /// The expected value.
         from: Name,
+        /// The new value.
         to: Name,
     },
     /// Extends the text in a register.
@@ -139,6 +153,7 @@ pub enum Operation {
     Add(i64),
 }
 
+/// Checks a history of client operations, one event at a time.
 #[derive(Debug)]
 pub struct Judge {
     store: Store,
@@ -160,6 +175,7 @@ struct Client {
 }
 
 impl Judge {
+    /// A checker for a store whose keys are all absent at the start.
     pub fn new(store: Store) -> Judge {
         Judge::beginning_with(store, None)
     }
@@ -177,6 +193,8 @@ impl Judge {
         }
     }
 
+    /// Processes the next event. Fails if the history is malformed, for example with an answer that
+    /// has no call; violations are reported by [`Judge::findings`] instead.
     pub fn take(&mut self, event: &Event) -> Result<(), String> {
         let Event { line, client: name, what } = event;
         self.has_reads |= matches!(what, EventKind::Returned(..));
@@ -244,6 +262,7 @@ impl Judge {
         Ok(())
     }
 
+    /// The number of operations called so far.
     pub fn operations(&self) -> u64 {
         self.operations
     }
@@ -254,6 +273,7 @@ impl Judge {
         self.has_reads
     }
 
+    /// The number of keys used so far.
     pub fn keys(&self) -> usize {
         self.keys.len()
     }

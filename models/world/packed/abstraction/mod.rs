@@ -44,6 +44,7 @@ use silent::Objects;
 use std::hash::{Hash, Hasher};
 use std::sync::Mutex;
 
+#[doc(hidden)]
 pub struct Abstraction {
     real: Packed,
     pools: Pool<Objects>,
