@@ -33,7 +33,7 @@ pub(crate) struct BreadthFirst<'a, S: Space> {
     limits: Limits,
     threads: Threads,
     report: &'a mut dyn FnMut(&Progress) -> bool,
-    /// Whether to stop when all properties are refuted. False if no property was asked.
+    /// Whether to stop when all properties are refuted. False if there are none to check.
     stop_when_all_refuted: bool,
     writer: Option<CheckpointWriter>,
     ledger: Ledger,

@@ -166,7 +166,7 @@ impl CheckpointWriter {
         self.checkpoint.is_eager || at.elapsed() >= SELDOM.max(SHARE * took)
     }
 
-    /// Writes a checkpoint. If that fails, the exploration goes on, and the next write tries again.
+    /// Writes a checkpoint. If that fails, the search continues, and the next write tries again.
     pub(crate) fn keep(&mut self, ledger: &Ledger) {
         let began = Instant::now();
         self.failed = self.checkpoint.save(ledger).err().map(|error| error.to_string());

@@ -51,7 +51,7 @@ struct DepthFirst<'a, S: Space> {
     space: &'a S,
     limits: Limits,
     report: &'a mut dyn FnMut(&Progress) -> bool,
-    /// Whether to stop when all properties are refuted. False if no property was asked.
+    /// Whether to stop when all properties are refuted. False if there are none to check.
     stop_when_all_refuted: bool,
     open: Vec<Property>,
     seen: HashTable<u64>,

@@ -193,7 +193,7 @@ fn is_offered(edges: &[Edge], duty: u32) -> bool {
 /// Gabow's path-based search for strongly connected components, without recursion.
 struct Components<'a> {
     graph: &'a Graph,
-    /// For each state its place on the stack of open states, [`UNSEEN`] or [`CLOSED`].
+    /// For each state, its position on the stack of open states, [`UNSEEN`] or [`CLOSED`].
     places: Vec<u32>,
 }
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 /// The default limit, in quarters of the available memory. The rest is for other processes, and for the batch
-/// that is being expanded when the limit is met.
+/// that is being expanded when the limit is hit.
 const DEFAULT_QUARTERS: u64 = 3;
 
 impl ProcessMemory {

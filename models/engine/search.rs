@@ -100,7 +100,7 @@ impl<S: Space> Query for SpaceQuery<'_, S> {
 }
 
 impl<'a, S: Space> Search<'a, SpaceQuery<'a, S>> {
-    /// A search of `space` that checks the properties `asked`. Its result is an [`Exploration`].
+    /// A search of `space` that checks the properties in `asked`. Its result is an [`Exploration`].
     pub fn space(space: &'a S, asked: &'a [Property]) -> Self {
         Search::of(SpaceQuery { space, asked })
     }

@@ -55,7 +55,7 @@ pub const PROPERTIES: [Property; 8] = [
 named! {
     /// The number of gets in the scenarios that are searched.
     pub enum Gets: "number of gets" {
-        /// At most two, in the standard worlds. Where fallbacks answer reads, one example of a fault that breaks them is
+        /// At most two, in the standard scenarios. Where fallbacks answer reads, one example of a fault that breaks them is
         /// enough.
         Two = "2",
         /// Three, in one larger scenario, and every set of faults. This takes ten times as long.

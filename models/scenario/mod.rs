@@ -8,8 +8,8 @@
 //! tier = "default"             # or "long": checked only with --all
 //! f = 1                        # stores that vanish under durable-f, nodes down under available-*
 //! batches = "shipped"          # or "small": one item in each page, batch and leaf of a Merkle tree
-//! note = "what was pinned and why"
-//! reaches = ["read-repair"]    # what the exploration must have met, or the check differs
+//! note = "what is fixed, and why"
+//! reaches = ["read-repair"]    # mechanisms that some run must exercise
 //! setup = ["order 0", "moving"]  # what has happened before the exploration begins ([`SetupStep`])
 //!
 //! [cluster]                    # the same settings, names and defaults as in a node's file
@@ -17,7 +17,7 @@
 //! n = 3
 //! r = 2
 //! w = 2
-//! quorum = "strict"            # or "sloppy": the first N healthy nodes of the key's walk count
+//! quorum = "strict"            # or "sloppy": the first N healthy nodes of the preference list count
 //! versioning = "dotted"        # or "vector-clock", "last-writer-wins"
 //! # clock-limit = 10           # only with "vector-clock": pairs kept
 //! read-repair = "async"        # or "off", "blocking"
@@ -39,18 +39,18 @@
 //! # writes = ["v1 on 0 1", "v2 over v1 on 1"]
 //!
 //! [membership]                 # without it all nodes are members, and stay so
-//! founders = 3                 # the first so many of the nodes are members at first
-//! operators = [["leave 2@0"]]  # a list each; also "join 3@0", "replace 1 3@0", "down 1@0"
-//! gossips = ["0-1", "0-2"]     # who begins gossips with whom; by default all with all
+//! founders = 3                 # how many nodes, from n0, are members at the start
+//! operators = [["leave 2@0"]]  # one list for each operator; also "join 3@0", "replace 1 3@0", "down 1@0"
+//! gossips = ["0-1", "0-2"]     # the pairs that may gossip; by default all
 //!
 //! [faults]                     # total budgets
 //! crashes = 1                  # a key for each [`Fault`]
 //! # total = 2                  # of all kinds together
-//! # restored-disks = "on"      # a crash takes a disk back to any earlier state, as a backup does; "unnoticed": nobody
-//!                              # tells the node, and the backup is from the founding or a `flush` of the setup
+//! # restored-disks = "on"      # a crash takes a disk back to any earlier state, as a backup does; "unnoticed": the node
+//!                              # is not told, and the backup is from the founding or a `flush` of the setup
 //! # skewed-clocks = "on"       # n1's clock is a tick ahead of n0's, n2's two ticks, ...
 //!
-//! [expect]                     # without it every property is asked
+//! [expect]                     # without it every property is checked
 //! no-lost-write = "holds"      # or "refuted"
 //! ```
 //!

@@ -10,7 +10,7 @@
 //! | [`json`], [`replay`] | the trace file: writes it, reads it, and runs it again on the core |
 //! | [`mermaid`], [`svg`] | sequence diagrams |
 //! | [`shiviz`] | a log with vector clocks |
-//! | `clients` | the calls and answers of the clients, for the judge of histories |
+//! | `clients` | the calls and answers of the clients, for the history checker |
 //!
 //! All formats print the same lists: [`Trace::steps`] with their events, and [`Trace::flights`].
 

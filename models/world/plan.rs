@@ -100,7 +100,7 @@ impl Plan {
         Some(&self.keys[self.key(self.step(client, step)?)])
     }
 
-    /// Whether a client goes on in a new session after this answer: its put may still be applied later, or no
+    /// Whether a client starts a new session after this answer: its put may still be applied later, or no
     /// node has answered.
     pub fn ends_session(&self, client: usize, step: usize, answer: &Answer) -> bool {
         match answer {

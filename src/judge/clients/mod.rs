@@ -11,7 +11,7 @@
 //! | `effect` | the effect of a write on the values of its key |
 //! | `order` | whether the operations of one key are linearizable |
 //! | `key` | the history of one key: its operations and sessions |
-//! | `answer` | judges an answer to a read |
+//! | `answer` | checks an answer to a read |
 //! | `set`, `counter` | the same for sets and counters, whose writes do not replace the whole value |
 //! | `findings` | verdicts and violations |
 

@@ -7,10 +7,10 @@
 //! | file | in the real cluster | here |
 //! |---|---|---|
 //! | `silent.rs` | messages of anti-entropy and read repair; retries of suspects | any owner may merge any stored object, right before a step that sees the difference |
-//! | `answers.rs` | a question to a replica and its answer are two steps | one step, where a later answer would change nothing |
-//! | `chores.rs` | a handoff, and the question of a refill, take several steps | one step |
+//! | `answers.rs` | a request to a replica and its response are two steps | one step, if a later response would change nothing |
+//! | `chores.rs` | a handoff and a refill request each take several steps | one step |
 //! | `losses.rs` | nodes stay down, partitions begin and heal, messages get lost | a message is lost, and a fault is spent for it, when a timeout needs the loss |
-//! | `judge.rs`, `available.rs` | properties are judged at each state | and at each combination of the merges that were put off |
+//! | `judge.rs`, `available.rs` | properties are checked in each state | also in each combination of the postponed merges |
 //!
 //! The arguments at the head of these files rely on premises about the core. `premises.rs` checks
 //! them on the node states that the search has encountered. **A `holds` of the abstraction is valid
