@@ -6,7 +6,7 @@ use std::process::Command;
 use std::{env, fs, io};
 
 /// Our other crates whose code takes part in a search.
-const CRATES: [&str; 3] = ["protocol", "judge", "engine"];
+const CRATES: [&str; 4] = ["protocol", "judge", "engine", "proofs"];
 
 fn main() -> io::Result<()> {
     let mut parts = vec![dynamo_sources::own()?.into_bytes()];

@@ -93,6 +93,11 @@ impl ClusterModel {
         scenario: &Scenario,
         variant: Variant,
     ) -> Result<ClusterModel, ModelError> {
+        let asks_refines = scenario.expect.iter().any(|(asked, _)| *asked == Property::Refines);
+        if let Some(outside) = scenario.outside_the_proof().filter(|_| asks_refines) {
+            let problem = format!("`refines` cannot be checked: the proved model has no {outside}");
+            return Err(Problem::new(problem, "ask for other properties").into());
+        }
         let plan = Plan::new(scenario);
         let mut model = ClusterModel {
             scenario: Arc::new(scenario.clone()),
@@ -242,6 +247,8 @@ impl ClusterModel {
         driver: &mut Driver<'_>,
     ) {
         after.clone_from(before);
+        let asks_refines = self.asked().any(|property| property == Property::Refines);
+        driver.checks_refinement |= asks_refines;
         if let Some(fault) = action.fault() {
             after.spent[fault] += 1;
         }
@@ -255,6 +262,9 @@ impl ClusterModel {
         }
         if self.asked().any(|property| property == Property::OnlyMerges) {
             after.violated.judge(Property::OnlyMerges, self.only_merges(before, action, after));
+        }
+        if asks_refines {
+            after.violated.judge(Property::Refines, driver.deviation.is_none());
         }
     }
 

@@ -26,6 +26,7 @@ mod operations;
 mod pbs_cli;
 mod production;
 mod promises_cli;
+mod prove;
 mod replay;
 mod report_cli;
 mod reports;

@@ -23,6 +23,7 @@ pub use decide::{Decision, Strategy, decide};
 pub use findings::{Finding, Status};
 #[doc(hidden)]
 pub use part::refute_in_part;
+pub use premise::{Outside, Refinement};
 #[doc(hidden)]
 pub use shorten::refutes;
 
@@ -384,7 +385,7 @@ impl Report {
         let model = self.placed_model(property).clone();
         match property {
             Property::Linearizable => model.with_history(),
-            Property::OnlyMerges => asking(&model, property).unwrap_or(model),
+            Property::OnlyMerges | Property::Refines => asking(&model, property).unwrap_or(model),
             _ => model,
         }
     }

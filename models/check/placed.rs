@@ -68,7 +68,7 @@ impl Report {
             if let Verdict::Refuted(_) = verdict {
                 self.placed.refuting.push((*property, other.model.clone()));
             }
-            // An `only-merges` verdict (see `premise.rs`) may appear for the first time in this
+            // A verdict of `premise.rs` may appear for the first time in this
             // placement.
             if self.judgements.iter().all(|it| it.property != *property) {
                 self.judgements.push(judgement.clone());

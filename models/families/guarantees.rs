@@ -40,6 +40,7 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         is_fixed && losses == 0 && faults[Fault::FullDisk] == 0 && scenario.f <= spare_nodes;
     let holds = |property: &Property| match property {
         Property::OnlyMerges | Property::NoFalseFailure => true,
+        Property::Refines => scenario.outside_the_proof().is_none(),
         Property::UniqueDots | Property::NoFalseConcurrency | Property::BoundedSiblings => {
             is_dotted
         }

@@ -86,6 +86,7 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
         DurableF,
         NoResurrection,
         NoFalseFailure,
-        OnlyMerges
+        OnlyMerges,
+        Refines
     )
 }

@@ -33,6 +33,7 @@ fn shows_as(property: Property) -> Option<Property> {
         | Property::Converges
         | Property::CanConverge
         | Property::OnlyMerges
+        | Property::Refines
         | Property::AvailableWrites
         | Property::AvailableReads
         | Property::NoFalseFailure => None,

@@ -29,6 +29,7 @@ mod placements;
 mod plain;
 mod promises;
 mod reductions;
+mod refinement;
 mod scenario_files;
 mod setups;
 mod spill;

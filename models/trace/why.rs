@@ -30,6 +30,12 @@ impl Trace {
             }
             _ if property.is_about_continuations() => self.ahead().map(str::to_string),
             Property::OnlyMerges => Some("the last step has taken a version from a copy".into()),
+            Property::Refines => {
+                let last = self.steps.len().checked_sub(1)?;
+                let deviation =
+                    self.model.deviation(self.before(last), &self.steps[last].action)?;
+                Some(format!("the last step is not one of models/proofs/dynamo.ivy: {deviation}"))
+            }
             Property::NoFalseFailure => Some(match self.model.setup().is_empty() {
                 true => "a request failed before any fault".into(),
                 false => "a request failed before any fault after the setup".into(),

@@ -48,6 +48,18 @@ impl Disk {
         self.visible.ptr_eq(&other.visible)
     }
 
+    /// The records that differ from those of an earlier state of the disk; `None` for a removed one.
+    pub(super) fn writes_since(&self, old: &Disk) -> Vec<(RecordKey, Option<Record>)> {
+        if self.untouched_since(old) {
+            return Vec::new();
+        }
+        let written =
+            self.records().filter(|(name, record)| old.visible.get(*name) != Some(record));
+        let removed = old.visible.keys().filter(|name| !self.visible.contains_key(*name));
+        let written = written.map(|(name, record)| (name.clone(), Some(record.clone())));
+        written.chain(removed.map(|name| (name.clone(), None))).collect()
+    }
+
     /// All records that the node can read, buffered or durable, sorted by key.
     pub fn records(&self) -> impl Iterator<Item = (&RecordKey, &Record)> {
         self.visible.iter()

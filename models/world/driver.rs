@@ -2,6 +2,7 @@
 
 use super::memo::{Event, Handled};
 use super::{ClusterModel, State};
+use dynamo_proofs::refinement::Deviation;
 use dynamo_protocol::door::Effects;
 use dynamo_protocol::ids::NodeId;
 use std::sync::Arc;
@@ -17,11 +18,14 @@ pub(super) struct Driver<'a> {
     pub(super) hosts: Option<&'a mut dyn Hosts>,
     /// Receives the effects of each node that takes part in the step.
     pub(super) watch: &'a mut dyn FnMut(NodeId, &Effects),
+    pub(super) checks_refinement: bool,
+    /// The first step of a node that the proved model does not allow.
+    pub(super) deviation: Option<Deviation>,
 }
 
 impl<'a> Driver<'a> {
     pub(super) fn cached(watch: &'a mut dyn FnMut(NodeId, &Effects)) -> Driver<'a> {
-        Driver { hosts: None, watch }
+        Driver { hosts: None, watch, checks_refinement: false, deviation: None }
     }
 
     pub(super) fn run(
@@ -31,9 +35,14 @@ impl<'a> Driver<'a> {
         node: NodeId,
         event: &Event,
     ) -> Option<Arc<Handled>> {
-        match &mut self.hosts {
+        let handled = match &mut self.hosts {
             None => model.handled(state.host(node), event),
             Some(hosts) => hosts.handle(node, event).map(Arc::new),
+        }?;
+        if self.checks_refinement && self.deviation.is_none() {
+            let check = || model.refine(state.host(node), event, &handled).map(Box::new);
+            self.deviation = handled.deviation.get_or_init(check).as_deref().cloned();
         }
+        Some(handled)
     }
 }

@@ -169,6 +169,7 @@ impl ClusterModel {
             | Property::Converges
             | Property::CanConverge
             | Property::OnlyMerges
+            | Property::Refines
             | Property::AvailableWrites
             | Property::AvailableReads => true,
         }

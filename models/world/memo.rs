@@ -10,6 +10,7 @@ use super::state::{Envelope, Host, Process};
 use super::table::{Table, shared};
 use super::variant::Variant;
 use crate::hashed::{Hashed, fingerprint, mixed};
+use dynamo_proofs::refinement::Deviation;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
@@ -18,7 +19,7 @@ use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::{Incarnation, Object};
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// An event at a host: an input for its node, or something that happens to the machine.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -47,12 +48,15 @@ pub(crate) struct Handled {
     pub(super) effects: Effects,
     /// The messages in `effects`, in the same order, with their hashes computed.
     pub(super) sent: Vec<Hashed<Envelope>>,
+    /// The result of the refinement check, once a search has taken the step.
+    pub(super) deviation: OnceLock<Option<Box<Deviation>>>,
 }
 
 #[cfg(feature = "stateright")]
 impl Handled {
     pub(crate) fn new(node: NodeId, host: Host, effects: Effects) -> Handled {
-        Handled { host: Hashed::new(host), sent: network::sent(&effects, node).collect(), effects }
+        let sent = network::sent(&effects, node).collect();
+        Handled { host: Hashed::new(host), effects, sent, deviation: OnceLock::new() }
     }
 }
 
@@ -95,7 +99,7 @@ impl Memo {
         let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
         let sent = sent.map(|hashed| shared(&self.envelopes, hashed)).collect();
         let host = shared(&self.hosts, Hashed::new(host));
-        Some(Handled { host, effects, sent })
+        Some(Handled { host, effects, sent, deviation: OnceLock::new() })
     }
 
     /// The same message, marked as one whose sender has crashed.

@@ -23,6 +23,7 @@ mod observe;
 mod operators;
 mod packed;
 mod plan;
+mod refinement;
 mod setup;
 mod shown;
 mod space;
@@ -50,7 +51,7 @@ pub use packed::{Abstraction, PremiseError};
 pub(crate) use packed::{MOST_STATES_AHEAD, Narrowed, Orders};
 pub use packed::{Packed, PackedAction, PackedState};
 pub use plan::{Plan, client_of, request_id};
-pub(crate) use space::reached;
+pub(crate) use space::{DEVIATED, reached};
 pub use state::{
     Client, Envelope, Host, Memory, Network, Nodes, Process, Run, State, Violated, Waiting,
 };

@@ -28,7 +28,10 @@ impl ClusterModel {
     pub fn is_observable(property: Property) -> bool {
         let needs_history = matches!(
             property,
-            Property::Regular | Property::Linearizable | Property::NoFalseFailure
+            Property::Regular
+                | Property::Linearizable
+                | Property::NoFalseFailure
+                | Property::Refines
         );
         !needs_history && !property.is_about_continuations()
     }

@@ -19,7 +19,9 @@ use dynamo_protocol::store::{Record, Store as _};
 /// The mark for a step that violates `only-merges`. Every search sets it, whether or not the
 /// property is checked.
 const COPY_SHRANK: u32 = u32::BITS - 1;
-const _: () = assert!(Mechanism::ALL.len() <= COPY_SHRANK as usize);
+/// The mark for a step that violates `refines` ([`ClusterModel::watches_refinement`]).
+pub(crate) const DEVIATED: u32 = COPY_SHRANK - 1;
+const _: () = assert!(Mechanism::ALL.len() <= DEVIATED as usize);
 
 impl Space for ClusterModel {
     type State = State;
@@ -162,7 +164,12 @@ impl ClusterModel {
             effects.0.iter().filter_map(reached).for_each(|it| marks.add(it as u32));
         };
         let hosts = hosts.map(|hosts| hosts as &mut dyn Hosts);
-        self.act(state, action, after, &mut Driver { hosts, watch });
+        let checks_refinement = self.watches_refinement();
+        let mut driver = Driver { hosts, watch, checks_refinement, deviation: None };
+        self.act(state, action, after, &mut driver);
+        if checks_refinement && driver.deviation.is_some() {
+            marks.add(DEVIATED);
+        }
         if !self.only_merges(state, action, after) {
             marks.add(COPY_SHRANK);
         }

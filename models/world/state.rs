@@ -136,7 +136,7 @@ pub struct Memory {
 
 /// A set of violated properties, with one bit for each [`Property`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Violated(pub u16);
+pub struct Violated(pub u32);
 
 /// Leaves out the store invariants, which follow from the rest of the state. The engine
 /// fingerprints a state before it evaluates them, so they must not affect the hash.
@@ -154,7 +154,7 @@ impl Violated {
         while place < Property::ALL.len() {
             let property = Property::ALL[place];
             if property.subject() as u8 == subject as u8 {
-                set |= 1 << property as u16;
+                set |= 1 << property as u32;
             }
             place += 1;
         }
@@ -169,7 +169,7 @@ impl Violated {
 
     #[doc(hidden)]
     pub fn judge(&mut self, property: Property, holds: bool) {
-        let bit = 1 << property as u16;
+        let bit = 1 << property as u32;
         self.0 = if holds { self.0 & !bit } else { self.0 | bit };
     }
 
@@ -181,7 +181,7 @@ impl Violated {
 
     /// Whether the set contains `property`.
     pub fn has(self, property: Property) -> bool {
-        self.0 >> property as u16 & 1 == 1
+        self.0 >> property as u32 & 1 == 1
     }
 }
 

@@ -39,6 +39,8 @@ named! {
         CanConverge = "can-converge",
         /// No step takes a version from a copy, unless it is replaced, reaped, or handed to other nodes.
         OnlyMerges = "only-merges",
+        /// Every step of a node is a step of the abstract model that `dynamo prove` proves.
+        Refines = "refines",
     }
 }
 
@@ -90,13 +92,14 @@ impl Property {
             Property::NoFalseFailure => ("no failures", Subject::Answer),
             Property::CanConverge => ("can agree", Subject::Continuations),
             Property::OnlyMerges => ("copies grow", Subject::Step),
+            Property::Refines => ("follows proof", Subject::Step),
         }
     }
 
     /// Whether a scenario that lists no properties checks this one. Two are left out: `converges`
-    /// implies `can-converge`, and every search checks `only-merges` anyway.
+    /// implies `can-converge`, and every search checks `only-merges` and `refines` anyway.
     pub const fn is_usual(self) -> bool {
-        !matches!(self, Property::CanConverge | Property::OnlyMerges)
+        !matches!(self, Property::CanConverge | Property::OnlyMerges | Property::Refines)
     }
 
     /// Whether this is `converges` or `can-converge`.

@@ -39,6 +39,7 @@ pub const fn judgement(property: Property) -> Judgement {
         | Property::Converges
         | Property::CanConverge
         | Property::OnlyMerges
+        | Property::Refines
         | Property::NoFalseFailure => Judgement::Demanded,
         Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => {
             Judgement::Counted

@@ -81,6 +81,7 @@ pub(crate) fn consequence(property: Property) -> &'static str {
         Property::NoResurrection => "a value that was deleted or replaced is back.",
         Property::Converges | Property::CanConverge => "the copies can stay different for ever.",
         Property::OnlyMerges => "a copy loses a version.",
+        Property::Refines => "a node takes a step that the proved model does not allow.",
         Property::AvailableWrites => "with a few nodes down, nobody can write.",
         Property::AvailableReads => "with a few nodes down, nobody can read.",
         Property::NoFalseFailure => "a request fails although nothing has gone wrong.",

@@ -41,8 +41,11 @@ enum Reads {
 
 /// The properties that are evaluated afresh on each step, and not inherited from the previous
 /// state.
-const ANSWERS: Violated =
-    Violated(Violated::all_of(Subject::Answer).0 | 1 << Property::OnlyMerges as u16);
+const ANSWERS: Violated = Violated(
+    Violated::all_of(Subject::Answer).0
+        | 1 << Property::OnlyMerges as u32
+        | 1 << Property::Refines as u32,
+);
 
 impl Packed {
     /// Takes one step, with the same result as the unpacked model.

@@ -12,6 +12,7 @@ mod members;
 mod museum;
 mod pbs;
 mod promises;
+mod prove;
 mod replay;
 mod report;
 mod scenarios;
@@ -36,6 +37,7 @@ pub(super) enum Ask {
     Web(web::WebArgs),
     Check(check::CheckArgs),
     Promises(promises::PromisesArgs),
+    Prove(prove::ProveArgs),
     Trace(trace::TraceArgs),
     Explore(explore::ExploreArgs),
     Theorems(theorems::TheoremsArgs),
@@ -52,6 +54,7 @@ impl Ask {
             Ask::Web(args) => web::run(args),
             Ask::Check(args) => check::run(args),
             Ask::Promises(args) => promises::run(args),
+            Ask::Prove(args) => prove::run(args),
             Ask::Trace(args) => trace::run(args),
             Ask::Explore(args) => explore::run(args),
             Ask::Theorems(args) => theorems::run(args),

@@ -23,12 +23,16 @@ mod hints;
 mod layouts;
 mod marks;
 mod museum;
+mod progress;
 mod queries;
 mod reap;
 mod refill;
 mod replica;
 mod requests;
 mod start;
+
+#[doc(hidden)]
+pub use progress::{OpenRequest, Progress};
 
 use crate::config::Config;
 use crate::door::{Ambient, Delay, Effects, Ignored, Input, Timer};

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Refiller {
     /// The last key of each node's copies that is merged.
-    merged_up_to: BTreeMap<NodeId, Key>,
+    pub(super) merged_up_to: BTreeMap<NodeId, Key>,
 }
 
 /// The disk is younger than the cluster: none of its copies counts.

@@ -99,6 +99,12 @@ impl VersionVector {
         self.end_near(first).is_some_and(|end| last <= end)
     }
 
+    /// The first dot of each range, and the counter of its last.
+    #[doc(hidden)]
+    pub fn ranges(&self) -> &[(Dot, u64)] {
+        &self.0
+    }
+
     pub fn descends(&self, other: &VersionVector) -> bool {
         other.lacking(self) == 0
     }

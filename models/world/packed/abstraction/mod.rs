@@ -142,6 +142,9 @@ impl Abstraction {
         if !model.variant().is_shipped() {
             return Err("the nodes run a variant of the protocol");
         }
+        if model.asked().any(|property| property == Property::Refines) {
+            return Err("`refines` is about the steps that the abstraction replaces");
+        }
         if model.reached.is_some() {
             return Err("the search continues a run");
         }

@@ -52,6 +52,7 @@ pub(super) fn of(name: &str, report: &Report, search: Search) -> Value {
         "seconds": report.elapsed().as_secs_f64(),
         "exchanged-bytes": report.passes().map(|pass| pass.progress.exchanged_bytes).sum::<u64>(),
         "no-abstraction": report.no_abstraction,
+        "refinement": report.refinement().to_string(),
         "bounds": report.bounds(),
         "fairness": report.fairness(),
         "excluded": report.excluded(),

@@ -7,6 +7,7 @@ mod json;
 mod large;
 pub(super) mod progress;
 pub(super) mod question;
+mod refinement;
 mod shrink;
 mod summary;
 mod table;

@@ -52,6 +52,7 @@ pub(super) fn text(
     parts.extend(
         reports.iter().find_map(|(_, report)| report.fairness()).map(|_| paragraph("", FAIRNESS)),
     );
+    parts.extend(super::refinement::text(reports));
     parts.extend(tried.map(Tried::sentence));
     parts.push(next(args, reports));
     parts.join("\n\n") + "\n"

@@ -57,6 +57,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     parts.extend(args.search.about_actors(&asked).map(|text| paragraph("", &text)));
     parts.push(question(args, report));
     parts.push(paragraph("", &effort(std::slice::from_ref(checked), Some(elapsed))));
+    parts.extend(super::refinement::text(std::slice::from_ref(checked)));
     parts.extend(counterexample(report));
     parts.extend(next(args, named, report));
     parts.join("\n\n") + "\n"

@@ -6,6 +6,7 @@ use crate::config::{Quorum, ReadRepair};
 use crate::door::{Delay, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};
 use crate::message::{Answer, AnyLayout, Replicas, SameLayout};
+use crate::node::OpenRequest;
 use crate::node::base::{Base, Place};
 use crate::policy::Wrong;
 use crate::quorum::{Standing, Tally, Target};
@@ -133,6 +134,15 @@ impl Coordinator<'_> {
 }
 
 impl Get {
+    pub(super) fn progress(&self) -> OpenRequest {
+        let Get { key, quorum, copies, stage, .. } = self.clone();
+        let result = match stage {
+            Stage::Confirming { result, .. } => Some(result),
+            Stage::Reading | Stage::Straggling => None,
+        };
+        OpenRequest::Get { key, quorum, copies, result }
+    }
+
     /// Counts this node's own copy, if the node was asked.
     fn ask_myself(&mut self, base: &Base) {
         match self.tally.was_asked(base.id) {

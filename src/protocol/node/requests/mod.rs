@@ -6,8 +6,8 @@ mod put;
 pub(crate) mod sessions;
 mod version;
 
-use super::Node;
 use super::base::Base;
+use super::{Node, OpenRequest};
 use crate::config::ReadRepair;
 use crate::door::{Ambient, Delay, Ignored, Timer};
 use crate::ids::{Key, NodeId, RequestId};
@@ -280,6 +280,14 @@ impl Requests {
             Pending::Get(get) => Some(&get.key),
             Pending::Put(_) | Pending::Forward(_) => None,
         }
+    }
+
+    pub(crate) fn progress(&self, id: RequestId) -> Option<OpenRequest> {
+        Some(match self.open.get(&id)? {
+            Pending::Put(put) => put.progress(),
+            Pending::Get(get) => get.progress(),
+            Pending::Forward(forward) => OpenRequest::Forward(forward.request.clone()),
+        })
     }
 
     pub(crate) fn keys_read(&self) -> BTreeSet<Key> {

@@ -9,7 +9,7 @@ use crate::ids::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::message::{Answer, Operation, Refusal, Request, SameLayout};
 use crate::node::base::Base;
-use crate::node::museum;
+use crate::node::{OpenRequest, museum};
 use crate::policy::Wrong;
 use crate::quorum::{Standing, Tally, Target};
 use crate::store::{Durability, Record, RecordKey};
@@ -146,6 +146,11 @@ impl Coordinator<'_> {
 }
 
 impl Put {
+    pub(super) fn progress(&self) -> OpenRequest {
+        let Put { key, quorum, dot, tally, .. } = self.clone();
+        OpenRequest::Put { key, quorum, dot, tally }
+    }
+
     /// Sends `node` what it was sent before.
     pub(super) fn ask_again(&self, base: &mut Base, id: RequestId, node: NodeId) {
         let target = self.tally.silent_targets().filter(|target| target.node == node);

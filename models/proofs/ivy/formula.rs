@@ -1,0 +1,200 @@
+//! Parses one formula or assignment, and infers the sorts of its variables.
+
+use super::tokens::{Parsed, Tokens};
+use super::{
+    Assignment, Expr, Formula, MAX_VARIABLES, Model, Operator, Quantifier, SortId, Variable,
+};
+
+/// The binary operators, loosest first. As in Ivy, all of them group to the left.
+const LEVELS: [(&str, Operator); 4] = [
+    ("<->", Operator::Equal),
+    ("->", Operator::Implies),
+    ("|", Operator::Or),
+    ("&", Operator::And),
+];
+
+/// The deepest nesting of a formula. The parser and all that read its tree are recursive.
+const MAX_DEPTH: usize = 64;
+
+/// The variables of one statement. A name has one sort in the whole statement.
+pub(super) struct Scope<'p, 'a> {
+    tokens: &'p mut Tokens<'a>,
+    model: &'p Model,
+    variables: Vec<(String, Option<SortId>)>,
+    /// The parameters, and the variables of the quantifiers around the present token.
+    bound: Vec<usize>,
+    free: Vec<usize>,
+    depth: usize,
+}
+
+impl<'p, 'a> Scope<'p, 'a> {
+    pub(super) fn new(tokens: &'p mut Tokens<'a>, model: &'p Model, given: &[Variable]) -> Self {
+        let variables = given.iter().map(|it| (it.name.clone(), Some(it.sort))).collect();
+        let bound = (0..given.len()).collect();
+        Scope { tokens, model, variables, bound, free: Vec::new(), depth: 0 }
+    }
+
+    /// A formula whose free variables are universally quantified.
+    pub(super) fn closed_formula(mut self) -> Parsed<Formula> {
+        let body = self.of_sort(None)?;
+        let body = quantified(Quantifier::Forall, &self.free, body);
+        self.finish(body)
+    }
+
+    pub(super) fn assignment(mut self) -> Parsed<Assignment> {
+        let target = self.term()?;
+        let is_state = |symbol: usize| self.model.symbols[symbol].definition.is_none();
+        let (symbol, arguments) = match target {
+            Expr::Apply(symbol, arguments) if is_state(symbol) => (symbol, arguments),
+            _ => return Err(self.tokens.error("only state can be assigned".into())),
+        };
+        let free = self.free.clone();
+        self.tokens.expect(":=")?;
+        let value = self.of_sort(self.model.symbols[symbol].result)?;
+        let is_once = |variable: &usize| {
+            let is_it = |it: &&Expr| matches!(it, Expr::Variable(other) if other == variable);
+            arguments.iter().filter(is_it).count() == 1
+        };
+        if !self.free.iter().all(is_once) {
+            let problem = "each variable of an assignment must be one argument on its left side";
+            return Err(self.tokens.error(problem.into()));
+        }
+        Ok(Assignment { symbol, arguments, free, value: self.finish(value)? })
+    }
+
+    fn finish(self, body: Expr) -> Parsed<Formula> {
+        if self.variables.len() > MAX_VARIABLES {
+            return Err(self.tokens.error(format!("more than {MAX_VARIABLES} variables")));
+        }
+        let typed = |(name, sort): (String, Option<SortId>)| match sort {
+            Some(sort) => Ok(Variable { name, sort }),
+            None => Err(self.tokens.error(format!("the type of `{name}` is unknown"))),
+        };
+        let variables = self.variables.into_iter().map(typed).collect::<Parsed<_>>()?;
+        Ok(Formula { variables, body })
+    }
+
+    /// An expression of this sort; `None` is the sort of truth values.
+    fn of_sort(&mut self, sort: Option<SortId>) -> Parsed<Expr> {
+        let expr = self.binary(0)?;
+        self.unify(&expr, sort)?;
+        Ok(expr)
+    }
+
+    fn sort_of(&self, expr: &Expr) -> Option<SortId> {
+        match expr {
+            Expr::Variable(variable) => self.variables[*variable].1,
+            Expr::Apply(symbol, _) => self.model.symbols[*symbol].result,
+            _ => None,
+        }
+    }
+
+    fn unify(&mut self, expr: &Expr, sort: Option<SortId>) -> Parsed<()> {
+        let is_variable = matches!(expr, Expr::Variable(_));
+        if let (Expr::Variable(variable), Some(sort)) = (expr, sort) {
+            self.variables[*variable].1.get_or_insert(sort);
+        }
+        if self.sort_of(expr) == sort && !(is_variable && sort.is_none()) {
+            return Ok(());
+        }
+        let wanted = sort.map_or("a formula".into(), |it| format!("a `{}`", self.model.sorts[it]));
+        Err(self.tokens.error(format!("expected {wanted}")))
+    }
+
+    fn binary(&mut self, level: usize) -> Parsed<Expr> {
+        let Some(&(sign, operator)) = LEVELS.get(level) else { return self.unary() };
+        let mut left = self.binary(level + 1)?;
+        while self.tokens.take(sign) {
+            let right = self.binary(level + 1)?;
+            self.unify(&left, None).and(self.unify(&right, None))?;
+            left = Expr::Binary(operator, Box::new([left, right]));
+        }
+        Ok(left)
+    }
+
+    fn unary(&mut self) -> Parsed<Expr> {
+        self.depth += 1;
+        let expr = if self.depth > MAX_DEPTH {
+            return Err(self.tokens.error(format!("a formula is nested {MAX_DEPTH} deep")));
+        } else if self.tokens.take("~") {
+            let inner = self.unary()?;
+            self.unify(&inner, None)?;
+            Expr::Not(Box::new(inner))
+        } else if self.tokens.take("forall") {
+            self.quantifier(Quantifier::Forall)?
+        } else if self.tokens.take("exists") {
+            self.quantifier(Quantifier::Exists)?
+        } else {
+            self.comparison()?
+        };
+        self.depth -= 1;
+        Ok(expr)
+    }
+
+    fn quantifier(&mut self, quantifier: Quantifier) -> Parsed<Expr> {
+        let outer = self.bound.len();
+        while self.bound.len() == outer || self.tokens.take(",") {
+            let name = self.tokens.name()?;
+            let variable = self.variable(name);
+            self.bound.push(variable);
+        }
+        self.tokens.expect(".")?;
+        let body = self.of_sort(None)?;
+        Ok(quantified(quantifier, &self.bound.split_off(outer), body))
+    }
+
+    fn comparison(&mut self) -> Parsed<Expr> {
+        let left = self.term()?;
+        let is_negated = self.tokens.take("~=");
+        if !is_negated && !self.tokens.take("=") {
+            return Ok(left);
+        }
+        let right = self.term()?;
+        let sort = self.sort_of(&left).or(self.sort_of(&right));
+        self.unify(&left, sort).and(self.unify(&right, sort))?;
+        let equal = Expr::Binary(Operator::Equal, Box::new([left, right]));
+        Ok(if is_negated { Expr::Not(Box::new(equal)) } else { equal })
+    }
+
+    fn term(&mut self) -> Parsed<Expr> {
+        if self.tokens.take("(") {
+            let inner = self.binary(0)?;
+            return self.tokens.expect(")").map(|()| inner);
+        }
+        let name = self.tokens.name()?;
+        if let Ok(truth) = name.parse() {
+            return Ok(Expr::Bool(truth));
+        }
+        let is_capital = name.starts_with(|it: char| it.is_ascii_uppercase());
+        if is_capital || self.variables.iter().any(|(other, _)| other == name) {
+            let variable = self.variable(name);
+            if !self.bound.contains(&variable) && !self.free.contains(&variable) {
+                self.free.push(variable);
+            }
+            return Ok(Expr::Variable(variable));
+        }
+        let unknown = || self.tokens.error(format!("`{name}` is not declared"));
+        let symbol = self.model.symbol(name).ok_or_else(unknown)?;
+        let mut arguments = Vec::new();
+        for &sort in &self.model.symbols[symbol].parameters {
+            self.tokens.expect(if arguments.is_empty() { "(" } else { "," })?;
+            arguments.push(self.of_sort(Some(sort))?);
+        }
+        if !arguments.is_empty() {
+            self.tokens.expect(")")?;
+        }
+        Ok(Expr::Apply(symbol, arguments))
+    }
+
+    fn variable(&mut self, name: &str) -> usize {
+        self.variables.iter().position(|(other, _)| other == name).unwrap_or_else(|| {
+            self.variables.push((name.into(), None));
+            self.variables.len() - 1
+        })
+    }
+}
+
+fn quantified(quantifier: Quantifier, variables: &[usize], body: Expr) -> Expr {
+    let bind = |body, &variable| Expr::Quantified(quantifier, variable, Box::new(body));
+    variables.iter().rev().fold(body, bind)
+}

@@ -1,0 +1,161 @@
+//! The part of Ivy's language (version 1.7) that the models use: sorts, relations, functions,
+//! axioms, invariants, and actions made of guards, assignments and `ensure`.
+//!
+//! The solver and the refinement check both work on this syntax tree.
+
+mod evaluate;
+mod formula;
+mod parse;
+mod tokens;
+
+pub(crate) use evaluate::{Arguments, Element, Structure};
+pub use tokens::SyntaxError;
+
+use std::collections::BTreeSet;
+
+/// The number of a sort, in the order of declaration.
+pub(crate) type SortId = usize;
+/// The number of a symbol, in the order of declaration.
+pub(crate) type SymbolId = usize;
+
+/// The most arguments of a symbol.
+pub(crate) const MAX_ARITY: usize = 5;
+/// The most parameters and variables of one statement.
+const MAX_VARIABLES: usize = 12;
+
+/// A parsed model.
+#[derive(Clone, Debug, Default)]
+pub struct Model {
+    pub(crate) sorts: Vec<String>,
+    pub(crate) symbols: Vec<Symbol>,
+    pub(crate) axioms: Vec<Claim>,
+    pub(crate) invariants: Vec<Claim>,
+    pub(crate) init: Action,
+    /// The transitions, and the theorems: those with an `ensure`.
+    pub(crate) actions: Vec<Action>,
+}
+
+/// A relation, a function or a constant.
+#[derive(Clone, Debug)]
+pub(crate) struct Symbol {
+    pub(crate) name: String,
+    pub(crate) parameters: Vec<SortId>,
+    /// `None` for a relation.
+    pub(crate) result: Option<SortId>,
+    /// The body of a derived relation. Its first variables are the parameters.
+    pub(crate) definition: Option<Formula>,
+}
+
+/// A formula with a name, and with the comment above it.
+#[derive(Clone, Debug)]
+pub(crate) struct Claim {
+    pub(crate) name: String,
+    pub(crate) sentence: String,
+    pub(crate) formula: Formula,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Action {
+    pub(crate) name: String,
+    pub(crate) sentence: String,
+    pub(crate) parameters: Vec<Variable>,
+    /// `require` and `assume`. They come before the assignments.
+    pub(crate) guards: Vec<Guard>,
+    pub(crate) assignments: Vec<Assignment>,
+    pub(crate) ensure: Option<Formula>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Guard {
+    pub(crate) claim: Claim,
+    /// Whether the machine has to keep it (`assume`), and not the protocol (`require`).
+    pub(crate) is_assumed: bool,
+}
+
+/// `symbol(arguments) := value`. An argument that is a capital variable stands for every element.
+#[derive(Clone, Debug)]
+pub(crate) struct Assignment {
+    pub(crate) symbol: SymbolId,
+    pub(crate) arguments: Vec<Expr>,
+    /// The variables among the arguments.
+    pub(crate) free: Vec<usize>,
+    pub(crate) value: Formula,
+}
+
+/// An expression and its variables. In an action, the first variables are the action's parameters.
+#[derive(Clone, Debug)]
+pub(crate) struct Formula {
+    pub(crate) variables: Vec<Variable>,
+    pub(crate) body: Expr,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Variable {
+    pub(crate) name: String,
+    pub(crate) sort: SortId,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Expr {
+    Bool(bool),
+    /// By its place in [`Formula::variables`].
+    Variable(usize),
+    Apply(SymbolId, Vec<Expr>),
+    Not(Box<Expr>),
+    Binary(Operator, Box<[Expr; 2]>),
+    Quantified(Quantifier, usize, Box<Expr>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Operator {
+    And,
+    Or,
+    Implies,
+    /// Of elements (`=`), or of truth values (`<->`).
+    Equal,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Quantifier {
+    Forall,
+    Exists,
+}
+
+impl Model {
+    pub(crate) fn sort(&self, name: &str) -> Option<SortId> {
+        self.sorts.iter().position(|sort| sort == name)
+    }
+
+    pub(crate) fn symbol(&self, name: &str) -> Option<SymbolId> {
+        self.symbols.iter().position(|symbol| symbol.name == name)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn transitions(&self) -> impl Iterator<Item = &Action> {
+        self.actions.iter().filter(|action| action.ensure.is_none())
+    }
+
+    /// The symbols that an expression reads, each with whether it stands under an even number of
+    /// negations. Derived relations are expanded. Under `=` and `<->` a symbol counts both ways.
+    pub(crate) fn reads(&self, expr: &Expr) -> BTreeSet<(SymbolId, bool)> {
+        let negated = |expr| self.reads(expr).into_iter().map(|(symbol, sign)| (symbol, !sign));
+        let both = |expr| self.reads(expr).into_iter().chain(negated(expr));
+        match expr {
+            Expr::Bool(_) | Expr::Variable(_) => BTreeSet::new(),
+            Expr::Apply(symbol, terms) => {
+                let own = match &self.symbols[*symbol].definition {
+                    Some(definition) => self.reads(&definition.body),
+                    None => BTreeSet::from([(*symbol, true)]),
+                };
+                terms.iter().flat_map(both).chain(own).collect()
+            }
+            Expr::Not(inner) => negated(inner).collect(),
+            Expr::Binary(Operator::Equal, sides) => sides.iter().flat_map(both).collect(),
+            Expr::Binary(Operator::Implies, sides) => {
+                negated(&sides[0]).chain(self.reads(&sides[1])).collect()
+            }
+            Expr::Binary(_, sides) => sides.iter().flat_map(|side| self.reads(side)).collect(),
+            Expr::Quantified(_, _, body) => self.reads(body),
+        }
+    }
+}

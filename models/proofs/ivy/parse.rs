@@ -1,0 +1,126 @@
+//! Parses the declarations of a model. A name must be declared before it is used.
+
+use super::formula::Scope;
+use super::tokens::{Parsed, Tokens};
+use super::{Action, Claim, Guard, MAX_ARITY, Model, SortId, Symbol, SyntaxError, Variable};
+
+impl Model {
+    /// Reads a model in Ivy's notation.
+    pub fn parse(text: &str) -> Result<Model, SyntaxError> {
+        let text = text.trim_start_matches('\u{feff}');
+        let mut parser = Parser { tokens: Tokens::new(text)?, model: Model::default() };
+        while !parser.tokens.peek().is_empty() {
+            parser.declaration()?;
+        }
+        Ok(parser.model)
+    }
+}
+
+struct Parser<'a> {
+    tokens: Tokens<'a>,
+    model: Model,
+}
+
+impl<'a> Parser<'a> {
+    fn declaration(&mut self) -> Parsed<()> {
+        let sentence = self.tokens.comment();
+        if self.tokens.take("type") {
+            let name = self.new_name()?;
+            self.model.sorts.push(name);
+        } else if self.tokens.take("relation") {
+            self.symbol(false)?;
+        } else if self.tokens.take("function") || self.tokens.take("individual") {
+            self.symbol(true)?;
+        } else if self.tokens.take("axiom") {
+            let axiom = self.claim(sentence, &[])?;
+            self.model.axioms.push(axiom);
+        } else if self.tokens.take("invariant") {
+            let invariant = self.claim(sentence, &[])?;
+            self.model.invariants.push(invariant);
+        } else if self.tokens.take("after") {
+            self.tokens.expect("init")?;
+            self.model.init = self.body(Action { name: "init".into(), ..Action::default() })?;
+        } else if self.tokens.take("export") {
+            self.tokens.expect("action")?;
+            let (name, parameters) = (self.new_name()?, self.parameters()?);
+            self.tokens.expect("=")?;
+            let action = self.body(Action { name, sentence, parameters, ..Action::default() })?;
+            self.model.actions.push(action);
+        } else {
+            return Err(self.tokens.unexpected("a declaration"));
+        }
+        Ok(())
+    }
+
+    fn new_name(&mut self) -> Parsed<String> {
+        let (name, model) = (self.tokens.name()?, &self.model);
+        let is_action = model.actions.iter().any(|action| action.name == name);
+        if is_action || model.sort(name).or(model.symbol(name)).is_some() {
+            return Err(self.tokens.error(format!("`{name}` is declared twice")));
+        }
+        Ok(name.into())
+    }
+
+    fn symbol(&mut self, has_result: bool) -> Parsed<()> {
+        let (name, variables) = (self.new_name()?, self.parameters()?);
+        if variables.len() > MAX_ARITY {
+            return Err(self.tokens.error(format!("`{name}` has more than {MAX_ARITY} arguments")));
+        }
+        let result = has_result.then(|| self.sort()).transpose()?;
+        let is_derived = !has_result && self.tokens.take("=");
+        let definition = is_derived.then(|| self.scope(&variables).closed_formula()).transpose()?;
+        let parameters = variables.iter().map(|variable| variable.sort).collect();
+        self.model.symbols.push(Symbol { name, parameters, result, definition });
+        Ok(())
+    }
+
+    fn parameters(&mut self) -> Parsed<Vec<Variable>> {
+        let mut parameters = Vec::new();
+        if self.tokens.take("(") {
+            while parameters.is_empty() || self.tokens.take(",") {
+                parameters.push(Variable { name: self.tokens.name()?.into(), sort: self.sort()? });
+            }
+            self.tokens.expect(")")?;
+        }
+        Ok(parameters)
+    }
+
+    fn sort(&mut self) -> Parsed<SortId> {
+        self.tokens.expect(":")?;
+        let name = self.tokens.name()?;
+        self.model.sort(name).ok_or_else(|| self.tokens.error(format!("`{name}` is not a type")))
+    }
+
+    fn claim(&mut self, sentence: String, parameters: &[Variable]) -> Parsed<Claim> {
+        self.tokens.expect("[")?;
+        let name = self.tokens.name()?.into();
+        self.tokens.expect("]")?;
+        Ok(Claim { name, sentence, formula: self.scope(parameters).closed_formula()? })
+    }
+
+    /// Guards, then either assignments or one `ensure`.
+    fn body(&mut self, mut action: Action) -> Parsed<Action> {
+        self.tokens.expect("{")?;
+        while let keyword @ ("require" | "assume") = self.tokens.peek() {
+            let sentence = self.tokens.comment();
+            self.tokens.take(keyword);
+            let claim = self.claim(sentence, &action.parameters)?;
+            action.guards.push(Guard { claim, is_assumed: keyword == "assume" });
+            self.tokens.expect(";")?;
+        }
+        if self.tokens.take("ensure") {
+            action.ensure = Some(self.scope(&action.parameters).closed_formula()?);
+        } else {
+            while action.assignments.is_empty() || self.tokens.take(";") {
+                let assignment = self.scope(&action.parameters).assignment()?;
+                action.assignments.push(assignment);
+            }
+        }
+        self.tokens.expect("}")?;
+        Ok(action)
+    }
+
+    fn scope(&mut self, parameters: &[Variable]) -> Scope<'_, 'a> {
+        Scope::new(&mut self.tokens, &self.model, parameters)
+    }
+}

@@ -1,0 +1,104 @@
+//! Splits a model into words and signs.
+
+/// A model that cannot be read.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("line {line}: {problem}")]
+pub struct SyntaxError {
+    line: usize,
+    problem: String,
+}
+
+pub(super) type Parsed<T> = Result<T, SyntaxError>;
+
+/// Longer signs come before their prefixes.
+const SIGNS: [&str; 18] =
+    ["<->", "->", ":=", "~=", "(", ")", "{", "}", "[", "]", ",", ".", ":", ";", "=", "~", "&", "|"];
+
+struct Token<'a> {
+    text: &'a str,
+    line: usize,
+    /// The comment lines right above the token.
+    comment: String,
+}
+
+pub(super) struct Tokens<'a> {
+    /// The next token is the last.
+    rest: Vec<Token<'a>>,
+    line: usize,
+}
+
+impl<'a> Tokens<'a> {
+    pub(super) fn new(text: &'a str) -> Parsed<Tokens<'a>> {
+        let (mut rest, mut comment) = (Vec::new(), Vec::new());
+        for (line, text) in (1..).zip(text.lines()) {
+            let (code, remark) = text.split_once('#').unwrap_or((text, ""));
+            let mut code = code.trim();
+            match remark.strip_prefix(' ') {
+                Some(remark) if code.is_empty() => comment.push(remark.trim()),
+                _ if code.is_empty() => comment.clear(),
+                _ => {}
+            }
+            while let Some(first) = code.chars().next() {
+                let word = code.find(|it| !is_letter(it)).unwrap_or(code.len());
+                let sign = SIGNS.iter().find(|sign| code.starts_with(**sign));
+                let length = sign.map_or(word, |sign| sign.len());
+                if length == 0 {
+                    let problem = format!("`{}` is not part of the notation", first.escape_debug());
+                    return Err(SyntaxError { line, problem });
+                }
+                let comment = std::mem::take(&mut comment).join(" ");
+                rest.push(Token { text: &code[..length], line, comment });
+                code = code[length..].trim_start();
+            }
+        }
+        rest.reverse();
+        Ok(Tokens { rest, line: 1 })
+    }
+
+    /// The next token; empty at the end.
+    pub(super) fn peek(&self) -> &'a str {
+        self.rest.last().map_or("", |token| token.text)
+    }
+
+    /// The comment above the next token.
+    pub(super) fn comment(&self) -> String {
+        self.rest.last().map(|token| token.comment.clone()).unwrap_or_default()
+    }
+
+    /// Takes the next token if it is `text`.
+    pub(super) fn take(&mut self, text: &str) -> bool {
+        let taken = self.rest.pop_if(|token| token.text == text);
+        taken.map(|token| self.line = token.line).is_some()
+    }
+
+    pub(super) fn expect(&mut self, text: &str) -> Parsed<()> {
+        if self.take(text) { Ok(()) } else { Err(self.unexpected(&format!("`{text}`"))) }
+    }
+
+    pub(super) fn name(&mut self) -> Parsed<&'a str> {
+        let name = self.peek();
+        if name.starts_with(is_letter) && self.take(name) {
+            Ok(name)
+        } else {
+            Err(self.unexpected("a name"))
+        }
+    }
+
+    pub(super) fn unexpected(&self, wanted: &str) -> SyntaxError {
+        match self.rest.last() {
+            Some(&Token { text, line, .. }) => {
+                SyntaxError { line, problem: format!("expected {wanted}, found `{text}`") }
+            }
+            None => self.error(format!("expected {wanted}, but the file ends")),
+        }
+    }
+
+    /// An error at the last token that was taken.
+    pub(super) fn error(&self, problem: String) -> SyntaxError {
+        SyntaxError { line: self.line, problem }
+    }
+}
+
+fn is_letter(letter: char) -> bool {
+    letter.is_ascii_alphanumeric() || letter == '_'
+}

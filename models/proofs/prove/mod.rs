@@ -1,0 +1,186 @@
+//! Proves the theorems of a model by induction, with an SMT solver.
+
+mod counterexample;
+mod counting;
+mod obligations;
+mod solver;
+#[cfg(test)]
+mod tests;
+
+pub use obligations::Obligation;
+pub use solver::{Solver, SolverError};
+
+use crate::ivy::{Claim, Model};
+use serde::Serialize;
+use solver::Answer;
+use std::sync::Mutex;
+use std::time::Duration;
+
+/// The most failures that get a counterexample. Each takes about twenty calls of the solver.
+const MAX_COUNTEREXAMPLES: usize = 3;
+
+/// What a solver has shown of a model.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Proof {
+    /// The solver's name.
+    pub solver: &'static str,
+    /// The solver's version.
+    pub version: String,
+    /// The number of obligations.
+    pub obligations: usize,
+    /// The time that the proof took.
+    pub seconds: f64,
+    /// The theorems, in the model's order.
+    pub theorems: Vec<Theorem>,
+    /// What the theorems take on trust: the `assume` of actions, and axioms that were not checked.
+    pub assumptions: Vec<Statement>,
+    /// The axioms about quorums, which were evaluated for every N up to 9 and every R and W.
+    pub checked_axioms: Vec<Statement>,
+    /// The obligations that are not proved.
+    pub failures: Vec<Failure>,
+}
+
+/// A named part of the model, and the comment above it.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Statement {
+    /// Its name in the model.
+    pub name: String,
+    /// What it says.
+    pub sentence: String,
+}
+
+/// A theorem and its outcome.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Theorem {
+    /// The theorem.
+    #[serde(flatten)]
+    pub statement: Statement,
+    /// The worst outcome of its own obligation, the invariants and the checked axioms.
+    pub outcome: Outcome,
+}
+
+/// The result of an obligation, best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// The solver has proved it.
+    Proved,
+    /// The solver ran out of time, or was stopped.
+    Inconclusive,
+    /// The solver has found a counterexample to induction. Its state need not be reachable, so
+    /// either the model is wrong or an invariant is missing.
+    Failed,
+}
+
+/// An obligation that is not proved.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Failure {
+    /// The obligation, and what it should have shown.
+    #[serde(flatten)]
+    pub statement: Statement,
+    /// Never [`Outcome::Proved`].
+    pub outcome: Outcome,
+    /// The lines of a smallest counterexample. Only the first three failures have one.
+    pub counterexample: Vec<String>,
+}
+
+impl Proof {
+    /// Whether every obligation is proved.
+    pub fn is_complete(&self) -> bool {
+        self.failures.is_empty()
+    }
+}
+
+impl Model {
+    /// Proves all obligations, each within `limit`, on all processors. `goes_on` is called before
+    /// each obligation; once it returns `false`, the rest is inconclusive.
+    pub fn prove(
+        &self,
+        solver: Solver,
+        limit: Duration,
+        goes_on: &(dyn Fn() -> bool + Sync),
+    ) -> Result<Proof, SolverError> {
+        #[allow(clippy::disallowed_types)]
+        // A solver is a process, so this never runs in a browser.
+        let start = std::time::Instant::now();
+        let (version, obligations) = (solver.version()?, self.obligations());
+        let outcomes = in_parallel(&obligations, |obligation| {
+            match goes_on().then(|| solver.ask(&obligation.script(), limit)) {
+                Some(Ok(Answer::Unsatisfiable)) => Ok(Outcome::Proved),
+                Some(Ok(Answer::Satisfiable(_))) => Ok(Outcome::Failed),
+                // Ctrl-C also ends the solver's process.
+                Some(Err(error)) if goes_on() => Err(error),
+                _ => Ok(Outcome::Inconclusive),
+            }
+        });
+        let outcomes = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let (counted, trusted): (Vec<_>, Vec<_>) =
+            self.axioms.iter().partition(|axiom| counting::is_about_quorums(self, axiom));
+        let mut failures: Vec<_> = counted.iter().filter_map(|it| self.miscounted(it)).collect();
+        let (mut theorems, mut lemmas) = (Vec::new(), failures.first().map(|it| it.outcome));
+        for (obligation, &outcome) in obligations.iter().zip(&outcomes) {
+            let sentence =
+                obligation.invariant.map_or(&obligation.action.sentence, |it| &it.sentence);
+            let statement = Statement { name: obligation.name(), sentence: sentence.clone() };
+            match obligation.invariant {
+                Some(_) => lemmas = lemmas.max(Some(outcome)),
+                None => theorems.push(Theorem { statement: statement.clone(), outcome }),
+            }
+            if outcome != Outcome::Proved {
+                let shown = failures.iter().filter(|it| it.outcome == Outcome::Failed).count();
+                let counterexample = match outcome == Outcome::Failed && shown < MAX_COUNTEREXAMPLES
+                {
+                    true => obligation.counterexample(solver, limit).unwrap_or_default(),
+                    false => Vec::new(),
+                };
+                failures.push(Failure { statement, outcome, counterexample });
+            }
+        }
+        for theorem in &mut theorems {
+            theorem.outcome = theorem.outcome.max(lemmas.unwrap_or(Outcome::Proved));
+        }
+        let guards = self.actions.iter().flat_map(|action| &action.guards);
+        let assumed = guards.filter(|guard| guard.is_assumed).map(|guard| &guard.claim);
+        Ok(Proof {
+            solver: solver.name(),
+            version,
+            obligations: obligations.len(),
+            seconds: start.elapsed().as_secs_f64(),
+            theorems,
+            assumptions: assumed.chain(trusted).map(statement).collect(),
+            checked_axioms: counted.into_iter().map(statement).collect(),
+            failures,
+        })
+    }
+
+    fn miscounted(&self, axiom: &Claim) -> Option<Failure> {
+        let [n, r, w] = counting::refutation(self, axiom)?;
+        let counterexample = vec![format!("the axiom is false for N={n} R={r} W={w}")];
+        Some(Failure { statement: statement(axiom), outcome: Outcome::Failed, counterexample })
+    }
+}
+
+fn statement(claim: &Claim) -> Statement {
+    Statement { name: claim.name.clone(), sentence: claim.sentence.clone() }
+}
+
+/// A parallel map. The results are in the order of the items.
+fn in_parallel<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let open = Mutex::new(items.iter().enumerate());
+    let next = || open.lock().ok()?.next();
+    let mut results = std::thread::scope(|scope| {
+        let worker = || Vec::from_iter(std::iter::from_fn(next).map(|(at, item)| (at, work(item))));
+        let threads = std::thread::available_parallelism().map_or(1, usize::from);
+        let workers = Vec::from_iter((0..threads).map(|_| scope.spawn(worker)));
+        let joined = workers.into_iter().map(|worker| worker.join());
+        Vec::from_iter(
+            joined.flat_map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
+        )
+    });
+    results.sort_by_key(|(place, _)| *place);
+    results.into_iter().map(|(_, result)| result).collect()
+}

@@ -1,0 +1,182 @@
+//! Translates a model into SMT-LIB. Each obligation is one script that must be unsatisfiable.
+//!
+//! The initial state satisfies every invariant. Every action keeps every invariant, if all of them
+//! held before. And each theorem follows from the invariants.
+
+use crate::ivy::{Action, Assignment, Claim, Expr, Formula, Model, Operator, Quantifier};
+use std::fmt::Write;
+
+/// One question for the solver.
+#[derive(Clone, Debug)]
+pub struct Obligation<'a> {
+    pub(crate) model: &'a Model,
+    pub(crate) action: &'a Action,
+    /// `None` if the action is a theorem.
+    pub(crate) invariant: Option<&'a Claim>,
+    /// Everything but the final `check-sat`.
+    pub(crate) assertions: String,
+}
+
+impl Obligation<'_> {
+    /// `action.invariant`, or the name of a theorem.
+    pub fn name(&self) -> String {
+        match self.invariant {
+            Some(invariant) => format!("{}.{}", self.action.name, invariant.name),
+            None => self.action.name.clone(),
+        }
+    }
+
+    /// A whole SMT-LIB script. The obligation is proved if a solver answers `unsat`.
+    pub fn script(&self) -> String {
+        format!("{}(check-sat)\n", self.assertions)
+    }
+}
+
+impl Model {
+    /// All obligations. An invariant that reads nothing that an action assigns needs none.
+    pub fn obligations(&self) -> Vec<Obligation<'_>> {
+        let actions = std::iter::once(&self.init).chain(&self.actions);
+        actions.flat_map(|action| self.obligations_of(action)).collect()
+    }
+
+    pub(crate) fn obligations_of<'a>(&'a self, action: &'a Action) -> Vec<Obligation<'a>> {
+        let (before, mut after) = (Script::new(self), Script::enabled(self, action));
+        action.assignments.iter().for_each(|assignment| after.assign(assignment));
+        let obligation = |invariant, formula| {
+            let assertions = format!("{}(assert (not {}))\n", after.text, after.formula(formula));
+            Obligation { model: self, action, invariant, assertions }
+        };
+        if let Some(conclusion) = &action.ensure {
+            return vec![obligation(None, conclusion)];
+        }
+        let is_open = |Claim { formula, .. }: &&Claim| {
+            self.is_init(action) || before.formula(formula) != after.formula(formula)
+        };
+        let open = self.invariants.iter().filter(is_open);
+        open.map(|invariant| obligation(Some(invariant), &invariant.formula)).collect()
+    }
+
+    /// Assertions that are satisfiable if the action is possible in some state of the invariant.
+    #[cfg(test)]
+    pub(crate) fn enabled(&self, action: &Action) -> String {
+        Script::enabled(self, action).text
+    }
+
+    fn is_init(&self, action: &Action) -> bool {
+        std::ptr::eq(action, &self.init)
+    }
+}
+
+/// A script under construction. The symbol `stored` is `stored.0` before the action, and `stored.1`
+/// after the first assignment to it. The variable or parameter `n` is `?n`.
+struct Script<'a> {
+    model: &'a Model,
+    text: String,
+    versions: Vec<usize>,
+}
+
+impl<'a> Script<'a> {
+    fn new(model: &'a Model) -> Script<'a> {
+        Script { model, text: String::new(), versions: vec![0; model.symbols.len()] }
+    }
+
+    /// Declares everything, and asserts the axioms, the invariants and the action's guards.
+    fn enabled(model: &'a Model, action: &Action) -> Script<'a> {
+        let mut script = Script::new(model);
+        script.line("(set-logic UF)".into());
+        for sort in &model.sorts {
+            script.line(format!("(declare-sort {sort}.sort 0)"));
+        }
+        for symbol in model.symbols.iter().filter(|symbol| symbol.definition.is_none()) {
+            let sorts = Vec::from_iter(symbol.parameters.iter().map(|&it| script.sort(Some(it))));
+            let (name, sorts, result) = (&symbol.name, sorts.join(" "), script.sort(symbol.result));
+            script.line(format!("(declare-fun {name}.0 ({sorts}) {result})"));
+        }
+        for parameter in &action.parameters {
+            let (name, sort) = (&parameter.name, script.sort(Some(parameter.sort)));
+            script.line(format!("(declare-const ?{name} {sort})"));
+        }
+        let invariants = model.invariants.iter().filter(|_| !model.is_init(action));
+        let guards = action.guards.iter().map(|guard| &guard.claim);
+        for Claim { name, formula, .. } in model.axioms.iter().chain(invariants).chain(guards) {
+            script.line(format!("; {name}\n(assert {})", script.formula(formula)));
+        }
+        script
+    }
+
+    fn line(&mut self, line: String) {
+        let _ = writeln!(self.text, "{line}");
+    }
+
+    fn sort(&self, sort: Option<usize>) -> String {
+        sort.map_or("Bool".into(), |sort| format!("{}.sort", self.model.sorts[sort]))
+    }
+
+    /// Defines the next version of a symbol: the value where the arguments match, else the old one.
+    fn assign(&mut self, Assignment { symbol: id, arguments, free, value }: &Assignment) {
+        let symbol = &self.model.symbols[*id];
+        let (mut names, mut typed, mut matches) = (Vec::new(), Vec::new(), "true".to_owned());
+        for (place, (argument, &sort)) in arguments.iter().zip(&symbol.parameters).enumerate() {
+            let mut name = self.expr(value, argument);
+            if !matches!(argument, Expr::Variable(variable) if free.contains(variable)) {
+                let term = std::mem::replace(&mut name, format!("?.{place}"));
+                matches = format!("(and {matches} (= {name} {term}))");
+            }
+            typed.push(format!("({name} {})", self.sort(Some(sort))));
+            names.push(name);
+        }
+        let (new, old) = (self.formula(value), self.apply(*id, &names));
+        self.versions[*id] += 1;
+        let (name, version, result) = (&symbol.name, self.versions[*id], self.sort(symbol.result));
+        let (typed, body) = (typed.join(" "), format!("(ite {matches} {new} {old})"));
+        self.line(format!("(define-fun {name}.{version} ({typed}) {result} {body})"));
+    }
+
+    fn formula(&self, formula: &Formula) -> String {
+        self.expr(formula, &formula.body)
+    }
+
+    fn expr(&self, formula: &Formula, expr: &Expr) -> String {
+        let inner = |expr| self.expr(formula, expr);
+        match expr {
+            Expr::Bool(truth) => truth.to_string(),
+            Expr::Variable(variable) => format!("?{}", formula.variables[*variable].name),
+            Expr::Apply(symbol, terms) => {
+                self.apply(*symbol, &Vec::from_iter(terms.iter().map(inner)))
+            }
+            Expr::Not(expr) => format!("(not {})", inner(expr)),
+            Expr::Binary(operator, sides) => {
+                let operator = match operator {
+                    Operator::And => "and",
+                    Operator::Or => "or",
+                    Operator::Implies => "=>",
+                    Operator::Equal => "=",
+                };
+                format!("({operator} {} {})", inner(&sides[0]), inner(&sides[1]))
+            }
+            Expr::Quantified(quantifier, variable, body) => {
+                let quantifier =
+                    if *quantifier == Quantifier::Forall { "forall" } else { "exists" };
+                let variable = &formula.variables[*variable];
+                let (name, sort) = (&variable.name, self.sort(Some(variable.sort)));
+                format!("({quantifier} ((?{name} {sort})) {})", inner(body))
+            }
+        }
+    }
+
+    /// The present version of a symbol. A derived relation is expanded, so that it follows the state.
+    fn apply(&self, id: usize, arguments: &[String]) -> String {
+        let (symbol, version) = (&self.model.symbols[id], self.versions[id]);
+        match (&symbol.definition, arguments) {
+            (None, []) => format!("{}.{version}", symbol.name),
+            (None, _) => format!("({}.{version} {})", symbol.name, arguments.join(" ")),
+            (Some(body), []) => self.formula(body),
+            (Some(body), _) => {
+                let pairs = body.variables.iter().zip(arguments);
+                let bound =
+                    Vec::from_iter(pairs.map(|(it, term)| format!("(?{} {term})", it.name)));
+                format!("(let ({}) {})", bound.join(" "), self.formula(body))
+            }
+        }
+    }
+}

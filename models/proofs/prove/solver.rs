@@ -1,0 +1,88 @@
+//! Runs an SMT solver from the `PATH`, one process for each script.
+
+use std::io::{self, Write};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+/// An SMT solver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Solver {
+    /// z3, version 4.8 or later.
+    Z3,
+    /// cvc5, version 1.0 or later.
+    Cvc5,
+}
+
+/// A solver that gives no answer.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SolverError {
+    /// The program cannot be started.
+    #[error("cannot run {0} ({1}); install it, for example with `apt-get install {0}`")]
+    Missing(&'static str, io::Error),
+    /// The program has crashed, or has refused the script.
+    #[error("{0} failed: {1}")]
+    Failed(&'static str, String),
+}
+
+pub(crate) enum Answer {
+    Unsatisfiable,
+    /// With the output after `sat`.
+    Satisfiable(String),
+    Unknown,
+}
+
+impl Solver {
+    /// The solvers that can be used.
+    pub const ALL: [Solver; 2] = [Solver::Z3, Solver::Cvc5];
+
+    /// The name of the program.
+    pub fn name(self) -> &'static str {
+        match self {
+            Solver::Z3 => "z3",
+            Solver::Cvc5 => "cvc5",
+        }
+    }
+
+    /// The version of the installed program.
+    pub fn version(self) -> Result<String, SolverError> {
+        let said = self.run(&["--version"], "")?;
+        let mut words = said.split_whitespace().skip_while(|word| *word != "version");
+        Ok(words.nth(1).unwrap_or("unknown").into())
+    }
+
+    pub(crate) fn ask(self, script: &str, limit: Duration) -> Result<Answer, SolverError> {
+        let milliseconds = limit.as_millis().clamp(1, u32::MAX.into());
+        let said = match self {
+            Solver::Z3 => self.run(&["-in", &format!("-t:{milliseconds}")], script),
+            // Without the search for finite models, cvc5 neither refutes nor proves some obligations.
+            Solver::Cvc5 => {
+                let limit = format!("--tlimit-per={milliseconds}");
+                self.run(&["--lang=smt2", "--finite-model-find", "--e-matching", &limit], script)
+            }
+        }?;
+        // Only the first line counts: an error before it means that an assertion was dropped.
+        let (first, rest) = said.split_once('\n').unwrap_or((&said, ""));
+        match first.trim() {
+            "unsat" => Ok(Answer::Unsatisfiable),
+            "sat" => Ok(Answer::Satisfiable(rest.into())),
+            "unknown" | "timeout" => Ok(Answer::Unknown),
+            "" => Err(SolverError::Failed(self.name(), "it gave no answer".into())),
+            other => Err(SolverError::Failed(self.name(), other.into())),
+        }
+    }
+
+    fn run(self, arguments: &[&str], input: &str) -> Result<String, SolverError> {
+        let mut command = Command::new(self.name());
+        command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut child = command.spawn().map_err(|why| SolverError::Missing(self.name(), why))?;
+        let stdin = child.stdin.take();
+        // The solver may write before it has read everything. If it stops reading, its output says why.
+        let output = std::thread::scope(|scope| {
+            scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
+            child.wait_with_output()
+        });
+        let output = output.map_err(|why| SolverError::Failed(self.name(), why.to_string()))?;
+        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+}

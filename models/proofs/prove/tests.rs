@@ -1,0 +1,143 @@
+//! The proof, and that it is not vacuous. The tests named `installed_` need z3 and cvc5.
+
+use super::*;
+use crate::DYNAMO;
+
+const LIMIT: Duration = Duration::from_secs(300);
+
+fn is_satisfiable(script: &str) -> bool {
+    matches!(Solver::Z3.ask(script, LIMIT).unwrap(), Answer::Satisfiable(_))
+}
+
+fn changed(old: &str, new: &str) -> Model {
+    assert_eq!(DYNAMO.matches(old).count(), 1, "{old}");
+    Model::parse(&DYNAMO.replace(old, new)).unwrap()
+}
+
+#[test]
+#[ignore = "needs z3 and cvc5"]
+fn installed_solvers_both_prove_all_theorems() {
+    for solver in Solver::ALL {
+        let proof = Model::dynamo().prove(solver, LIMIT, &|| true).unwrap();
+        assert!(proof.is_complete(), "{:#?}", proof.failures);
+        assert_eq!((proof.theorems.len(), proof.checked_axioms.len()), (8, 3));
+        assert!(proof.theorems.iter().all(|theorem| theorem.outcome == Outcome::Proved));
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_finds_every_action_and_every_premise_possible() {
+    let model = Model::dynamo();
+    let is_possible = |action: &_| is_satisfiable(&(model.enabled(action) + "(check-sat)"));
+    let possible = model.actions.iter().zip(in_parallel(&model.actions, is_possible));
+    let impossible = Vec::from_iter(possible.filter(|it| !it.1).map(|it| &it.0.name));
+    assert!(impossible.is_empty(), "{impossible:?}");
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_refutes_an_obligation_without_any_one_guard_or_axiom() {
+    let whole = Model::dynamo();
+    let mut weakened = Vec::new();
+    for (place, action) in whole.actions.iter().enumerate() {
+        for guard in 0..action.guards.len() {
+            let mut model = whole.clone();
+            let dropped = model.actions[place].guards.remove(guard).claim.name;
+            weakened.push((format!("{}.{dropped}", action.name), model, Some(place)));
+        }
+    }
+    for axiom in 0..whole.axioms.len() {
+        let mut model = whole.clone();
+        weakened.push((model.axioms.remove(axiom).name, model, None));
+    }
+    let breaks = |(_, model, action): &(String, Model, Option<usize>)| {
+        let obligations = match action {
+            Some(action) => model.obligations_of(&model.actions[*action]),
+            None => model.obligations(),
+        };
+        obligations.iter().any(|obligation| is_satisfiable(&obligation.script()))
+    };
+    let results = weakened.iter().zip(in_parallel(&weakened, breaks));
+    let needless = Vec::from_iter(results.filter(|it| !it.1).map(|it| &it.0.0));
+    assert!(needless.is_empty(), "{needless:?}");
+}
+
+#[test]
+#[ignore = "needs z3 and cvc5"]
+fn installed_solvers_show_a_counterexample_in_the_words_of_the_model() {
+    let model = changed("    require [not_grown] includes(c, stored(f, h));\n", "");
+    let obligations = model.obligations();
+    let broken = obligations.iter().find(|it| it.name() == "release.vote_kept").unwrap();
+    for solver in Solver::ALL {
+        let text = broken.counterexample(solver, LIMIT).unwrap().join("\n");
+        for part in [
+            "handed_off(node",
+            "the action release(f = node",
+            "`vote_kept` false for P = put0, F = node",
+        ] {
+            assert!(text.contains(part), "{text}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_proves_nothing_after_a_stop() {
+    let proof = Model::dynamo().prove(Solver::Z3, LIMIT, &|| false).unwrap();
+    assert!(proof.theorems.iter().all(|theorem| theorem.outcome == Outcome::Inconclusive));
+}
+
+#[test]
+fn the_axioms_about_quorums_are_true_and_wrong_ones_are_refuted() {
+    let refutations = |model: &Model| {
+        let counted = model.axioms.iter().filter(|it| counting::is_about_quorums(model, it));
+        Vec::from_iter(counted.map(|axiom| counting::refutation(model, axiom)))
+    };
+    assert_eq!(refutations(Model::dynamo()), [None; 3]);
+    let first = |model: Model| {
+        let axiom = model.axioms.iter().find(|axiom| axiom.name == "intersection").unwrap();
+        counting::refutation(&model, axiom)
+    };
+    assert_eq!(first(changed("[intersection] overlap & ", "[intersection] ")), Some([2, 1, 1]));
+    assert_eq!(
+        first(changed(" & (forall F, H. stands_for(Q, F, H) -> F = H)", "")),
+        Some([1, 1, 1])
+    );
+}
+
+#[test]
+fn every_part_of_the_model_has_its_sentence() {
+    let model = Model::dynamo();
+    let guards = model.actions.iter().flat_map(|action| &action.guards);
+    let assumed = guards.filter(|guard| guard.is_assumed).map(|guard| &guard.claim);
+    let claims = model.axioms.iter().chain(&model.invariants).chain(assumed);
+    let actions = model.actions.iter().map(|action| (&action.name, &action.sentence));
+    for (name, sentence) in claims.map(|claim| (&claim.name, &claim.sentence)).chain(actions) {
+        assert!(sentence.ends_with('.'), "{name}");
+    }
+}
+
+#[test]
+fn a_wrong_model_is_refused_with_its_line() {
+    let head = "type node\nrelation up(N:node)\n";
+    for (rest, problem) in [
+        ("axiom [a] down(N)", "line 3: `down` is not declared"),
+        ("axiom [a] up(true)", "line 3: expected a `node`"),
+        ("axiom [a] N = M", "line 3: expected a formula"),
+        ("\naxiom [a] up(N", "line 4: expected `)`, but the file ends"),
+        ("type up", "line 3: `up` is declared twice"),
+        ("after init { up(N) := up(M) }", "line 3: each variable of an assignment must be"),
+        ("axiom [a] up(N) + 1", "line 3: `+` is not part of the notation"),
+        (&format!("axiom [a] {}up(N)", "~".repeat(64)), "line 3: a formula is nested 64 deep"),
+    ] {
+        let error = Model::parse(&format!("{head}{rest}")).unwrap_err().to_string();
+        assert!(error.starts_with(problem), "{error}");
+    }
+}
+
+#[test]
+fn no_prefix_of_the_model_makes_the_parser_panic() {
+    let parsed = (0..DYNAMO.len()).step_by(97).filter(|&end| Model::parse(&DYNAMO[..end]).is_ok());
+    assert!((1..DYNAMO.len() / 97).contains(&parsed.count()));
+}

@@ -1,0 +1,371 @@
+//! Chooses the actions of the model that explain a step. A wrong choice cannot make a wrong step
+//! pass, as long as each action is one of this node: guards and claims are checked all the same.
+
+use super::Step;
+use super::facts::{Facts, Side};
+use super::state::{ANY, Fact, State};
+use super::universe::{NOTHING, Universe};
+use crate::ivy::Element;
+use dynamo_protocol::door::{Effect, Input, Note, Start};
+use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, RefillId, Request};
+use dynamo_protocol::node::OpenRequest;
+use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::{Actor, Context, Dot, Object, Written};
+
+type Followed = Result<(), String>;
+
+/// Whether the model allows what a step does to one key.
+pub(super) fn follow(step: &Step<'_>, key: &Key) -> Followed {
+    let owners = step.node.ring().preference_list(key);
+    let mut state = State::new(Universe::new(owners.primaries()));
+    let (id, me) = (step.node.id(), state.universe.nodes.of(step.node.id()));
+    let mut facts = Facts { step, key, universe: &mut state.universe, facts: Vec::new() };
+    facts.disk(Side::Before);
+    facts.memory(Side::Before);
+    facts.requests();
+    step.received().into_iter().for_each(|(from, message)| facts.message(from, id, message));
+    let given = std::mem::take(&mut facts.facts);
+    facts.disk(Side::After);
+    facts.memory(Side::After);
+    step.sent().for_each(|(to, message)| facts.message(id, to, message));
+    let mut answers = Vec::new();
+    for effect in &step.effects.0 {
+        match effect {
+            Effect::Reply { id, .. } if !facts.concerns(*id) => {}
+            Effect::Reply { id: request, answer: Answer::Stored { .. } } => {
+                let is_relayed =
+                    |it: &Message| matches!(it, Message::AnyLayout(AnyLayout::Forwarded { .. }));
+                let relayed = step.received().filter(|(_, message)| is_relayed(message));
+                facts.acknowledged(relayed.map_or(id, |(from, _)| from), *request);
+            }
+            Effect::Reply { id, answer } => answers.push((*id, answer)),
+            _ => {}
+        }
+    }
+    let claims = facts.facts;
+    given.into_iter().for_each(|fact| state.learn(fact));
+    let mut follower = Follower { step, key, me, state, claims };
+    follower.sessions();
+    follower.machine()?;
+    follower.serve_own_copy();
+    follower.write()?;
+    follower.merge_or_release()?;
+    answers.into_iter().try_for_each(|(id, answer)| follower.answer(id, answer))?;
+    follower.claims.clone().iter().try_for_each(|claim| follower.establish(claim))?;
+    follower.compare()
+}
+
+struct Follower<'a> {
+    step: &'a Step<'a>,
+    key: &'a Key,
+    me: Element,
+    state: State,
+    /// The node's state after the step, and its messages.
+    claims: Vec<Fact>,
+}
+
+impl Follower<'_> {
+    fn claims(&self, name: &'static str) -> Vec<Fact> {
+        self.claims.iter().copied().filter(|claim| claim.name == name).collect()
+    }
+
+    /// The puts that this node may coordinate.
+    fn own_puts(&self) -> impl Iterator<Item = (Element, RequestId)> + '_ {
+        let puts = (0..).zip(&self.state.universe.puts.0);
+        puts.filter(|(_, put)| put.0 == self.me).map(|(element, put)| (element, put.1))
+    }
+
+    /// Learns which puts are admitted. The last put of each record that changes is added, so that
+    /// [`Follower::compare`] notices a record that admits less than before.
+    fn sessions(&mut self) {
+        let (step, all_of) = (self.step, |client| RequestId { client, sequence: u64::MAX });
+        // `Clock` says that the sessions which the node forgets have not begun yet.
+        for (name, _) in step.writes.iter().filter(|_| !matches!(step.input, Input::Clock { .. })) {
+            let last = match (name, (step.records)(name)) {
+                (&RecordKey::Session(client), Some(Record::Session(sequence))) => {
+                    RequestId { client, sequence }
+                }
+                (_, Some(Record::Sessions { forgotten: Some(client), .. })) => all_of(client),
+                _ => continue,
+            };
+            self.state.universe.puts.of((self.me, last));
+        }
+        for (put, id) in Vec::from_iter(self.own_puts()) {
+            self.state.learn(Fact::new("admitted", &[put]).is(step.is_admitted(Side::Before, id)));
+        }
+        // The lost disk may have admitted any put of the sessions so far.
+        if let Input::Start(Start::Amnesia { latest, .. } | Start::Restored { latest, .. }) =
+            step.input
+            && step.memory[0].incarnation != step.memory[1].incarnation
+        {
+            let put = self.state.universe.puts.of((self.me, all_of(*latest)));
+            self.state.learn(Fact::new("admitted", &[put]));
+        }
+    }
+
+    /// A start, or a new incarnation. The model loses a disk when the node starts without it.
+    fn machine(&mut self) -> Followed {
+        let (step, me) = (self.step, self.me);
+        let [before, Some(after)] = step.memory.map(|memory| memory.incarnation) else {
+            return Ok(());
+        };
+        let (action, life) = match step.input {
+            Input::Start(Start::Restart { .. }) if before.is_none() => {
+                return self.state.take("crash", &[me]);
+            }
+            Input::Start(Start::Bootstrap { incarnation }) if before.is_none() => {
+                ("rename", *incarnation)
+            }
+            Input::Start(
+                Start::Amnesia { incarnation, .. } | Start::Restored { incarnation, .. },
+            ) if before.is_none() => ("lose_disk", *incarnation),
+            _ if step.effects.0.contains(&Effect::Note(Note::OldDisk)) => ("lose_disk", after),
+            _ if before != Some(after) => ("rename", after),
+            _ => return Ok(()),
+        };
+        let disk = self.state.universe.incarnations.of((step.node.id(), life));
+        let first = self.state.universe.attempts.of(RefillId { life, losses: 0 });
+        let attempt = self.claims("refill").first().map_or(first, |claim| claim.value);
+        self.state.take(action, &[me, disk, attempt])?;
+        // A counter that stays on the disk belongs to the new incarnation.
+        let counters = self.claims("last").into_iter();
+        counters
+            .map(|last| last.arguments[1])
+            .try_for_each(|dot| self.state.take("new_actor", &[me, dot]))
+    }
+
+    /// A get may count the coordinator's own copy before read repair changes it in the same step.
+    fn serve_own_copy(&mut self) {
+        let copy = self.state.get("stored", &[self.me, self.me]);
+        for get in 0..self.state.universe.gets.size() {
+            // If the guards forbid it, the get has to do without.
+            self.state.take("serve", &[get, self.me, copy, copy]).ok();
+        }
+    }
+
+    /// A new version: a stored sibling that a put of a client explains, and no copy that the node had.
+    fn write(&mut self) -> Followed {
+        let (step, me) = (self.step, self.me);
+        let (Input::Client { ambient, .. } | Input::Peer { ambient, .. }) = step.input else {
+            return Ok(());
+        };
+        for Request { id, operation, .. } in step.requests().filter(|it| it.key == *self.key) {
+            let Operation::Put { context, value } = operation else { continue };
+            let Some((home, copy, dot, written)) = self.new_version(*id) else { continue };
+            if written.value != *value {
+                return Err(format!("the put {id} stores another value than its client sent"));
+            }
+            let (node, universe) = (step.node.id(), &mut self.state.universe);
+            let (put, context) = (universe.puts.of((me, *id)), universe.context(context.as_ref()));
+            let incarnation = step.incarnation(Side::Before).unwrap_or_default();
+            let fresh = Actor { node, incarnation, epoch: ambient.epoch };
+            let is_fresh = dot.actor == fresh && dot.counter == 1;
+            let (dot, zero) = (universe.dot(dot.actor, dot.counter), universe.dot(fresh, 0));
+            if is_fresh {
+                self.state.take("new_actor", &[me, zero])?;
+            }
+            let base = self.all_known_within(copy)?;
+            self.state.take("write", &[put, home, base, context, ANY, dot, copy])?;
+        }
+        Ok(())
+    }
+
+    fn new_version(&self, id: RequestId) -> Option<(Element, Element, Dot, Written)> {
+        let universe = &self.state.universe;
+        let had = |dot| {
+            let mut objects = self.known().filter_map(|copy| universe.object(copy));
+            objects.any(|object| object.dots().any(|old| old == (dot, id)))
+        };
+        self.claims("stored").into_iter().find_map(|Fact { arguments, value: copy, .. }| {
+            let mut siblings = universe.object(copy).map(|it| it.dots().zip(it.siblings()))?;
+            let ((dot, _), written) = siblings.find(|((dot, by), _)| *by == id && !had(*dot))?;
+            Some((arguments[1], copy, dot, written.clone()))
+        })
+    }
+
+    fn merge_or_release(&mut self) -> Followed {
+        for Fact { arguments: [me, home, ..], value: copy, .. } in self.claims("stored") {
+            if self.state.get("stored", &[me, home]) == copy {
+                continue;
+            } else if copy == NOTHING {
+                self.state.take("release", &[me, home, ANY])?;
+            } else {
+                let received = self.all_known_within(copy)?;
+                self.state.take("merge", &[me, home, received, copy])?;
+            }
+        }
+        Ok(())
+    }
+
+    fn known(&self) -> impl Iterator<Item = Element> + '_ {
+        (0..self.state.universe.copies.size()).filter(|&copy| self.state.holds("known", &[copy]))
+    }
+
+    /// The merge of all known copies that `bound` includes.
+    fn all_known_within(&mut self, bound: Element) -> Result<Element, String> {
+        let mut all = NOTHING;
+        for copy in
+            Vec::from_iter(self.known().filter(|&it| self.state.holds("includes", &[bound, it])))
+        {
+            if self.state.holds("includes", &[copy, all]) {
+                all = copy;
+            } else if !self.state.holds("includes", &[all, copy]) {
+                let universe = &mut self.state.universe;
+                let merged =
+                    universe.object(all).zip(universe.object(copy)).map(|(a, b)| a.merge(b));
+                let merged = universe.copy(merged.as_ref());
+                self.state.take("combine", &[all, copy, merged])?;
+                all = merged;
+            }
+        }
+        Ok(all)
+    }
+
+    /// The answer to a get names its copy by the context, and must show exactly that copy's siblings.
+    fn answer(&mut self, id: RequestId, answer: &Answer) -> Followed {
+        let (context, siblings): (&Context, Vec<Written>) = match answer {
+            Answer::Found { context, siblings, .. } => (context, siblings.clone()),
+            Answer::NotFound { context, deletes, .. } => {
+                (context, deletes.iter().map(|&by| Written { by, value: None }).collect())
+            }
+            _ => return Ok(()),
+        };
+        let bound = self.state.universe.context(Some(context));
+        let copy = self.all_known_within(bound)?;
+        let shown = self.state.universe.object(copy).into_iter().flat_map(Object::siblings);
+        if !self.state.holds("includes", &[copy, bound]) || !shown.eq(&siblings) {
+            return Err(format!("the answer to {id} is not a merge of copies that the node has"));
+        }
+        let get = self.state.universe.gets.of(id);
+        self.claims.push(Fact::new("answer", &[get, copy]));
+        Ok(())
+    }
+
+    /// Takes the action that makes a claim true, if there is one.
+    fn establish(&mut self, claim: &Fact) -> Followed {
+        let (me, [a, b, c, d, _]) = (self.me, claim.arguments);
+        let coordinates = |put| self.state.get("coordinator", &[put]) == me;
+        match claim.name {
+            _ if self.state.has(claim) => Ok(()),
+            "known" => {
+                let all = self.all_known_within(a)?;
+                self.state.take("combine", &[all, all, a])
+            }
+            "asked" if coordinates(a) => self.state.take("choose", &[a, b, c]),
+            "replicate" if coordinates(a) => {
+                self.state.take("choose", &[a, b, c])?;
+                self.state.take("send", &[a, b, c, d])
+            }
+            "voted" => self.state.take("vote", &[a, me, ANY, ANY]),
+            "acknowledged" if coordinates(a) => {
+                let quorum = self.write_quorum(a);
+                self.state.take("acknowledge", &[a, quorum])
+            }
+            "handed_off" => self.state.take("confirm", &[me, b]),
+            "served" => self.state.take("serve", &[a, me, c, ANY]),
+            "answer" => {
+                let quorum = self.read_quorum(a, b);
+                self.state.take("decide", &[a, quorum, b])
+            }
+            "requested" => self.state.take("request", &[me]),
+            "page" | "partial_page" => self.state.take("send_page", &[a, b, me]),
+            "announced" => self.state.take("send_page", &[ANY, ANY, me]),
+            "refill" => self.fetch_again(claim.value),
+            "fetched" => self.state.take("fetch", &[me, b, ANY]),
+            "refilling" if claim.value == 0 => {
+                for owner in 0..self.state.universe.owners {
+                    // The record of the refill is gone, and with it the claim that this page was merged.
+                    self.state.take("fetch", &[me, owner, ANY]).ok();
+                }
+                self.state.take("refilled", &[me])
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn fetch_again(&mut self, attempt: Element) -> Followed {
+        let attempts = &self.state.universe.attempts;
+        let (old, new) =
+            (attempts.get(self.state.get("refill", &[self.me])), attempts.get(attempt));
+        // The attempts of one incarnation count up, so only a higher one is sure to be new.
+        if old.life != new.life || old.losses >= new.losses {
+            self.state.learn(Fact::new("requested", &[self.me, attempt]));
+        }
+        self.state.take("fetch_again", &[self.me, ANY, attempt])
+    }
+
+    /// W pairs for different owners, those that have voted first.
+    fn write_quorum(&mut self, put: Element) -> Element {
+        let (state, owners) = (&self.state, self.state.universe.owners);
+        let mut pairs: Vec<[Element; 2]> = Vec::new();
+        for home in 0..owners {
+            let has_voted = |node: &Element| {
+                state.holds("asked", &[put, *node, home])
+                    && state.holds("voted", &[put, *node])
+                    && pairs.iter().all(|pair| pair[0] != *node)
+            };
+            let voter =
+                [home].into_iter().chain(owners..state.universe.nodes.size()).find(has_voted);
+            pairs.push([voter.unwrap_or(home), home]);
+        }
+        pairs.sort_by_key(|pair| !state.holds("voted", &[put, pair[0]]));
+        pairs.truncate(self.step.settings.w.into());
+        self.state.universe.write_quorums.of(pairs)
+    }
+
+    /// R owners, first those whose copy the answer includes.
+    fn read_quorum(&mut self, get: Element, answer: Element) -> Element {
+        let state = &self.state;
+        let mut owners = Vec::from_iter(0..state.universe.owners);
+        owners.sort_by_cached_key(|&owner| {
+            let is_in = |it| {
+                state.holds("served", &[get, owner, it]) && state.holds("includes", &[answer, it])
+            };
+            !(0..state.universe.copies.size()).any(is_in)
+        });
+        owners.truncate(self.step.settings.r.into());
+        self.state.universe.read_quorums.of(owners)
+    }
+
+    /// Whether the model's state is now the node's.
+    fn compare(&self) -> Followed {
+        let (step, state) = (self.step, &self.state);
+        if let Some(claim) = self.claims.iter().find(|claim| !state.has(claim)) {
+            return Err(format!("no action of the model leads to {}", state.show_fact(claim)));
+        }
+        // Guards read the absence of these facts, so the node must not forget them.
+        let nodes = 0..state.universe.nodes.size();
+        for (put, id) in self.own_puts() {
+            let pairs =
+                nodes.clone().flat_map(|node| nodes.clone().map(move |home| [put, node, home]));
+            let is_open = self.claims.contains(&Fact::new("pending", &[put]));
+            let asked = pairs.filter(|_| is_open).map(|pair| Fact::new("asked", &pair));
+            let admitted =
+                (!step.is_admitted(Side::After, id)).then(|| Fact::new("admitted", &[put]));
+            let mut gone = asked.filter(|fact| !self.claims.contains(fact)).chain(admitted);
+            if let Some(fact) = gone.find(|fact| state.has(fact)) {
+                return Err(format!("the node forgets {}", state.show_fact(&fact)));
+            }
+        }
+        let sent = step.sent().filter_map(|(_, message)| match message {
+            Message::AnyLayout(AnyLayout::Forward(request)) => Some(request),
+            _ => None,
+        });
+        let kept = step.memory[1].requests.iter().filter_map(|(_, open)| match open {
+            OpenRequest::Forward(request) => Some(request),
+            _ => None,
+        });
+        if let Some(request) = sent.chain(kept).find(|it| step.requests().all(|given| given != *it))
+        {
+            return Err(format!(
+                "the node forwards {} otherwise than its client sent it",
+                request.id
+            ));
+        }
+        match state.universe.ambiguous_dot() {
+            Some(dot) => Err(format!("the dot {dot} names two writes")),
+            None => Ok(()),
+        }
+    }
+}

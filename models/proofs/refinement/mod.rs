@@ -1,0 +1,114 @@
+//! Checks that one step of a real node is a sequence of actions of `dynamo.ivy`.
+//!
+//! The check needs no other node and no history, so the model checker, the simulator and the audit
+//! of journals share it. For each key:
+//!
+//! 1. `facts.rs` translates the node's disk and memory before the step, and its input, into facts
+//!    of the model. The state after the step and the output become *claims*.
+//! 2. `follow.rs` takes actions of this node until the claims are true. Each guard is evaluated as
+//!    it is written in the model.
+//!
+//! Steps that pass make up a run of the model, for two reasons. A message is the same fact for its
+//! sender and its receiver. And a guard reads only the node's own state and facts that stay true,
+//! so more facts elsewhere cannot make it false; a test checks this for every guard.
+
+mod facts;
+mod follow;
+mod state;
+#[cfg(test)]
+mod tests;
+mod universe;
+
+use dynamo_protocol::config::DurabilityMode;
+use dynamo_protocol::door::{Effects, Input};
+use dynamo_protocol::ids::Key;
+use dynamo_protocol::node::{Node, Progress};
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Versioning;
+use std::fmt;
+
+/// One call of [`Node::handle`].
+pub struct Step<'a> {
+    /// The cluster's settings.
+    pub settings: &'a Settings,
+    /// The node after the step. Its store is not read.
+    pub node: &'a Node,
+    /// What the node was given.
+    pub input: &'a Input,
+    /// What the node did.
+    pub effects: &'a Effects,
+    /// The node's memory before and after the step, for the same requests. They must include the
+    /// request that the input names ([`request_of`]).
+    pub memory: [&'a Progress; 2],
+    /// The content of a record before the step.
+    pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
+    /// The records that the step has written or removed, in order.
+    pub writes: &'a [(RecordKey, Option<Record>)],
+    /// Keys to check besides those that the step names. A refill concerns keys that it does not name.
+    pub keys: &'a [Key],
+}
+
+pub use facts::request_of;
+
+/// A step that the model does not allow.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("key `{key}`: {reason}")]
+pub struct Deviation {
+    key: Key,
+    reason: String,
+}
+
+/// A reason why the model does not describe a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Outside {
+    /// The versions are not dotted.
+    Versioning,
+    /// A crash can lose acknowledged writes.
+    Buffering,
+    /// Tombstones are removed.
+    Reaping,
+    /// Nodes join or leave.
+    LayoutChange,
+    /// A node runs on a backup and does not know it.
+    UnnoticedBackup,
+    /// An operator brings objects that this cluster has not built.
+    Import,
+}
+
+impl Outside {
+    /// Why the model does not describe a cluster with these settings; `None` if it does.
+    pub fn of(settings: &Settings) -> Option<Outside> {
+        let reasons = [
+            (settings.versioning != Versioning::Dotted, Outside::Versioning),
+            (settings.durability != DurabilityMode::Durable, Outside::Buffering),
+            (settings.reap, Outside::Reaping),
+        ];
+        reasons.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
+    }
+}
+
+impl fmt::Display for Outside {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Outside::Versioning => "vector clocks or last-writer-wins",
+            Outside::Buffering => "buffered writes",
+            Outside::Reaping => "reaped tombstones",
+            Outside::LayoutChange => "changes of the layout",
+            Outside::UnnoticedBackup => "backups that are restored unnoticed",
+            Outside::Import => "imported objects",
+        })
+    }
+}
+
+impl Step<'_> {
+    /// Whether the model allows the step. The caller leaves out what is [`Outside`] the model.
+    pub fn check(&self) -> Result<(), Deviation> {
+        for key in self.concerned_keys() {
+            let deviation = |reason| Deviation { key: key.clone(), reason };
+            follow::follow(self, &key).map_err(deviation)?;
+        }
+        Ok(())
+    }
+}

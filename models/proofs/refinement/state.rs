@@ -1,0 +1,176 @@
+//! A state of the model, as far as one node knows it, and the model's actions on that state.
+
+use super::universe::{Meaning, Universe, meaning_of, size_of};
+use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+/// The symbols that only the proof reads. No guard of the protocol does, so actions skip them here.
+pub(super) const HISTORY: [&str; 10] = [
+    "used",
+    "issued",
+    "replaced",
+    "begun",
+    "counted",
+    "precedes",
+    "struck",
+    "few_refills",
+    "source",
+    "observed",
+];
+
+/// The model, and how its names are interpreted.
+struct Tables {
+    model: &'static Model,
+    sizes: Vec<fn(&Universe) -> Element>,
+    meanings: Vec<Option<Meaning>>,
+    is_history: Vec<bool>,
+}
+
+static TABLES: LazyLock<Tables> = LazyLock::new(|| {
+    let model = Model::dynamo();
+    let symbols = || model.symbols.iter().map(|symbol| symbol.name.as_str());
+    Tables {
+        model,
+        sizes: model.sorts.iter().map(|sort| size_of(sort)).collect(),
+        meanings: symbols().map(meaning_of).collect(),
+        is_history: symbols().map(|name| HISTORY.contains(&name)).collect(),
+    }
+});
+
+/// A symbol of the model has this value for these arguments.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) struct Fact {
+    pub(super) name: &'static str,
+    pub(super) arguments: Arguments,
+    pub(super) value: Element,
+}
+
+impl Fact {
+    /// A relation is true.
+    pub(super) fn new(name: &'static str, given: &[Element]) -> Fact {
+        let mut arguments = Arguments::default();
+        arguments[..given.len()].copy_from_slice(given);
+        Fact { name, arguments, value: 1 }
+    }
+
+    pub(super) fn is(self, value: impl Into<Element>) -> Fact {
+        Fact { value: value.into(), ..self }
+    }
+
+    fn symbol(&self) -> SymbolId {
+        TABLES.model.symbol(self.name).expect("the map uses the model's names")
+    }
+}
+
+/// A parameter of an action for which any element will do.
+pub(super) const ANY: Element = Element::MAX;
+
+pub(super) struct State {
+    pub(super) universe: Universe,
+    /// What is missing here is false, or the first element of its sort.
+    values: BTreeMap<(SymbolId, Arguments), Element>,
+    tables: &'static Tables,
+}
+
+impl Structure for State {
+    fn size(&self, sort: SortId) -> Element {
+        self.tables.sizes[sort](&self.universe)
+    }
+
+    fn value(&self, symbol: SymbolId, arguments: Arguments) -> Element {
+        match self.tables.meanings[symbol] {
+            Some(meaning) => meaning(&self.universe, arguments),
+            None => self.values.get(&(symbol, arguments)).copied().unwrap_or(0),
+        }
+    }
+}
+
+impl State {
+    pub(super) fn new(universe: Universe) -> State {
+        State { universe, values: BTreeMap::new(), tables: &TABLES }
+    }
+
+    pub(super) fn learn(&mut self, fact: Fact) {
+        self.values.insert((fact.symbol(), fact.arguments), fact.value);
+    }
+
+    /// The value of a symbol, also of a derived relation.
+    pub(super) fn get(&self, name: &'static str, arguments: &[Element]) -> Element {
+        let (model, fact) = (self.tables.model, Fact::new(name, arguments));
+        let symbol = fact.symbol();
+        match &model.symbols[symbol].definition {
+            Some(definition) => model.is_true(self, definition, arguments).into(),
+            None => self.value(symbol, fact.arguments),
+        }
+    }
+
+    pub(super) fn holds(&self, name: &'static str, arguments: &[Element]) -> bool {
+        self.get(name, arguments) != 0
+    }
+
+    pub(super) fn has(&self, fact: &Fact) -> bool {
+        self.value(fact.symbol(), fact.arguments) == fact.value
+    }
+
+    /// Takes an action, or says which guard forbids it. The caller answers for each `assume`.
+    pub(super) fn take(&mut self, name: &str, given: &[Element]) -> Result<(), String> {
+        let Tables { model, is_history, .. } = self.tables;
+        let action = model.actions.iter().find(|action| action.name == name);
+        let action = action.expect("the map uses the model's names");
+        let (passed, parameters) = self.best_parameters(action, given.to_vec());
+        if let Some(guard) = action.guards.get(passed) {
+            let shown = action.parameters.iter().zip(&parameters);
+            let shown = self.show(name, shown.map(|(parameter, it)| (parameter.sort, *it)));
+            return Err(format!("the guard `{}` forbids {shown}", guard.claim.name));
+        }
+        for assignment in action.assignments.iter().filter(|it| !is_history[it.symbol]) {
+            for (arguments, value) in model.assigned(self, assignment, &parameters) {
+                match value {
+                    0 => self.values.remove(&(assignment.symbol, arguments)),
+                    _ => self.values.insert((assignment.symbol, arguments), value),
+                };
+            }
+        }
+        Ok(())
+    }
+
+    /// Replaces each [`ANY`] so that the most guards are true, and counts them up to the first false one.
+    fn best_parameters(&self, action: &Action, mut given: Vec<Element>) -> (usize, Vec<Element>) {
+        let Some(open) = given.iter().position(|&element| element == ANY) else {
+            let guards = action.guards.iter().take_while(|guard| {
+                guard.is_assumed || self.tables.model.is_true(self, &guard.claim.formula, &given)
+            });
+            return (guards.count(), given);
+        };
+        let mut best = (0, given.clone());
+        for element in 0..self.size(action.parameters[open].sort) {
+            given[open] = element;
+            let tried = self.best_parameters(action, given.clone());
+            if tried.0 == action.guards.len() {
+                return tried;
+            } else if element == 0 || tried.0 > best.0 {
+                best = tried;
+            }
+        }
+        best
+    }
+
+    /// A fact as the model writes it.
+    pub(super) fn show_fact(&self, fact: &Fact) -> String {
+        let (model, Fact { name, arguments, value }) = (self.tables.model, *fact);
+        let symbol = &model.symbols[fact.symbol()];
+        let term = self.show(name, symbol.parameters.iter().copied().zip(arguments));
+        match symbol.result {
+            Some(sort) => format!("{term} = {}", self.universe.show(&model.sorts[sort], value)),
+            None => format!("{}{term}", if value == 0 { "~" } else { "" }),
+        }
+    }
+
+    fn show(&self, name: &str, arguments: impl Iterator<Item = (SortId, Element)>) -> String {
+        let show = |(sort, element): (SortId, _)| {
+            self.universe.show(&self.tables.model.sorts[sort], element)
+        };
+        format!("{name}({})", Vec::from_iter(arguments.map(show)).join(", "))
+    }
+}

@@ -1,0 +1,37 @@
+//! Why a check of single steps is enough. `models/tests/refinement.rs` runs the check on the core.
+
+use super::state::HISTORY;
+use crate::Model;
+use std::collections::BTreeSet;
+
+/// The symbols that the guards of the protocol read, and whether their truth helps the guard.
+fn read_by_guards() -> BTreeSet<(&'static str, bool)> {
+    let model = Model::dynamo();
+    // `repaired` is an observer's action, and no step of a node.
+    let actions = model.transitions().filter(|action| action.name != "repaired");
+    let guards = actions.flat_map(|action| &action.guards).filter(|guard| !guard.is_assumed);
+    let read = guards.flat_map(|guard| model.reads(&guard.claim.formula.body));
+    read.map(|(symbol, sign)| (model.symbols[symbol].name.as_str(), sign)).collect()
+}
+
+#[test]
+fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
+    let absent =
+        BTreeSet::from_iter(read_by_guards().into_iter().filter(|it| !it.1).map(|it| it.0));
+    let fixed = ["coordinator", "owner", "reads", "sees", "sibling", "stands_for"];
+    // `Follower::compare` keeps these equal to the node's. `Follower::fetch_again` decides `requested`.
+    let own = ["admitted", "asked", "dot_of", "refill", "refilling", "requested", "stored"];
+    assert_eq!(absent, BTreeSet::from_iter(fixed.into_iter().chain(own)));
+}
+
+#[test]
+fn history_has_no_influence_on_the_protocol() {
+    assert!(read_by_guards().iter().all(|(name, _)| !HISTORY.contains(name)));
+    let model = Model::dynamo();
+    let is_history = |symbol: usize| HISTORY.contains(&model.symbols[symbol].name.as_str());
+    let assignments = model.transitions().flat_map(|action| &action.assignments);
+    for assignment in assignments.filter(|assignment| !is_history(assignment.symbol)) {
+        let terms = assignment.arguments.iter().chain([&assignment.value.body]);
+        assert!(terms.flat_map(|term| model.reads(term)).all(|(symbol, _)| !is_history(symbol)));
+    }
+}

@@ -1,0 +1,83 @@
+//! The core follows the proved model, and the check of that notices the museum's bugs.
+
+use crate::museum::short;
+use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
+use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_protocol::door::{Effect, Input};
+use dynamo_protocol::message::{Answer, Replicas};
+
+fn asking_refines(scenario: &Scenario) -> Scenario {
+    let mut scenario = scenario.clone();
+    (scenario.expect, scenario.reaches) = (vec![(Property::Refines, None)], Vec::new());
+    scenario
+}
+
+fn scenario(cluster: &str) -> Scenario {
+    let text = format!(
+        "format = 1\ntitle = 'a put'\ncluster = {{ n = 2, r = 1, w = 2{cluster} }}\nclient = [{{ steps = ['put k@0'] }}]"
+    );
+    Scenario::parse(&text, "it").unwrap()
+}
+
+#[test]
+fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
+    let is_within = |(_, scenario): &(String, Scenario)| {
+        scenario.outside_the_proof().is_none()
+            && scenario.cluster.policy.unsafe_choices().next().is_none()
+    };
+    let within = Scenario::load_all(SCENARIOS).unwrap().into_iter().filter(is_within).count();
+    assert!(2 * within >= GOLDEN.lines().filter(|line| line.contains(": ")).count(), "{within}");
+    for (name, scenario) in sampled(suite_up_to(3_000).into_iter().filter(is_within), 4) {
+        assert_eq!(Check::new(&scenario).run().unwrap().refinement(), Refinement::Holds, "{name}");
+    }
+}
+
+/// The exhibits within the model's scope whose steps the model allows: no theorem speaks of their faults.
+const ALLOWED: [(&str, &[&str]); 4] = [
+    ("one request has two coordinators, which make two writes", &["A10"]),
+    ("a put that was refused takes effect", &["C2"]),
+    ("a repair or a handoff never happens, or never ends", &["C8", "D3", "G1", "G2", "G4"]),
+    ("the core is right, and the configuration does not promise it", &["C1", "C3", "C5"]),
+];
+
+#[test]
+fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
+    let mut caught = 0;
+    for exhibit in short().into_iter().filter(|it| it.broken.outside_the_proof().is_none()) {
+        let report = Check::new(&asking_refines(&exhibit.broken)).run().unwrap();
+        let is_allowed = ALLOWED.iter().any(|(_, bugs)| bugs.contains(&exhibit.bug.as_str()));
+        let expected = if is_allowed { Refinement::Holds } else { Refinement::Refuted };
+        assert_eq!(report.refinement(), expected, "{}", exhibit.bug);
+        caught += usize::from(!is_allowed);
+    }
+    assert!(caught >= 17, "{caught}");
+}
+
+#[test]
+fn a_deviation_is_a_shortest_trace_that_names_the_guard_in_both_encodings() {
+    for encoding in [Encoding::Cluster, Encoding::Actor] {
+        let scenario = asking_refines(&scenario(""));
+        let check = Check::new(&scenario).encoding(encoding).variant(|node, input| {
+            let Input::Client { request, .. } = &input else { return node.handle(input) };
+            let (id, answer) = (request.id, Answer::Stored { replicas: Replicas::default() });
+            let mut effects = node.handle(input);
+            effects.0.push(Effect::Reply { id, answer });
+            effects
+        });
+        let finding = check.run().unwrap().finding("refines").unwrap();
+        let trace = finding.trace.unwrap();
+        assert_eq!((finding.status, trace.steps.len()), (Status::Refuted, 1));
+        assert!(trace.why().unwrap().contains("the guard `quorum` forbids acknowledge(c0.1"));
+    }
+}
+
+#[test]
+fn a_scenario_outside_the_model_says_why_and_cannot_ask_for_refinement() {
+    let scenario = scenario(", durability = 'buffered'");
+    let report = Check::new(&scenario).run().unwrap();
+    assert_eq!(report.refinement(), Refinement::Outside(Outside::Buffering));
+    assert_eq!(report.outcome(), Outcome::AsExpected);
+    let error = Check::new(&asking_refines(&scenario)).run().unwrap_err().to_string();
+    assert!(error.contains("the proved model has no buffered writes"), "{error}");
+}

@@ -1,0 +1,152 @@
+//! `dynamo prove`: proves the theorems of the abstract model with an SMT solver.
+
+use super::check::question::duration;
+use super::columns::paragraph;
+use super::{heed_interruptions, is_interrupted, judged, read, say, write};
+use anyhow::{Context as _, anyhow};
+use clap::{Args, ValueEnum};
+use dynamo_proofs::{DYNAMO, Failure, Model, Outcome, Proof, Solver, Statement};
+use indicatif::ProgressBar;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+
+/// Prove the protocol's abstract model for any number of nodes, writes and faults.
+///
+/// The theorems: no acknowledged write is lost, strict reads are fresh, siblings are exact, and replicas converge. They
+/// are proved of the model. `dynamo check` shows that the code follows the model in every step explored. Needs z3 or
+/// cvc5 on the PATH.
+#[derive(Args)]
+#[command(after_help = "\
+Exit codes: 0 all is proved, 1 an obligation has a counterexample, 2 a limit or Ctrl-C came first, 64 bad usage or
+input, or no solver.
+
+Examples:
+  dynamo prove
+  dynamo prove --solver cvc5 --json
+  dynamo prove --print > mine.ivy     then remove a `require`, and run: dynamo prove mine.ivy
+  dynamo prove --emit obligations")]
+pub(crate) struct ProveArgs {
+    /// A model in Ivy's notation [default: the built-in models/proofs/dynamo.ivy]
+    model: Option<PathBuf>,
+    /// The solver [default: the first one that is installed]
+    #[arg(long)]
+    solver: Option<SolverName>,
+    /// Give up on one obligation after this time, as in 30s or 5m
+    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "1m")]
+    timeout: Duration,
+    /// Write each obligation to an SMT-LIB file in this folder, and prove nothing
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "json"])]
+    emit: Option<PathBuf>,
+    /// Print the built-in model, and prove nothing
+    #[arg(long, exclusive = true)]
+    print: bool,
+    /// Print the result as one JSON object
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum SolverName {
+    Z3,
+    Cvc5,
+}
+
+const NO_SOLVER: &str = "no SMT solver is on the PATH; install one, for example with `apt-get install z3` or \
+    `brew install z3`";
+
+const SCOPE: &str = "This is proved of the model for any size. `dynamo check` shows that the code follows the model \
+    in every step explored. docs/proofs.md says what the model leaves out.";
+
+pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
+    if args.print {
+        return say(DYNAMO).map(|()| ExitCode::SUCCESS);
+    }
+    let own = args.model.as_deref().map(load).transpose()?;
+    let model = own.as_ref().unwrap_or(Model::dynamo());
+    if let Some(folder) = &args.emit {
+        return emit(model, folder).map(|()| ExitCode::SUCCESS);
+    }
+    let solver = match args.solver {
+        Some(SolverName::Z3) => Solver::Z3,
+        Some(SolverName::Cvc5) => Solver::Cvc5,
+        None => Solver::ALL.into_iter().find(|it| it.version().is_ok()).context(NO_SOLVER)?,
+    };
+    heed_interruptions()?;
+    let bar = ProgressBar::new(model.obligations().len() as u64);
+    let proof = model.prove(solver, args.timeout, &|| {
+        bar.inc(1);
+        !is_interrupted()
+    });
+    bar.finish_and_clear();
+    let proof = proof?;
+    match args.json {
+        true => say(format_args!("{}\n", serde_json::to_string(&proof)?))?,
+        false => say(text(&proof, own.is_none()))?,
+    }
+    Ok(judged(count(&proof, Outcome::Failed) > 0, proof.is_complete()))
+}
+
+fn load(file: &Path) -> anyhow::Result<Model> {
+    let model = Model::parse(&read(file)?).map_err(|why| anyhow!("{}, {why}", file.display()))?;
+    let problem = || format!("{} has no invariant and no theorem to prove", file.display());
+    (!model.obligations().is_empty()).then_some(model).with_context(problem)
+}
+
+fn emit(model: &Model, folder: &Path) -> anyhow::Result<()> {
+    std::fs::create_dir_all(folder)
+        .with_context(|| format!("cannot create {}", folder.display()))?;
+    let obligations = model.obligations();
+    for obligation in &obligations {
+        write(&folder.join(obligation.name() + ".smt2"), obligation.script())?;
+    }
+    let (count, folder) = (obligations.len(), folder.display());
+    say(format_args!(
+        "{count} obligations are in {folder}. Each is proved if a solver answers `unsat`.\n"
+    ))
+}
+
+fn count(proof: &Proof, outcome: Outcome) -> usize {
+    proof.failures.iter().filter(|failure| failure.outcome == outcome).count()
+}
+
+fn text(proof: &Proof, is_built_in: bool) -> String {
+    let Proof { solver, version, obligations, seconds, .. } = proof;
+    let result = match (count(proof, Outcome::Failed), count(proof, Outcome::Inconclusive)) {
+        (0, 0) => format!("Proved: all {obligations} obligations"),
+        (0, open) => {
+            format!("INCONCLUSIVE: a limit or Ctrl-C ended {open} of {obligations} obligations")
+        }
+        (failed, _) => format!("NOT PROVED: {failed} of {obligations} obligations failed"),
+    };
+    let mut parts = vec![format!("{result} ({solver} {version}, {seconds:.1} s).")];
+    let is_shown = |it: &&Failure| it.outcome == Outcome::Failed || !is_interrupted();
+    parts.extend(proof.failures.iter().filter(is_shown).map(failure));
+    let theorems = |is_proved| {
+        let these =
+            proof.theorems.iter().filter(move |it| (it.outcome == Outcome::Proved) == is_proved);
+        Vec::from_iter(these.map(|theorem| &theorem.statement))
+    };
+    let lists = [
+        ("Theorems that are not proved:", theorems(false)),
+        ("Theorems:", theorems(true)),
+        ("Assumed:", proof.assumptions.iter().collect()),
+        ("Assumed, and checked for every N up to 9:", proof.checked_axioms.iter().collect()),
+    ];
+    for (heading, statements) in lists.into_iter().filter(|(_, list)| !list.is_empty()) {
+        let lines = Vec::from_iter(statements.into_iter().map(entry));
+        parts.push(format!("{heading}\n{}", lines.join("\n")));
+    }
+    parts.extend((is_built_in && proof.is_complete()).then(|| paragraph("", SCOPE)));
+    parts.join("\n\n") + "\n"
+}
+
+fn entry(Statement { name, sentence, .. }: &Statement) -> String {
+    paragraph(&format!("  {name:21} "), sentence)
+}
+
+fn failure(Failure { statement, outcome, counterexample, .. }: &Failure) -> String {
+    let verdict = if *outcome == Outcome::Failed { "fails" } else { "is inconclusive" };
+    let head = paragraph("", &format!("{} {verdict}: {}", statement.name, statement.sentence));
+    counterexample.iter().fold(head, |text, line| format!("{text}\n  {line}"))
+}
