@@ -3,6 +3,7 @@
 //! | file | content |
 //! |---|---|
 //! | `dynamo.ivy` | the model and its theorems: read this first |
+//! | `layouts.ivy`, `reaping.ivy` | two smaller models, which no check ties to the code |
 //! | `prove/` | turns the model into obligations, and asks z3 or cvc5 |
 //! | `refinement/` | maps one step of a real node to actions of the model |
 //! | `ivy/` | reads and evaluates the notation |

@@ -5,6 +5,12 @@ use crate::DYNAMO;
 
 const LIMIT: Duration = Duration::from_secs(300);
 
+/// The model of the core, and the two that no check ties to it.
+fn models() -> [Model; 3] {
+    let texts = [DYNAMO, include_str!("../layouts.ivy"), include_str!("../reaping.ivy")];
+    texts.map(|text| Model::parse(text).unwrap())
+}
+
 fn is_satisfiable(script: &str) -> bool {
     matches!(Solver::Z3.ask(script, LIMIT).unwrap(), Answer::Satisfiable(_))
 }
@@ -17,28 +23,34 @@ fn changed(old: &str, new: &str) -> Model {
 #[test]
 #[ignore = "needs z3 and cvc5"]
 fn installed_solvers_both_prove_all_theorems() {
-    for solver in Solver::ALL {
-        let proof = Model::dynamo().prove(solver, LIMIT, &|| true).unwrap();
-        assert!(proof.is_complete(), "{:#?}", proof.failures);
-        assert_eq!((proof.theorems.len(), proof.checked_axioms.len()), (8, 3));
-        assert!(proof.theorems.iter().all(|theorem| theorem.outcome == Outcome::Proved));
+    for (model, theorems) in models().iter().zip([8, 2, 1]) {
+        for solver in Solver::ALL {
+            let proof = model.prove(solver, LIMIT, &|| true).unwrap();
+            assert!(proof.is_complete(), "{:#?}", proof.failures);
+            let proved = proof.theorems.iter().filter(|it| it.outcome == Outcome::Proved);
+            assert_eq!(proved.count(), theorems);
+        }
     }
 }
 
 #[test]
 #[ignore = "needs z3"]
 fn installed_z3_finds_every_action_and_every_premise_possible() {
-    let model = Model::dynamo();
-    let is_possible = |action: &_| is_satisfiable(&(model.enabled(action) + "(check-sat)"));
-    let possible = model.actions.iter().zip(in_parallel(&model.actions, is_possible));
-    let impossible = Vec::from_iter(possible.filter(|it| !it.1).map(|it| &it.0.name));
-    assert!(impossible.is_empty(), "{impossible:?}");
+    for model in models() {
+        let is_possible = |action: &_| is_satisfiable(&(model.enabled(action) + "(check-sat)"));
+        let possible = model.actions.iter().zip(in_parallel(&model.actions, is_possible));
+        let impossible = Vec::from_iter(possible.filter(|it| !it.1).map(|it| &it.0.name));
+        assert!(impossible.is_empty(), "{impossible:?}");
+    }
 }
 
 #[test]
 #[ignore = "needs z3"]
 fn installed_z3_refutes_an_obligation_without_any_one_guard_or_axiom() {
-    let whole = Model::dynamo();
+    models().iter().for_each(needs_every_guard_and_axiom);
+}
+
+fn needs_every_guard_and_axiom(whole: &Model) {
     let mut weakened = Vec::new();
     for (place, action) in whole.actions.iter().enumerate() {
         for guard in 0..action.guards.len() {
