@@ -1,9 +1,6 @@
-//! Another name for the model and its searches, kept for programs that depend on it. New programs use `dynamo-models`.
+//! An earlier name of `dynamo-models`, kept for programs that depend on it.
 
 #![warn(missing_docs)]
 
-#[doc(hidden)]
-pub use dynamo_models::families;
-#[cfg(feature = "stateright")]
-pub use dynamo_models::stateright;
-pub use dynamo_models::{check, clock, explore, numbers, scenario, seal, situation, trace, world};
+// A glob, so that `stateright` is here whenever any crate enables that feature of `dynamo-models`.
+pub use dynamo_models::*;
