@@ -8,11 +8,11 @@
 //!
 //! Numbers are little-endian. The first frame is a [`Header`] in JSON, the second a [`Checkpoint`] in postcard.
 //! Each further frame is a turn of the node's event loop: time, number of the store's last commit, hash of the
-//! node's memory ([`TURN_BYTES`] together), then for each input
+//! node's memory (`TURN_BYTES` together), then for each input
 //!
 //! - the input, in postcard;
 //! - each answer of the store, as one of the `ANSWER` bytes and what follows it;
-//! - [`END`], and the xxh3 of all writes and effects of the input.
+//! - `END`, and the xxh3 of all writes and effects of the input.
 
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;

@@ -14,7 +14,7 @@
 //! | [`log`] | the store: an append-only log |
 //! | [`trees`] | a store whose Merkle trees are in memory |
 //! | [`latency`], [`leg`] | distributions of network latency, for each leg of a request |
-//! | [`cluster`], [`file`] | the table `[cluster]`, and files that contain it |
+//! | [`cluster`], [`mod@file`] | the table `[cluster]`, and files that contain it |
 //! | [`text`] | text files as people save them |
 //! | [`moment`] | points in time |
 

@@ -1,6 +1,6 @@
 //! Reads histories of clients, for `dynamo audit --history`: JSON, or EDN as Jepsen writes it.
 //!
-//! Both formats have the same keys and operations, so both become [`Data`] first. `docs/formats.md` lists them.
+//! Both formats have the same keys and operations, so both become `Data` first. `docs/formats.md` lists them.
 //! No record is dropped silently: it becomes an event, is counted as a caveat, or makes the reader refuse the file.
 
 mod caveats;

@@ -1,7 +1,7 @@
 //! A cluster of real nodes for the page of `dynamo web`: processes on this machine that talk over UDP.
 //!
 //! The page must not wait. So one thread does what takes time (kills and starts), another one asks all nodes for
-//! their status, and each request has its own. They meet in [`Shared`].
+//! their status, and each request has its own. They meet in `Shared`.
 
 mod load;
 

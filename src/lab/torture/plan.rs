@@ -69,7 +69,7 @@ impl Options {
 
     /// The outages, in order. At most one node is killed or paused at a time, and only one of them loses its disk: with
     /// W=2, an acknowledged write survives the loss of one disk. Two nodes are killed within the first minute. After that,
-    /// every [`OUTAGE_EVERY`], a node is killed or paused, or the network is split. In runs of [`JOINS_FROM`] or more one
+    /// every `OUTAGE_EVERY`, a node is killed or paused, or the network is split. In runs of `JOINS_FROM` or more one
     /// new node joins.
     pub fn outages(&self) -> Vec<Outage> {
         if !self.outages || self.nodes < 2 {

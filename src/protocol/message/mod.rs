@@ -1,7 +1,7 @@
 //! The messages between nodes; those between clients and nodes are in `client.rs`.
 //!
 //! To add a message between nodes, add a variant to [`SameLayout`] or [`AnyLayout`]. The compiler then asks
-//! for its [`Subject`], its text in `display.rs`, and the mechanism in `node/mod.rs` that handles it.
+//! for its `Subject`, its text in `display.rs`, and the mechanism in `node/mod.rs` that handles it.
 
 mod client;
 mod display;

@@ -165,7 +165,7 @@ pub struct Draws {
 }
 
 impl Draws {
-    /// Draws from `delay`, which must have passed [`Delay::check`].
+    /// Draws from `delay`, which must have passed `Delay::check`.
     pub fn new(delay: Delay) -> Draws {
         Draws { delay, drawn: [0.0; LANES], next: LANES }
     }

@@ -7,7 +7,7 @@
 //! - A recorded datagram is refused: by its number within its channel, by its ticket from another address or after a restart.
 //! - An address that has not used a ticket gets no answer larger than its question.
 //! - A member's address counts only with a member's secret, and not with the id of another member.
-//! - After [`REKEY_AFTER`] datagrams in one direction, a new channel with new keys replaces the old one. No datagram waits for it.
+//! - After `REKEY_AFTER` datagrams in one direction, a new channel with new keys replaces the old one. No datagram waits for it.
 //!
 //! A process that is resumed twice from one snapshot of its memory repeats keys and nonces. Nothing here can notice that.
 //!
