@@ -204,9 +204,8 @@ fn every_key_of_a_scenario_is_explained() {
 /// Checks links of the form `[text](target)`, and paths in backquotes: `path`, `path:name`.
 #[test]
 fn links_and_places_exist() {
-    let architecture = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
-    let changes = fs::read_to_string(root().join("CHANGELOG.md")).unwrap();
-    let others = [("ARCHITECTURE.md".into(), architecture), ("CHANGELOG.md".into(), changes)];
+    let read = |name: &str| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap());
+    let others = ["ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md"].map(read);
     let mut wrong = Vec::new();
     for (name, page) in pages().into_iter().chain(others) {
         let folder = root().join(&name).parent().unwrap().to_owned();
