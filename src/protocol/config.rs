@@ -71,6 +71,7 @@ impl Config {
         Config { gossip: false, ..self }
     }
 
+    /// Replaces the policy, so that a scenario can re-create a known bug.
     #[must_use]
     pub fn with_policy(self, policy: Policy) -> Config {
         Config { policy, ..self }
@@ -88,18 +89,22 @@ impl Config {
         if self.has_small_batches { 1 } else { limit }
     }
 
+    /// The protocol decisions that this node makes wrongly; none in production.
     pub fn policy(&self) -> &Policy {
         &self.policy
     }
 
+    /// The cluster's settings.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
 
+    /// Whether nodes gossip about the layouts (paper §4.8).
     pub fn gossips(&self) -> bool {
         self.gossip
     }
 
+    /// The versioning scheme of the cluster.
     pub fn versioning(&self) -> Versioning {
         self.settings.versioning
     }

@@ -1,9 +1,6 @@
 //! The interface of the core: [`Input`] is everything that can happen to a node, [`Effect`] everything that a
 //! node can do. To add something that the core reports, see [`Note`].
 
-// Other drivers than ours are written against this.
-#![warn(missing_docs)]
-
 use crate::ids::{ClientId, Key, NodeId, RequestId};
 use crate::membership::{Command, View};
 use crate::message::{Answer, Message, Request};
@@ -49,17 +46,18 @@ pub enum Input {
     /// An operator gives a command. [`crate::node::Node::check_command`] says beforehand whether the node
     /// accepts it.
     Operator(Command),
-    /// The disk may be an old state of this node's disk: the node asks its neighbours, and serves nobody before
-    /// they have answered. A shell gives this input right after [`Input::Start`], unless it knows that the disk
-    /// is the latest.
+    /// The disk may be a restored backup: the node asks its neighbours, and serves no requests
+    /// until they answer. A shell gives this input right after [`Input::Start`], unless it knows
+    /// that the disk is up to date.
     Verify {
-        /// The life that begins if the disk is old, drawn at random. After a start that has begun a new life, the
-        /// same one.
+        /// A random incarnation, which the node takes if the disk is old. If the preceding start
+        /// began a new incarnation, pass that one.
         life: Incarnation,
         /// The highest id that a client session can have by now.
         latest: ClientId,
     },
-    /// From now on the disk as it was until now counts as old: a backup of it will be noticed.
+    /// Raise the node's rollback counters, so that it detects the restore of any backup made before
+    /// now.
     Mark,
     /// An operator brings an object from a backup or another cluster. An owner merges it, and notes [`Note::Imported`]. The
     /// model does not give this input; a scenario can begin with such copies (`[past]`).
@@ -69,8 +67,8 @@ pub enum Input {
         /// The object, with the versions that it had.
         object: Object,
     },
-    /// The failure detector has not heard from this node for a while. It is a suspect until a message of it arrives, or
-    /// [`Timer::Retry`] fires.
+    /// The failure detector has not heard from the given node for a while. That node is suspected
+    /// until a message from it arrives, or [`Timer::Retry`] fires.
     Suspect(NodeId),
 }
 
@@ -80,7 +78,7 @@ pub enum Start {
     /// With an empty disk, when the cluster is founded. An operator must ask for this explicitly, and only
     /// once: a node that founds the cluster again has forgotten acknowledged writes.
     Bootstrap {
-        /// The new life of this disk, drawn at random.
+        /// The new incarnation, drawn at random.
         incarnation: Incarnation,
     },
     /// With the disk of its last run.
@@ -91,7 +89,7 @@ pub enum Start {
     /// With an empty disk, in a cluster that may know this node: its disk was lost. The node accepts writes
     /// at once. Its copies count for reads only after it has merged the copies of all other owners.
     Amnesia {
-        /// The new life of this disk, drawn at random.
+        /// The new incarnation, drawn at random.
         incarnation: Incarnation,
         /// The highest id that a client session can have by now.
         latest: ClientId,
@@ -100,7 +98,7 @@ pub enum Start {
     /// if late messages had brought them; everything else is as after [`Start::Amnesia`]. A node refuses this
     /// start if tombstones are reaped, because old objects could bring deleted values back.
     Restored {
-        /// The new life of this disk, drawn at random.
+        /// The new incarnation, drawn at random.
         incarnation: Incarnation,
         /// The highest id that a client session can have by now.
         latest: ClientId,
@@ -123,21 +121,23 @@ pub enum Timer {
     Request(RequestId),
     /// An answered get or sloppy put stops waiting for the replicas that its quorum did not need.
     Straggler(RequestId),
-    /// Offer this node the hints that are kept for it.
+    /// Offer the given node the hints that are kept for it.
     Handoff(NodeId),
-    /// Stop suspecting this node, so that requests try it again (paper §4.8.3). A shell may first check
-    /// whether the node is reachable.
+    /// Stop suspecting the given node, so that requests try it again (paper §4.8.3). A shell may
+    /// first check whether the node is reachable.
     Retry(NodeId),
-    /// Compare copies with this node (paper §4.7).
+    /// Run anti-entropy with the given node (paper §4.7).
     Exchange(NodeId),
     /// Take the next step in removing tombstones.
     Reap,
-    /// Gossip with this node (paper §4.8). The shell picks one of the gossip timers that are set.
+    /// Gossip with the given node (paper §4.8). The shell picks one of the gossip timers that are
+    /// set.
     Gossip(NodeId),
-    /// Process the next batch of records that a change of the layout or a rebuilding of indexes has left to
-    /// do.
+    /// Process the next batch of background work: cleanup after a layout change, or an index
+    /// rebuild.
     Settle,
-    /// Go on without the neighbours that do not say whether this node's disk is old.
+    /// Stop waiting for the neighbours that have not answered the rollback check of
+    /// [`Input::Verify`].
     Verify,
 }
 
@@ -148,7 +148,8 @@ pub enum Delay {
     Request,
     /// How long an answered request waits for the remaining replicas.
     Straggler,
-    /// The time between two offers of hints. The shell makes it longer the longer the home stays silent.
+    /// The time between two offers of hints. The shell backs off while the hints' home node stays
+    /// silent.
     Handoff,
     /// How long a node waits before it tries a suspect again.
     Retry,
@@ -234,8 +235,8 @@ pub enum Note {
     Rehomed(NodeId),
     /// The node has ignored the input.
     Ignored(Ignored),
-    /// A neighbour knows that this node's disk is an old state of it. The node begins a new life on it, as after
-    /// [`Start::Restored`].
+    /// A neighbour's rollback counter shows that this node's disk is old. The node begins a new
+    /// incarnation on it, as after [`Start::Restored`].
     OldDisk,
     /// The node has merged the object of [`Input::Import`].
     Imported,
@@ -248,7 +249,7 @@ pub enum Ignored {
     NotStarted,
     /// The node was started already, or in a way that contradicts its disk.
     BadStart,
-    /// This node was asked for this put before, or for a later put of the same session.
+    /// This node has already seen this put, or a later put of the same session.
     Duplicate,
     /// The input belongs to a request, a question or a timer that is finished, or that this node never had.
     Stale,
@@ -257,7 +258,7 @@ pub enum Ignored {
     ForeignObject,
     /// The key is longer than [`crate::limits::MAX_KEY_BYTES`].
     KeyTooLong,
-    /// The sender is no member of the cluster.
+    /// The sender is not a member of the cluster.
     Stranger,
     /// The message is about a key that its sender or its receiver does not own, or is about to lose.
     NotAReplica,
@@ -270,7 +271,7 @@ pub enum Ignored {
     /// The message brings an object to store, and the disk is full. To the sender it looks like a lost
     /// message.
     DiskFull,
-    /// The node does not know yet whether its disk is old, and serves nobody.
+    /// The node's rollback check is not finished, so the node serves no requests.
     Verifying,
 }
 

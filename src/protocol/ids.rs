@@ -19,6 +19,7 @@ pub struct ClientId(pub u64);
 /// repetition of the old one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
+    /// The client session that sends the request.
     pub client: ClientId,
     /// The number of the request within its session, from 1.
     pub sequence: u64,

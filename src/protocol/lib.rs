@@ -13,7 +13,7 @@
 //! | [`ring`] | the owners of a key: partitioning and preference lists (paper §4.2, §4.3, §6.2) |
 //! | [`membership`] | changes of the layout, and the commands of operators (paper §4.8, §4.9) |
 //! | [`versions`] | the versions of a key, and how copies merge (paper §4.4) |
-//! | [`quorum`] | the count of distinct replicas that have answered (paper §4.5) |
+//! | `quorum` | the count of distinct replicas that have answered (paper §4.5) |
 //! | [`merkle`] | how replicas find their differences (paper §4.7) |
 //! | [`settings`] | the settings of a cluster: the table `[cluster]` of every file |
 //! | [`policy`] | the protocol decisions that the museum can make wrongly |
@@ -99,11 +99,14 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 #![no_std]
+#![warn(missing_docs)]
 
 extern crate alloc;
 
+mod compat;
 pub mod config;
 pub mod door;
+#[doc(hidden)]
 pub mod encoding;
 pub mod ids;
 pub mod limits;
@@ -113,6 +116,7 @@ pub mod message;
 pub mod names;
 pub mod node;
 pub mod policy;
+#[doc(hidden)]
 pub mod quorum;
 pub mod ring;
 pub mod settings;

@@ -1,5 +1,5 @@
-//! Limits on everything that a peer or a client can make grow. At a limit new work is refused; merges never
-//! are, so that replicas can always agree.
+//! Limits on everything that a peer or a client can make grow. At a limit the node refuses new
+//! work. It never refuses a merge, so that replicas can always converge.
 
 /// Longest key in bytes.
 pub const MAX_KEY_BYTES: usize = 1024;
@@ -7,15 +7,15 @@ pub const MAX_KEY_BYTES: usize = 1024;
 /// Longest value in bytes. The paper (§2.1) speaks of objects that are usually smaller than 1 MB.
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
 
-/// Siblings of a key. A put that would add one more is refused. Merges are never refused and never drop
-/// siblings: otherwise replicas could not agree.
+/// Most siblings of a key. A put that would add one more is refused. Merges are never refused and
+/// never drop siblings: otherwise replicas could not agree.
 pub const MAX_SIBLINGS: usize = 64;
 
 /// Total bytes of a key's values. A put that would exceed them is refused.
 pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 
-/// Actors of a key beyond which the context of a put may add no further one. A key usually has one actor for
-/// each node that has coordinated a put of it, and one for each lost disk.
+/// The context of a put may not add an actor to a key that has this many. A key usually has one
+/// actor for each node that has coordinated a put of it, and one for each lost disk.
 pub const MAX_CONTEXT_ACTORS: usize = 256;
 
 /// Requests that a node coordinates or forwards at the same time. Further requests are refused as busy.
@@ -38,11 +38,11 @@ pub const MAX_PAGE_OBJECTS: usize = 64;
 /// Records that a node reads to fill one page.
 pub const MAX_PAGE_RECORDS: usize = 1024;
 
-/// Bytes of values beyond which a page takes no further object. A single object may exceed them.
+/// A refill page is full once its values have this many bytes. A single object may be larger.
 pub const MAX_PAGE_BYTES: usize = 16 * 1024;
 
-/// Bytes of values beyond which a batch of hints, or the answer to one message of an exchange, takes no
-/// further object. A single object may exceed them.
+/// A batch of hints, or the answer to one anti-entropy message, is full once its values have this
+/// many bytes. A single object may be larger.
 pub const MAX_BATCH_BYTES: usize = 128 * 1024;
 
 /// Roots of Merkle trees in one message.
@@ -67,8 +67,8 @@ pub const MAX_RENEWED: usize = 64 * 1024;
 /// Steps of an operator's plan.
 pub const MAX_STAGED: usize = 256;
 
-/// Versions of the layout that another node may be ahead of this one. Without the limit one forged datagram
-/// could use up all version numbers, and the cluster could never change again (bug F5).
+/// The most layout versions that a peer may be ahead of this node. Without the limit one forged
+/// datagram could use up all version numbers, and the cluster could never change again (bug F5).
 pub const MAX_LAYOUT_LEAD: u64 = 1 << 20;
 
 /// Tombstones that a node watches for other reapers at the same time, and removed ones that it remembers.

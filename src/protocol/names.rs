@@ -10,7 +10,9 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}: {help}")]
 pub struct Problem {
+    /// What is wrong.
     pub message: String,
+    /// How to correct it.
     pub help: String,
 }
 

@@ -8,6 +8,8 @@
 /// Declares the decisions: the name of each and of its safe choice, then its wrong choices.
 macro_rules! decisions {
     ($($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*) => {
+        /// A wrong choice. The comments in `policy.rs` describe each one.
+        #[doc(hidden)]
         #[derive(Clone, Copy, Debug)]
         pub enum Wrong {
             $($($Wrong,)+)*
@@ -26,7 +28,7 @@ macro_rules! decisions {
     };
 }
 
-/// What is chosen wrongly, as a set of [`Wrong`] choices; by default nothing.
+/// The set of wrong choices that a node makes; empty by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Policy(u64);
 
@@ -68,9 +70,10 @@ impl Policy {
 decisions! {
     // A: versions.
 
-    // The actor whose counter numbers a new version is the coordinator in one epoch of one life of its disk.
-    // Wrong: the node in all its lives and epochs (bugs A2, A6, A15, B1, B2 and G5); the time at which the node
-    // has started, which other nodes may share (A5); the client (A7).
+    // The actor whose counter numbers a new version is the coordinator in one epoch of one
+    // incarnation. Wrong: the node in all its incarnations and epochs (bugs A2, A6, A15, B1, B2 and
+    // G5); the time at which the node has started, which other nodes may share (A5); the client
+    // (A7).
     "actor": "epoch", ActorNode = "node", ActorStartTime = "start-time", ActorClient = "client";
 
     // A new version continues the last counter that this node has recorded. If the copy or the context knows a

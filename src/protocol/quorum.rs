@@ -24,7 +24,7 @@ pub struct Tally {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Target {
     pub node: NodeId,
-    /// The owner that it stands in for, if it is a fallback.
+    /// The owner that `node` stands in for, if `node` is a fallback.
     pub home: Option<NodeId>,
 }
 
@@ -109,8 +109,9 @@ impl Tally {
         }
     }
 
-    /// How many distinct replicas the `nodes` are, in the quorum that has the fewest. A fallback counts as
-    /// the owner that it stands in for: as soon as the hint has gone home, the two hold one replica, not two.
+    /// Counts the distinct replicas among `nodes`, in the quorum that has the fewest. A fallback
+    /// counts as the owner that it stands in for, because after the handoff the two hold one
+    /// replica.
     fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
         if self.homes.is_empty() && self.quorums.is_empty() {
             return nodes.count() as u8;

@@ -24,50 +24,68 @@ pub enum RecordKey {
     Session(ClientId),
     /// The object of a key that this node owns.
     Object(Key),
-    /// The last dot that this node has given to a version of the key, so that it can continue the epoch.
-    /// Local: it is never sent to another node and is no part of the Merkle trees.
+    /// The last dot that this node has given to a version of the key, so that it can continue the
+    /// epoch. Local: it is never sent to another node and is not part of the Merkle trees.
     Counter(Key),
     /// A hint: an object that this node keeps for `home`, an owner of the key that did not answer (paper
     /// §4.6). It is separate from this node's own objects.
-    Hint { home: NodeId, key: Key },
+    Hint {
+        /// The owner that the hint is kept for.
+        home: NodeId,
+        /// The key.
+        key: Key,
+    },
     /// The progress of a refill: some copies of this node do not count for reads yet. Absent if all copies
     /// count.
     Refill,
     /// An index entry: the key's object consists of tombstones only, and this node is the key's reaper.
     Tombstone(Key),
     /// A node of the Merkle tree over the objects of a range (paper §4.7).
-    Tree { range: RangeId, path: Path },
+    Tree {
+        /// The range of the tree.
+        range: RangeId,
+        /// The path of the tree node.
+        path: Path,
+    },
     /// The cluster's layouts as this node knows them. Absent until a change was proposed.
     Membership,
     /// The steps that an operator has staged on this node.
     Staged,
     /// The cluster that this disk belongs to, if the cluster was founded on a layout.
     Founding,
-    /// The highest mark that this node has told a neighbour, by which that recognises an old state of this disk.
+    /// The highest rollback counter that this node has sent to a neighbour. The neighbour's copy
+    /// reveals a restored backup.
     MarkFor(NodeId),
-    /// The highest mark that another node has told.
+    /// The highest rollback counter that this node has received from the given node.
     MarkOf(NodeId),
 }
 
 impl RecordKey {
-    /// Whether it names a mark. Marks rise with the other records, and are no news.
+    /// Whether this names a rollback counter. Writing one does not count for [`Store::has_news`].
     pub fn is_mark(&self) -> bool {
         matches!(self, RecordKey::MarkFor(_) | RecordKey::MarkOf(_))
     }
 }
 
+/// The content of a record. Each [`RecordKey`] has one kind of content.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Record {
+    /// Of [`RecordKey::Identity`].
     Identity {
+        /// The node that owns this disk.
         node: NodeId,
+        /// The node's incarnation.
         incarnation: Incarnation,
         /// The versioning scheme of the objects. A node with another scheme could not read them.
         versioning: Versioning,
+        /// The indexes that are complete on this disk.
         indexes: Indexes,
         /// Whether the last run of the node buffered clients' data, so that a crash may have lost some of it.
         buffered: bool,
     },
+    /// Of [`RecordKey::Sessions`].
     Sessions {
+        /// The number of session records.
         count: u64,
         /// All sessions up to this one are forgotten, and their puts are refused.
         forgotten: Option<ClientId>,
@@ -76,14 +94,22 @@ pub enum Record {
     Session(u64),
     /// Of [`RecordKey::Object`] and [`RecordKey::Hint`].
     Object(Object),
+    /// Of [`RecordKey::Counter`].
     Counter {
+        /// The epoch of the last dot.
         epoch: Epoch,
+        /// The counter of the last dot.
         counter: u64,
     },
+    /// Of [`RecordKey::Refill`].
     Refill(Refill),
+    /// Of [`RecordKey::Tombstone`].
     Tombstone,
+    /// Of [`RecordKey::Tree`].
     Tree(TreeNode),
+    /// Of [`RecordKey::Membership`].
     Membership(Arc<Membership>),
+    /// Of [`RecordKey::Staged`].
     Staged(Vec<Step>),
     /// Of [`RecordKey::Founding`]: [`Membership::cluster`] at the first start.
     Founding(LayoutHash),
@@ -91,8 +117,10 @@ pub enum Record {
     Mark(u64),
 }
 
+/// The durable progress of a refill, in which a node fetches copies from the other owners.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Refill {
+    /// The copies that do not count for reads yet.
     pub missing: Missing,
     /// The nodes whose copies this node has merged completely.
     pub merged: BTreeSet<NodeId>,
@@ -111,6 +139,7 @@ pub enum Missing {
 }
 
 impl Refill {
+    /// A refill that has merged nothing yet.
     pub fn of(missing: Missing) -> Refill {
         Refill { missing, merged: BTreeSet::new(), lost: BTreeSet::new() }
     }
@@ -122,7 +151,9 @@ impl Refill {
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Indexes {
+    /// Merkle trees, for anti-entropy.
     pub trees: bool,
+    /// The list of tombstones, for reaping.
     pub tombstones: bool,
 }
 
@@ -176,13 +207,14 @@ pub trait Store: 'static {
         merkle::root(self, range)
     }
 
-    /// The node begins to handle this input. A journal writes it down.
+    /// Called before the node handles `input`. A journal records the input here.
     fn begins(&mut self, _input: &Input) {}
 
-    /// The node has handled the input, with these effects.
+    /// Called after the node has handled an input, with the effects.
     fn ends(&mut self, _effects: &Effects) {}
 
-    /// Whether a record was written since the last commit, other than marks. For shells.
+    /// Whether a record other than a rollback counter was written since the last commit. For
+    /// shells.
     fn has_news(&self) -> bool {
         false
     }

@@ -62,11 +62,13 @@ pub enum Stage {
 /// A change of the layout that is under way.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Change {
+    /// The layout that the change leads to.
     pub layout: Layout,
+    /// The stage that the change has reached.
     pub stage: Stage,
-    /// How often each member was declared down or up again, by turns: an odd number means down. A merge keeps
-    /// the larger number, which is the later declaration. A change that replaces this one keeps these
-    /// numbers, because they are about the members and not about the plan.
+    /// How often each member was declared down or up, alternately: an odd number means down. A
+    /// merge keeps the larger number, which is the later declaration. A change that replaces this
+    /// one keeps the numbers, because they describe the members and not the plan.
     pub declared: BTreeMap<NodeId, u32>,
 }
 
@@ -80,7 +82,7 @@ pub struct Membership {
     digest: LayoutHash,
 }
 
-/// What is encoded and hashed of a [`Membership`].
+/// The part of a [`Membership`] that is encoded and hashed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Known {
     cluster: LayoutHash,
@@ -100,6 +102,7 @@ struct Known {
 pub struct View {
     /// The number of changes and withdrawals that have ended since the cluster was founded.
     pub version: u64,
+    /// The layouts that gets and puts act on.
     pub phase: Phase,
     /// The present layout; the next one while data moves.
     pub layout: LayoutHash,
@@ -125,6 +128,7 @@ impl LayoutHash {
         LayoutHash(*blake3::hash(&bytes).as_bytes().first_chunk().expect("a hash has 32 bytes"))
     }
 
+    /// The hash of one layout.
     pub fn of_layout(layout: &Layout) -> LayoutHash {
         LayoutHash::of(layout)
     }
@@ -146,14 +150,14 @@ impl Change {
         let rank = |change: &Change| (leads_back(change), LayoutHash::of_layout(&change.layout));
         match (self.stage, other.stage) {
             (Stage::Proposed, Stage::Proposed) => rank(other) > rank(self),
-            // A withdrawal gives way to a change that has begun: it would wait in vain for the nodes that
-            // move data.
+            // A withdrawal loses against a change that moves data: it would wait for those nodes
+            // for ever.
             (Stage::Moving, Stage::Moving) => leads_back(self),
             (mine, other) => other > mine,
         }
     }
 
-    /// The change that replaces the other, with the declarations of both.
+    /// Returns the winning change, with the declarations of both.
     fn merge(&self, other: &Change, current: &Layout) -> Change {
         let mut merged = if self.gives_way_to(other, current) { other } else { self }.clone();
         for (node, times) in self.declared.iter().chain(&other.declared) {
@@ -167,7 +171,7 @@ impl Change {
 impl Membership {
     /// The membership of a new cluster. `settings` are those that must be the same on every node.
     pub fn founding<T: Serialize>(layout: Layout, settings: &T) -> Membership {
-        // No addresses: they change, and a node that joins later knows the members by their new ones.
+        // Leave out addresses: they change, and a node that joins later knows only the new ones.
         let members = layout.members().iter();
         let members: Vec<_> = members.map(|m| (m.id, &m.name, m.weight, &m.zone)).collect();
         // The order in which the members were named decides on the owners, so they are part of the hash.
@@ -183,6 +187,7 @@ impl Membership {
         self.known.cluster
     }
 
+    /// The number of changes and withdrawals that have ended since the cluster was founded.
     pub fn version(&self) -> u64 {
         self.known.version
     }
@@ -192,6 +197,7 @@ impl Membership {
         &self.known.current
     }
 
+    /// The change under way, if any.
     pub fn change(&self) -> Option<&Change> {
         self.known.change.as_ref()
     }
@@ -206,6 +212,7 @@ impl Membership {
         self.digest
     }
 
+    /// The view that a node with this membership acts on.
     pub fn view(&self) -> View {
         let change = self.known.change.as_ref().filter(|_| !self.is_withdrawal());
         let (phase, layout) = match change.map(|change| (change.stage, &change.layout)) {
@@ -237,6 +244,7 @@ impl Membership {
         Known { absent, change, ..self.known.clone() }.into()
     }
 
+    /// This membership with a proposed change to `layout`.
     #[must_use]
     pub fn propose(&self, layout: Layout) -> Membership {
         self.with(Some(Change::proposed(layout)))
@@ -293,6 +301,7 @@ impl Membership {
         self.with(Some(Change { stage, ..change.clone() }))
     }
 
+    /// This membership with `node` declared down, so that the change does not wait for it.
     #[must_use]
     pub fn declare_down(&self, node: NodeId) -> Membership {
         self.declare(node, true)

@@ -10,14 +10,41 @@ use serde::{Deserialize, Serialize};
 /// One step of a plan. After `Replace` the new node owns everything that the old one did, which leaves.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Step {
+    /// Adds a member.
     Join(Member),
+    /// Removes a member.
     Leave(NodeId),
-    Replace { old: NodeId, new: Member },
-    Weight { node: NodeId, weight: u32 },
-    Zone { node: NodeId, zone: Option<String> },
-    Address { node: NodeId, address: String },
+    /// Puts a new member in place of an old one.
+    Replace {
+        /// The member that leaves.
+        old: NodeId,
+        /// The member that joins.
+        new: Member,
+    },
+    /// Changes a member's weight.
+    Weight {
+        /// The member.
+        node: NodeId,
+        /// The new weight.
+        weight: u32,
+    },
+    /// Changes a member's zone.
+    Zone {
+        /// The member.
+        node: NodeId,
+        /// The new zone, or none.
+        zone: Option<String>,
+    },
+    /// Changes a member's address.
+    Address {
+        /// The member.
+        node: NodeId,
+        /// The new address.
+        address: String,
+    },
 }
 
+/// An operator's command to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Command {
     /// Adds a step to the plan that is staged on this node.
@@ -35,21 +62,27 @@ pub enum Command {
     Abort,
 }
 
+/// Why a node refuses a [`Command`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CommandError {
+    /// The plan leads to an invalid layout.
     #[error(transparent)]
     Layout(#[from] LayoutError),
+    /// Another change must end first.
     #[error("a change is under way; wait until it has come to its end")]
     ChangeUnderWay,
+    /// The command needs a change under way, and there is none.
     #[error("no change is under way, so nobody waits for {0}")]
     NoChange(NodeId),
+    /// The change under way does not wait for this node.
     #[error("the change under way does not wait for {0}")]
     NotAwaited(NodeId),
     /// A node that is only to join cannot be declared down before data moves. It may come back with old
     /// copies.
     #[error("{0} is only to join, and no data moves yet; withdraw the change instead")]
     Newcomer(NodeId),
+    /// This node was not declared down.
     #[error("{0} was not declared down")]
     NotDown(NodeId),
     /// The change has reached its last stage without the node, which has not fetched its copies.
@@ -57,8 +90,10 @@ pub enum CommandError {
         "reads have moved already, without {0}; it takes part again when the change is at its end"
     )]
     TooLateForUp(NodeId),
+    /// There is no change to withdraw.
     #[error("no change is under way")]
     NothingProposed,
+    /// The change cannot be withdrawn, because it already moves data.
     #[error("data moves already; let the change come to its end, then plan the way back")]
     TooLateToAbort,
     /// A withdrawal waits for every present member: a node that is down may be the one that has begun to move
@@ -71,13 +106,16 @@ pub enum CommandError {
         "without {0} too few owners of some key are left to hand it over or to take it; bring a node back"
     )]
     TooManyDown(NodeId),
+    /// The plan already has [`crate::limits::MAX_STAGED`] steps.
     #[error("the plan has as many steps as a plan may have; commit it first")]
     TooManySteps,
+    /// The plan is empty.
     #[error("nothing is staged")]
     NothingStaged,
     /// The plan, or the layout that it starts from, has changed since the operator looked at it.
     #[error("the plan is not the one that was looked at; look at it again")]
     OtherPlan,
+    /// The node that got the command is not a member of the cluster.
     #[error("this node is no member of the cluster; ask one that is")]
     NotAMember,
     /// The node may not know the present layout.

@@ -70,8 +70,9 @@ pub fn compare<S: Store + ?Sized>(
     }
 }
 
-/// At most `most` of the differences. Puts that are under way look like differences too, and would hide the later ones for
-/// as long as the load lasts. So the choice depends on the `hashes`, which each put changes.
+/// Picks at most `most` of the differences. The choice depends on the `hashes`, which each put
+/// changes. With a fixed choice, puts in flight, which also look like differences, would hide the
+/// real ones for as long as the load lasts.
 pub(crate) fn choose<T>(
     mut differences: Vec<T>,
     most: usize,

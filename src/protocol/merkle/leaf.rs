@@ -1,5 +1,5 @@
-//! A leaf of a tree in memory, kept as the bytes that its hash is made of. So a put reads one piece of memory, and not
-//! one for each key of the leaf.
+//! A leaf of an in-memory Merkle tree, stored as the bytes that are hashed. A put then reads one
+//! contiguous buffer, and not one allocation for each key.
 
 use super::{Hash, Subject, TreeNode};
 use crate::encoding;
@@ -16,7 +16,7 @@ pub(super) struct Leaf(Vec<u8>);
 /// Where the number of entries begins.
 const COUNT_AT: usize = 2;
 
-/// The capacity with which a leaf begins, so that it seldom moves.
+/// The initial capacity of a leaf, which avoids most reallocations.
 const FIRST_BYTES: usize = 128;
 
 impl Leaf {
@@ -26,7 +26,7 @@ impl Leaf {
         head.map_or((0, 0), |(count, rest)| (count, self.0.len() - rest.len()))
     }
 
-    /// Each key with its hash, and where the two lie.
+    /// Each key with its hash, and the byte range of that entry.
     fn entries(&self) -> impl Iterator<Item = (&[u8], Hash, Range<usize>)> {
         let mut end = self.head().1;
         core::iter::from_fn(move || {

@@ -1,8 +1,8 @@
-//! Merkle trees in memory, for stores that do not write them down.
+//! In-memory Merkle trees, for stores that do not write trees to disk.
 //!
-//! A changed key costs a walk to its leaf, and the leaf's hash. The levels above are hashed when an exchange asks for them.
-//! If the leaves waited for that too, each exchange would stall the node. The trees have the same nodes as those of
-//! [`super::update`].
+//! Changing a key walks to its leaf and hashes the leaf. The levels above are hashed lazily, when
+//! an exchange asks for them. Lazy leaf hashes would stall the node at each exchange. The trees
+//! have the same nodes as those of [`super::update`].
 
 use super::leaf::Leaf;
 use super::{Child, Hash, LEAF_MAX, Path, TreeNode, is_leaf};
@@ -21,7 +21,7 @@ pub struct Trees(BTreeMap<RangeId, Subtree>);
 struct Subtree {
     content: Content,
     count: u64,
-    /// `None` if something below has changed since it was worked out.
+    /// The cached hash; `None` if the subtree has changed since it was computed.
     hash: Cell<Option<Hash>>,
 }
 
@@ -107,7 +107,8 @@ impl Subtree {
                 let before = child.count;
                 child.set(below, target, key, hash);
                 self.count = self.count - before + child.count;
-                // While a leaf is split, its keys come back one by one.
+                // Collapse a branch only after a removal: a split re-inserts the leaf's keys one by
+                // one.
                 if hash.is_none() && is_leaf(self.count, LEAF_MAX, &path) {
                     let mut all = Leaf::default();
                     self.copy_into(&mut all);

@@ -50,7 +50,7 @@ pub struct Hash(pub [u8; 16]);
 pub(crate) enum Subject<'a> {
     Object(&'a Key, &'a Object),
     Node(&'a TreeNode),
-    /// With the copy before the merge, so that equal copies may have different hashes (bug G1).
+    /// Includes the copy before the merge, so equal copies may get different hashes (bug G1).
     Arrival(&'a Key, Option<&'a Object>, &'a Object),
     /// The version stamps alone (bug G5).
     Clocks(&'a Key, crate::versions::Context),
@@ -87,14 +87,17 @@ pub enum TreeNode {
     Branch(BTreeMap<u8, Child>),
 }
 
+/// The summary of one child of a branch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Child {
     /// The number of keys in the child, at least 1.
     pub count: u64,
+    /// The hash of the child's subtree.
     pub hash: Hash,
 }
 
 impl TreeNode {
+    /// A subtree without keys.
     pub const EMPTY: TreeNode = TreeNode::Leaf(BTreeMap::new());
 
     /// The hash of all keys and object hashes in the subtree; [`Hash::EMPTY`] if there are none.
@@ -102,6 +105,7 @@ impl TreeNode {
         if self.is_empty() { Hash::EMPTY } else { Hash::of(&Subject::Node(self)) }
     }
 
+    /// The number of keys in the subtree.
     pub fn count(&self) -> u64 {
         match self {
             TreeNode::Leaf(items) => items.len() as u64,
@@ -111,6 +115,7 @@ impl TreeNode {
         }
     }
 
+    /// Whether the subtree has no keys.
     pub fn is_empty(&self) -> bool {
         self.count() == 0
     }

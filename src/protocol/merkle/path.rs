@@ -30,10 +30,13 @@ pub struct Path {
 }
 
 impl Path {
+    /// The empty path, which names the root.
     pub const ROOT: Path = Path { bits: 0, len: 0 };
 
+    /// The greatest path.
     pub const LAST: Path = Path { bits: u128::MAX, len: MAX_DEPTH };
 
+    /// The full-length path of `key`.
     pub fn of(key: &Key) -> Path {
         let hash = blake3::hash(&key.0);
         let (head, _) = hash.as_bytes().split_first_chunk().expect("a hash has 32 bytes");
@@ -45,10 +48,12 @@ impl Path {
         nibbles.iter().try_fold(Path::ROOT, |path, nibble| path.child(*nibble))
     }
 
+    /// The nibbles, from the root down.
     pub fn nibbles(&self) -> impl Iterator<Item = u8> + '_ {
         (1..=u32::from(self.len)).map(|at| (self.bits >> (BITS - NIBBLE_BITS * at)) as u8 & 0xf)
     }
 
+    /// The number of nibbles.
     pub fn depth(&self) -> u8 {
         self.len
     }

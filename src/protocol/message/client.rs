@@ -13,7 +13,9 @@ use thiserror::Error;
 pub struct Request {
     /// The request's name. It is never reused.
     pub id: RequestId,
+    /// The key to read or write.
     pub key: Key,
+    /// The get or put.
     pub operation: Operation,
     /// The kind of quorum; `None` means that of the cluster's configuration.
     pub quorum: Option<Quorum>,
@@ -38,24 +40,35 @@ pub enum Operation {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Answer {
     /// At least W replicas hold the put.
-    Stored { replicas: Replicas },
+    Stored {
+        /// The replicas that have answered.
+        replicas: Replicas,
+    },
     /// The siblings that were read, and the context that covers them.
     Found {
         /// The versions. At least one has a value; a tombstone among them is a concurrent delete.
         siblings: Vec<Written>,
         /// The context to pass to the put that replaces these versions.
         context: Context,
+        /// The replicas that have answered.
         replicas: Replicas,
     },
     /// R replicas have answered, and the key has no value.
     NotFound {
+        /// The requests that wrote the tombstones; empty if the key was never written.
         deletes: Vec<RequestId>,
         /// The context to pass to a put that replaces the deletes.
         context: Context,
+        /// The replicas that have answered.
         replicas: Replicas,
     },
     /// Too few replicas have answered the coordinator. A put may be applied all the same.
-    QuorumUnavailable { got: u8, need: u8 },
+    QuorumUnavailable {
+        /// The number of replicas that have answered.
+        got: u8,
+        /// The size of the quorum.
+        need: u8,
+    },
     /// No answer came in time, so the result is unknown. The client must go on in a new session.
     TimedOut,
     /// The request was *not* applied and never will be. The client may repeat it under a new sequence number.
@@ -72,6 +85,7 @@ pub enum Answer {
 /// The replicas that an answer rests on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Replicas {
+    /// Owners of the key.
     pub primaries: Vec<NodeId>,
     /// Fallbacks, each of which stands in for an owner.
     pub fallbacks: Vec<NodeId>,
@@ -82,26 +96,33 @@ pub struct Replicas {
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Error,
 )]
 pub enum Refusal {
+    /// The node is overloaded.
     #[error("the node is busy; try again later or at another node")]
     Busy,
     /// The context is of another versioning scheme, or names too many actors.
     #[error("the context does not belong to this cluster; read again")]
     ForeignContext,
+    /// The key is longer than [`MAX_KEY_BYTES`].
     #[error("the key is longer than {MAX_KEY_BYTES} bytes; use a shorter one")]
     KeyTooLong,
     /// The node is not a member of the cluster, or not yet. Another node can serve the request.
     #[error("not a member of the cluster")]
     NotAMember,
+    /// The put was forwarded to a node that cannot coordinate it.
     #[error("the node does not own the key")]
     NotAnOwner,
+    /// The key's values would exceed [`MAX_OBJECT_BYTES`] together.
     #[error(
         "the key's siblings would be longer than {MAX_OBJECT_BYTES} bytes together; read and resolve them first"
     )]
     ObjectTooLarge,
+    /// The key would have more than [`crate::limits::MAX_SIBLINGS`] siblings.
     #[error("the key has too many siblings; read and resolve them first")]
     TooManySiblings,
+    /// The value is longer than [`MAX_VALUE_BYTES`].
     #[error("the value is longer than {MAX_VALUE_BYTES} bytes; split it over several keys")]
     ValueTooLong,
+    /// The coordinator's disk is full.
     #[error("the node's disk is full; make room on it, or add nodes")]
     DiskFull,
 }

@@ -29,12 +29,16 @@ pub enum Message {
     AnyLayout(AnyLayout),
 }
 
+/// A message that a node serves only if it acts on the same layouts as the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SameLayout {
     /// A put: merge this object into your copy, and answer when it is durable.
     Replicate {
+        /// The client's request.
         id: RequestId,
+        /// The key.
         key: Key,
+        /// The object to merge.
         object: Object,
         /// The owner that the receiver stands in for, if the receiver is a fallback. It keeps the object as a
         /// hint.
@@ -45,77 +49,147 @@ pub enum SameLayout {
     /// A blocking get: merge this object into your copy, and send me that copy once it is durable. The
     /// coordinator counts only copies that include the object. So a late answer to the get's first question
     /// cannot be mistaken for a confirmation.
-    Confirm { id: RequestId, key: Key, object: Object, home: Option<NodeId> },
+    Confirm {
+        /// The client's request.
+        id: RequestId,
+        /// The key.
+        key: Key,
+        /// The object to merge.
+        object: Object,
+        /// The owner that the receiver stands in for, if it is a fallback.
+        home: Option<NodeId>,
+    },
     /// A get: send me your copy.
-    Read { id: RequestId, key: Key, home: Option<NodeId> },
+    Read {
+        /// The client's request.
+        id: RequestId,
+        /// The key.
+        key: Key,
+        /// The owner that the receiver stands in for, if it is a fallback.
+        home: Option<NodeId>,
+    },
     /// Hinted handoff (paper §4.6): merge this hint, which I have kept for you, and answer when it is
     /// durable.
-    Handoff { key: Key, object: Object },
+    Handoff {
+        /// The key.
+        key: Key,
+        /// The object to merge.
+        object: Object,
+    },
     /// Anti-entropy (paper §4.7): the roots of my Merkle trees over the ranges that both of us own. A range
     /// between `from` and `to` that `roots` does not name is empty here.
     Roots {
+        /// The first range that this message covers.
         from: RangeId,
+        /// The last range that this message covers.
         to: RangeId,
         /// The ranges that hold keys, ascending, with the roots of their trees.
         roots: Vec<(RangeId, Hash)>,
     },
     /// Anti-entropy: my node of a Merkle tree at a path where our trees differ.
-    Subtree { range: RangeId, path: Path, node: TreeNode },
+    Subtree {
+        /// The range of the tree.
+        range: RangeId,
+        /// The path of the tree node.
+        path: Path,
+        /// The sender's tree node.
+        node: TreeNode,
+    },
     /// Anti-entropy: merge my object, if I have one, and send me your copy if it holds more.
-    Swap { key: Key, object: Option<Object> },
+    Swap {
+        /// The key.
+        key: Key,
+        /// The object to merge.
+        object: Option<Object>,
+    },
     /// A refill: send me the next page of your copies of the keys that both of us own.
     RefillAsk {
+        /// The attempt that the page belongs to.
         refill: RefillId,
         /// The last key of the previous page; `None` for the first page.
         after: Option<Key>,
     },
     /// The answer to a `RefillAsk`.
     RefillPage {
+        /// The attempt that the page belongs to.
         refill: RefillId,
+        /// The `after` of the question.
         after: Option<Key>,
+        /// The objects of the page, by ascending key.
         objects: Vec<(Key, Object)>,
         /// The last key that the sender looked at; `None` on the last page.
         next: Option<Key>,
-        /// The life of the sender's disk, if the sender is refilling after it has lost a disk itself.
+        /// The sender's incarnation, if the sender has lost its own disk and is refilling too.
         lost: Option<Incarnation>,
     },
     /// A reaper's question: do you hold anything else of these keys than these tombstones?
     ReapAsk {
+        /// The round of the question.
         round: Round,
         /// Keys, and the hashes of their objects.
         tombstones: Vec<(Key, Hash)>,
     },
-    /// The answer yes: I hold nothing else of these keys, and nothing else of them has passed through this
-    /// node since the first round.
+    /// The answer to a `ReapAsk`: I hold only these tombstones for their keys, and have seen no
+    /// other version of the keys since the first round.
     ReapYes {
+        /// The round of the question.
         round: Round,
         /// The tombstones that this answer is about. The answer for all others is no.
         tombstones: Vec<(Key, Hash)>,
     },
     /// Every node has said yes three times: remove these tombstones, if you still hold nothing else of their
     /// keys.
-    Reap { tombstones: Vec<(Key, Hash)> },
+    Reap {
+        /// Keys, and the hashes of their objects.
+        tombstones: Vec<(Key, Hash)>,
+    },
 }
 
+/// A message that a node serves regardless of the sender's layouts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AnyLayout {
-    /// Coordinate this put, because I do not act on its key (paper §4.5, §6.4).
+    /// Coordinate this put, because I am not one of its replicas (paper §4.5, §6.4).
     Forward(Request),
     /// The result of a forwarded put.
-    Forwarded { id: RequestId, answer: Answer },
+    Forwarded {
+        /// The client's request.
+        id: RequestId,
+        /// The answer for the client.
+        answer: Answer,
+    },
     /// The object of a `Replicate` is merged.
-    Replicated { id: RequestId },
+    Replicated {
+        /// The client's request.
+        id: RequestId,
+    },
     /// My copy of the key, if I have one.
-    Copy { id: RequestId, object: Option<Object> },
+    Copy {
+        /// The client's request.
+        id: RequestId,
+        /// The sender's copy.
+        object: Option<Object>,
+    },
     /// I am refilling, and my copy of this key does not count yet.
-    Refilling { id: RequestId },
+    Refilling {
+        /// The client's request.
+        id: RequestId,
+    },
     /// I keep no copy of this key.
-    NotAReplica { id: RequestId },
+    NotAReplica {
+        /// The client's request.
+        id: RequestId,
+    },
     /// Read repair (paper §5), and the last step of a `Swap`: merge this object into your copy. There is no
     /// answer.
-    Repair { key: Key, object: Object },
+    Repair {
+        /// The key.
+        key: Key,
+        /// The object to merge.
+        object: Object,
+    },
     /// The object of a `Handoff` is durably merged.
     HandedOff {
+        /// The key.
         key: Key,
         /// The hash of the object that was merged. The fallback releases the hint only if the hint still has
         /// this hash: otherwise it has grown since (bug D2).
@@ -123,6 +197,7 @@ pub enum AnyLayout {
     },
     /// Gossip (paper §4.8): a hash of what I know of the cluster's layouts.
     Gossip {
+        /// The sender's [`Membership::digest`].
         digest: LayoutHash,
         /// Whether the sender has done its part of the present stage of a change.
         done: bool,
@@ -131,31 +206,43 @@ pub enum AnyLayout {
     },
     /// All that I know of the cluster's layouts.
     News(Arc<Membership>),
-    /// I have started: which mark of my disk do you know?
+    /// The rollback check after a start: which rollback counter ("mark") do you hold for me?
     AskMark {
-        /// Names the question.
+        /// A random incarnation that identifies this check. The answer repeats it.
         life: Incarnation,
     },
-    /// This mark; 0 if I know none.
-    KnownMark { life: Incarnation, mark: u64 },
-    /// My disk has this mark from now on.
-    Marked { mark: u64 },
+    /// The answer to an `AskMark`: the rollback counter that I hold for you; 0 if I hold none.
+    KnownMark {
+        /// The incarnation that the question named.
+        life: Incarnation,
+        /// The rollback counter.
+        mark: u64,
+    },
+    /// I have raised my rollback counter to `mark`.
+    Marked {
+        /// The rollback counter.
+        mark: u64,
+    },
 }
 
 /// The name of one attempt to refill. When the node hears of another lost disk, it starts a new attempt and
 /// drops pages of the old one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RefillId {
+    /// The incarnation of the refilling node.
     pub life: Incarnation,
-    /// How many lost disks of other nodes it has heard of during this refill.
+    /// How many lost disks of other nodes the refilling node has heard of during this refill.
     pub losses: u32,
 }
 
 /// The round of a reaper's question. Between two rounds the reaper waits for longer than any message lives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Round {
+    /// Voters start to watch the keys.
     First,
+    /// Voters confirm that they have seen no other version since the first round.
     Second,
+    /// Voters confirm again, because a duplicate first question may have restarted a watch.
     Third,
 }
 
@@ -171,8 +258,8 @@ impl From<AnyLayout> for Message {
     }
 }
 
-/// The parts of a message that the checks for all messages look at: the length of its keys, whether it brings
-/// data to a full disk, and whether its objects end a reaper's watch.
+/// The parts of a message that the common checks need: whether a key is too long, whether the
+/// message brings data to a full disk, and whether an object ends the watch over a tombstone.
 #[derive(Clone, Copy, Default)]
 struct Subject<'a> {
     request: Option<RequestId>,
@@ -268,6 +355,7 @@ impl Message {
         matches!(self, Message::SameLayout(_))
     }
 
+    /// The client request that the message belongs to, if any.
     #[inline]
     pub fn request(&self) -> Option<RequestId> {
         self.subject().request
@@ -292,6 +380,7 @@ impl Message {
         one.into_iter().chain(objects.iter().map(|(key, object)| (Some(key), object)))
     }
 
+    /// Whether the message answers an earlier message of the receiver.
     #[inline]
     pub fn is_answer(&self) -> bool {
         self.subject().is_answer

@@ -1,7 +1,7 @@
-//! Anti-entropy (paper §4.7): two owners compare the roots of their Merkle trees over the ranges that they
-//! share, descend where these differ, and swap the objects that they find. Neither remembers anything between
-//! two messages: each message says what it is about, and the next exchange finds what was lost or left out at
-//! a limit.
+//! Anti-entropy (paper §4.7): two owners compare the roots of their Merkle trees over their shared
+//! ranges, descend where the hashes differ, and swap the differing objects. Neither keeps state
+//! between messages. The next exchange finds any difference that a lost message or a limit has
+//! left.
 
 use super::base::{Base, Place};
 use crate::door::{Ignored, Note};
@@ -17,7 +17,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
-/// Sends the roots of all ranges shared with `peer`, a limited number a message.
+/// Sends the roots of all ranges shared with `peer`, at most `MAX_ROOTS` in each message.
 pub(super) fn begin(base: &mut Base, peer: NodeId) {
     let all = RangeId(0)..=RangeId(u32::MAX);
     let mut roots: Vec<(RangeId, Hash)> = shared_roots(base, peer, all).collect();
@@ -79,7 +79,8 @@ pub(super) fn compare_roots(
     }
 }
 
-/// A node whose indexes are being made anew cannot compare: its trees lack most keys.
+/// Whether this node can compare trees. During an index rebuild it cannot: its trees lack most
+/// keys.
 fn compares(base: &Base) -> bool {
     base.config.settings().anti_entropy && base.sweep.is_none()
 }
@@ -89,7 +90,7 @@ fn send_subtree(base: &mut Base, to: NodeId, range: RangeId, path: Path) {
     base.send(to, SameLayout::Subtree { range, path, node });
 }
 
-/// Goes on where the subtrees differ: deeper, or by swapping objects.
+/// Compares a subtree with the peer's. Where they differ, descends or swaps objects.
 pub(super) fn compare_subtree(
     base: &mut Base,
     from: NodeId,

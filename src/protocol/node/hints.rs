@@ -12,7 +12,7 @@ use crate::store::{Durability, RecordKey};
 use crate::versions::Object;
 use alloc::vec::Vec;
 
-/// Offers `home` the first of its hints. The others follow as these are released.
+/// Offers `home` the first batch of its hints. Later batches follow as these hints are released.
 pub(super) fn offer(base: &mut Base, home: NodeId) {
     if !base.config.settings().handoff {
         return base.ignore(Ignored::Stale);
@@ -29,7 +29,7 @@ pub(super) fn offer(base: &mut Base, home: NodeId) {
         return base.ignore(Ignored::Stale);
     }
     for (key, object) in batch {
-        // Otherwise `merged` releases the hint, when its home has it.
+        // The safe choice is to release the hint in `merged`, once its home has it.
         if base.policy().has(Wrong::HintReleasedOnSend) {
             release(base, home, &key);
         }
@@ -38,10 +38,10 @@ pub(super) fn offer(base: &mut Base, home: NodeId) {
     base.set(Timer::Handoff(home), Delay::Handoff);
 }
 
-/// A fallback gives this node a hint that it kept for it.
+/// Merges a hint that a fallback has kept for this node, and acknowledges it.
 pub(super) fn take(base: &mut Base, from: NodeId, key: Key, object: &Object) {
-    // If this node loses the key in the next layout, the new owners may have copied from it already, and
-    // would never hear of the hint.
+    // Refuse the hint if this node loses the key in the next layout: the new owners may already
+    // have copied from it, and would never get the hint.
     if !base.rings.target().preference_list(&key).contains_primary(base.id) {
         return base.ignore(Ignored::NotAReplica);
     }
@@ -53,7 +53,8 @@ pub(super) fn take(base: &mut Base, from: NodeId, key: Key, object: &Object) {
     base.send(from, AnyLayout::HandedOff { key, hash });
 }
 
-/// The home has merged a hint with this hash. A hint that has grown since stays (bug D2).
+/// Releases the hint that `home` has merged, unless the hint has changed since and has another hash
+/// (bug D2).
 pub(super) fn merged(base: &mut Base, home: NodeId, key: &Key, hash: Hash) {
     let hint = base.load(&Place::Hint(home).name(key));
     let is_it =
@@ -64,9 +65,9 @@ pub(super) fn merged(base: &mut Base, home: NodeId, key: &Key, hash: Hash) {
     }
 }
 
-/// Removes a hint. The last one stops the clock.
+/// Removes a hint. Removing the last hint for `home` cancels the handoff timer.
 fn release(base: &mut Base, home: NodeId, key: &Key) {
-    // Durably, if a reaper may be told that the hint is gone.
+    // With reaping, remove the hint durably: this node may tell a reaper that it is gone.
     let durability = match base.config.settings().reap {
         true => Durability::Durable,
         false => base.usual_durability(),

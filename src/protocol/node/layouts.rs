@@ -1,4 +1,4 @@
-//! What this node hears of the cluster's layouts, and what a new layout means for each of its mechanisms.
+//! Handles gossip about layouts, and tells each mechanism when the layout changes.
 
 use super::base::Rings;
 use super::requests::Coordinator;
@@ -28,7 +28,8 @@ impl Node {
         }
     }
 
-    /// A peer says which layouts it knows, as a hash, and whether it has done its part of a change.
+    /// Handles a peer's gossip: the hash of its membership, and whether it has done its part of a
+    /// change.
     pub(super) fn gossip(
         &mut self,
         (from, view): (NodeId, View),
@@ -62,7 +63,8 @@ impl Node {
         }
     }
 
-    /// A message of a peer that acts on other layouts is not served. One of the two learns what it has missed.
+    /// Drops a message from a peer that acts on other layouts. The node that is behind gets the
+    /// newer membership.
     pub(super) fn other_view(&mut self, from: NodeId, view: View) {
         self.base.ignore(Ignored::OtherView);
         if view.is_before(&self.base.rings.view) {
@@ -81,7 +83,7 @@ impl Node {
         if !is_sound {
             return base.ignore(Ignored::OtherCluster);
         }
-        // A node that takes no part yet has nothing to add, but perhaps outdated addresses.
+        // A node that is not a member yet can contribute only outdated addresses.
         let is_outside = !mine.has(base.id);
         let merged = match mine.change() {
             None if is_outside && theirs.version() == mine.version() => (**theirs).clone(),
@@ -115,7 +117,7 @@ impl Node {
         }
     }
 
-    /// Acts on a new state of the membership from now on.
+    /// Switches to a new membership.
     fn adopt(&mut self, membership: Membership) {
         let Node { base, requests, change, .. } = self;
         let membership = Arc::new(membership);
@@ -126,16 +128,17 @@ impl Node {
         let before = core::mem::replace(&mut base.rings, rings);
         let record = Record::Membership(membership);
         base.store.put(RecordKey::Membership, record, Durability::Durable);
-        // What others have confirmed is out of date.
+        // The confirmations of other nodes were for the previous stage.
         change.confirmed.clear();
         change::set_gossip_timers(base);
         change::forget_decided_plan(base);
         if before.view != base.rings.view {
             return self.layout_changed(&before);
         }
-        // A node may have been declared down: what is done may be enough.
+        // If a node was declared down, the refill may be complete without it.
         refill::review(base);
-        // A node is up again. Its timer may have ended while it was declared down.
+        // A node was declared up again. Restart the timers, because its timer may have stopped
+        // while it was down.
         if !before.down.is_subset(&base.rings.down) {
             base.set_exchange_timers();
         }
@@ -144,7 +147,7 @@ impl Node {
         }
     }
 
-    /// Other layouts than `before` are live. Every mechanism begins anew what it did under those.
+    /// Restarts the work of every mechanism, because the live layouts differ from `before`.
     fn layout_changed(&mut self, before: &Rings) {
         let Node { base, requests, refiller, reaper, change, check } = self;
         base.note(match base.rings.is_of_the_layout_of(before) {
@@ -154,7 +157,7 @@ impl Node {
         refiller.layout_changed(base, before);
         let has_indexes = base.config.settings().anti_entropy || base.config.settings().reap;
         if has_indexes && !base.rings.current.has_ranges_of(&before.current) {
-            // Under strategy 1 all trees are of other ranges now (paper §6.2).
+            // Under strategy 1 a new layout has other ranges, so rebuild all trees (paper §6.2).
             base.rebuild_indexes();
         }
         reaper.layout_changed();

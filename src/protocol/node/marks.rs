@@ -1,21 +1,25 @@
-//! Finds out whether this node's disk is an old state of it: a restored backup, or a folder that the node has left
-//! for another one. The disk itself cannot tell, and neither can a clock. The other nodes can.
+//! The rollback check: detects that this node's disk is old, such as a restored backup or an
+//! abandoned data folder. Neither the disk nor a clock can show that, but other nodes can.
 //!
-//! A *mark* is a number that two neighbours keep: the node that tells it, and the one that hears it. The node raises
-//! and tells its marks at each start and from time to time ([`Input::Mark`]). After a start it asks which mark each
-//! neighbour knows. If that is higher than the one on the disk, the disk is old, and the node goes on as after
+//! A node keeps a *rollback counter* (in messages and records: a *mark*) for each neighbour, and
+//! the neighbour stores it too. The node raises and sends its counters at each start and from time
+//! to time ([`Input::Mark`]). After a start it asks each neighbour for the stored counter. If that
+//! is higher than the one on its disk, the disk is old, and the node continues as after
 //! [`Start::Restored`].
 //!
-//! Until all neighbours have answered, or the time of a request has passed, the node serves nobody. Then it goes
-//! on without the silent ones, but in *doubt*: it begins a new life, because an old disk has forgotten names that it
-//! gave to versions. And it exchanges no copies with a silent neighbour before that has answered: one that it
-//! should not have any more could bring a deleted value back. The first release has no marks, and never answers. The node
-//! stops asking a neighbour that talks and does not answer, but only if this disk has never got a mark of it: any other
-//! neighbour is late or does not hear the question.
+//! The node serves no requests until all neighbours have answered or a request timeout has passed.
+//! After the timeout it continues *in doubt*. It begins a new incarnation, because an old disk has
+//! forgotten dots that it issued. It also exchanges no copies with a neighbour until that neighbour
+//! answers, because an outdated copy could bring a deleted value back.
 //!
-//! A node that is founded asks as well, and serves meanwhile: if somebody knows a mark of it, it has lost its disk.
+//! The first release has no rollback counters and never answers. So the node stops asking a
+//! neighbour that sends other messages but no answer, provided that it has never received a counter
+//! from that neighbour. Any other neighbour is late or has missed the question.
 //!
-//! A backup that was made after the last mark is not noticed, so marks rise when the disk changes.
+//! A bootstrapping node asks too, but serves meanwhile: if a neighbour holds a counter for it, it
+//! has lost its disk.
+//!
+//! The check misses a backup made after the last raise, so the counters rise when the disk changes.
 
 use super::Node;
 use super::base::Base;
@@ -28,24 +32,25 @@ use crate::versions::Incarnation;
 use alloc::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
-/// The neighbours' answers that a node still misses after its start.
+/// A rollback check that still waits for answers from neighbours.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Check {
-    /// The name of the question, and of the life that begins if the disk is old or in doubt.
+    /// Identifies this check, and becomes the node's incarnation if the disk is old or in doubt.
     life: Incarnation,
     /// The highest id that a client session could have at the start.
     latest: ClientId,
     silent: BTreeSet<NodeId>,
-    /// The silent ones that have said something else since the last [`Timer::Verify`].
+    /// Neighbours that have not answered, but have sent other messages since the last
+    /// [`Timer::Verify`].
     heard: BTreeSet<NodeId>,
-    /// Whether the node serves nobody yet.
+    /// Whether the node still refuses to serve.
     waits: bool,
-    /// Whether the disk may be old, and the node goes on all the same.
+    /// Whether the node serves although its disk may be old.
     doubts: bool,
 }
 
 impl Check {
-    /// In doubt, asks a silent neighbour in place of what the node would tell it.
+    /// While in doubt, replaces messages to a neighbour that has not answered by the question.
     pub(super) fn hold_back(&self, effects: &mut Effects) {
         for effect in &mut effects.0 {
             if let Effect::Send { to, message, .. } = effect
@@ -69,7 +74,8 @@ impl Node {
         if silent.is_empty() {
             return;
         }
-        // A life that begins with this start is the first one, or follows a lost disk.
+        // If this start began the incarnation, the disk is new and cannot be rolled back: serve at
+        // once.
         let waits = own != life;
         if !waits && self.base.refill().is_some() {
             expect_any(&mut self.base, &silent);
@@ -84,17 +90,17 @@ impl Node {
         self.check = Some(Check { life, latest, silent, heard, waits, doubts: false });
     }
 
-    /// Whether the node waits for its neighbours' answers and serves nobody yet.
+    /// Whether the node waits for its rollback check and serves no requests yet.
     pub fn is_verifying(&self) -> bool {
         self.check.as_ref().is_some_and(|check| check.waits)
     }
 
-    /// Whether neighbours have still to say what they know of this disk.
+    /// Whether some neighbours have not answered the rollback check yet.
     pub fn is_checking(&self) -> bool {
         self.check.is_some()
     }
 
-    /// Handles an input while the node serves nobody.
+    /// Handles an input while the node waits for its rollback check.
     pub(super) fn wait(&mut self, input: Input) {
         match input {
             Input::Client { request, .. } | Input::Overload(request) => {
@@ -109,7 +115,8 @@ impl Node {
         }
     }
 
-    /// Whether this message has to wait until `from` has said which mark it knows. Asks it again: it is there now.
+    /// Whether to drop this message because `from` has not answered the rollback check. If so,
+    /// repeats the question, since `from` is evidently up.
     pub(super) fn must_ask(&mut self, from: NodeId, message: &Message) -> bool {
         let Some(check) = self.check.as_mut().filter(|check| check.silent.contains(&from)) else {
             return false;
@@ -117,7 +124,7 @@ impl Node {
         if check.heard.insert(from) && check.doubts {
             self.base.set(Timer::Verify, Delay::Request);
         }
-        // `News` is what strangers are told: to ask again would bring it again.
+        // Do not repeat it after `News`: a peer sends that to non-members, so the two would loop.
         if !matches!(message, Message::AnyLayout(AnyLayout::KnownMark { .. } | AnyLayout::News(_)))
         {
             self.base.send(from, AnyLayout::AskMark { life: check.life });
@@ -125,7 +132,7 @@ impl Node {
         (check.waits || check.doubts) && !is_without_copies(message)
     }
 
-    /// `from` knows this mark of this node.
+    /// Handles an answer to the rollback check: `from` holds the counter `known` for this node.
     pub(super) fn known_mark(&mut self, from: NodeId, life: Incarnation, known: u64) {
         let check = self.check.as_mut().filter(|check| check.life == life);
         let Some(check) = check.filter(|check| check.silent.contains(&from)) else {
@@ -147,8 +154,8 @@ impl Node {
         }
     }
 
-    /// Timers that fired while the node served nobody were ignored. Without that of a sweep the node would never
-    /// compare trees again.
+    /// Restarts the timers that were ignored during the rollback check. Without its timer an index
+    /// rebuild would never finish, and the node would never compare trees again.
     fn set_timers_again(&mut self) {
         self.set_timers();
         if self.base.sweep.is_some() {
@@ -156,7 +163,8 @@ impl Node {
         }
     }
 
-    /// The disk is old: begins a new life on it. What the node has begun since its start is lost, as in a crash.
+    /// Begins a new incarnation on a disk that was found to be old. Work since the start is lost,
+    /// as in a crash.
     fn begin_again(&mut self) {
         let Some(check) = self.check.take() else { return };
         let Check { life, latest, .. } = check;
@@ -174,7 +182,8 @@ impl Node {
         }
     }
 
-    /// Serves without the silent neighbours, and stops asking those that talk and have never told a mark.
+    /// Starts serving without the silent neighbours. Stops asking those that send other messages
+    /// but have never sent a rollback counter.
     pub(super) fn verify_timer(&mut self) {
         let Some(check) = self.check.as_mut().filter(|check| check.waits || check.doubts) else {
             return self.base.ignore(Ignored::Stale);
@@ -184,13 +193,13 @@ impl Node {
         check.silent.retain(|peer| !heard.contains(peer));
         if check.waits {
             (check.waits, check.doubts) = (false, true);
-            self.base.rename_life(check.life);
+            self.base.replace_incarnation(check.life);
             self.set_timers_again();
         }
         self.check.take_if(|check| check.silent.is_empty());
     }
 
-    /// Raises the marks, except those of neighbours that have still to say what they know.
+    /// Raises the rollback counters, except for neighbours that have not answered the check yet.
     pub(super) fn raise_marks(&mut self) {
         let silent = self.check.as_ref().map(|check| &check.silent);
         for peer in witnesses(&self.base) {
@@ -201,7 +210,8 @@ impl Node {
     }
 }
 
-/// Forgets the silent nodes that a change of the layout has made strangers: they keep no marks of this node any more.
+/// Stops waiting for nodes that are not neighbours in the new layout: they no longer keep this
+/// node's rollback counters.
 pub(super) fn layout_changed(check: &mut Option<Check>, base: &Base) {
     if let Some(Check { silent, .. }) = check {
         let witnesses = witnesses(base);
@@ -210,7 +220,7 @@ pub(super) fn layout_changed(check: &mut Option<Check>, base: &Base) {
     check.take_if(|check| check.silent.is_empty());
 }
 
-/// The nodes that keep this node's marks: its neighbours, or with N = 1, where it has none, all members.
+/// The nodes that keep this node's rollback counters: its neighbours, or all members if N = 1.
 fn witnesses(base: &Base) -> BTreeSet<NodeId> {
     let mut witnesses = BTreeSet::clone(&base.rings.neighbours);
     if witnesses.is_empty() && base.rings.contains(base.id) {
@@ -241,8 +251,8 @@ fn number(base: &Base, name: &RecordKey) -> u64 {
     }
 }
 
-/// Stands for a mark on a new disk: a neighbour may still know a higher one of the lost disk. It is on the disk because the
-/// neighbour may be down until after a restart.
+/// Placeholder for a rollback counter on a new disk: a neighbour may still hold a higher one from
+/// the lost disk. It is stored because the neighbour may be down until after a restart.
 const ANY: u64 = u64::MAX;
 
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
@@ -251,7 +261,7 @@ fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
     }
 }
 
-/// Tells `peer` a mark above the last one, and above the one that it has said that it knows.
+/// Raises the rollback counter for `peer` above both its last value and `known`, and sends it.
 fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     let name = RecordKey::MarkFor(peer);
     let mark = match (number(base, &name), known) {
@@ -263,13 +273,13 @@ fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     base.send(peer, AnyLayout::Marked { mark });
 }
 
-/// `from` has started, and asks which of its marks this node knows.
+/// Answers the rollback check of `from` with the counter that this node holds for it.
 pub(super) fn answer(base: &mut Base, from: NodeId, life: Incarnation) {
     let mark = number(base, &RecordKey::MarkOf(from));
     base.send(from, AnyLayout::KnownMark { life, mark });
 }
 
-/// `from` has raised its mark.
+/// Stores the new rollback counter of `from`.
 pub(super) fn learn(base: &mut Base, from: NodeId, mark: u64) {
     let name = RecordKey::MarkOf(from);
     match mark > number(base, &name) {

@@ -1,4 +1,4 @@
-//! One node of the cluster. [`Node::handle`] is the door; this file passes what comes in to the mechanism that
+//! One node of the cluster. [`Node::handle`] is its interface; this file passes each input to the mechanism that
 //! deals with it.
 //!
 //! | mechanism | what it does |
@@ -60,7 +60,7 @@ pub struct Node<S: ?Sized = dyn Store> {
     refiller: Refiller,
     reaper: Reaper,
     change: Change,
-    /// What the neighbours say of the disk; `None` if the node knows that it is the latest state.
+    /// The unfinished rollback check; `None` if the disk is known to be up to date.
     check: Option<Check>,
     base: Base<S>,
 }
@@ -73,8 +73,8 @@ impl<S: Store> Node<S> {
         Node { base, requests, refiller, reaper, change, check: None }
     }
 
-    /// The node that had this [`Node::memory`] and these records. It goes on as that node would have; `None`
-    /// if the bytes are no memory of this version of the core.
+    /// Restores a node from its [`Node::memory`] and its store. It behaves exactly like the
+    /// original. `None` if this version of the core cannot decode `memory`.
     pub fn recall(config: Arc<Config>, store: S, memory: &[u8]) -> Option<Node<S>> {
         let (removed, memory) = match memory.strip_prefix(&queries::REMOVED_TOMBSTONES) {
             Some(rest) => postcard::take_from_bytes(rest).ok()?,
@@ -95,11 +95,12 @@ impl<S: Store> Node<S> {
 }
 
 impl<S: Store + ?Sized> Node<S> {
+    /// The node's store.
     pub fn store(&self) -> &S {
         &self.base.store
     }
 
-    /// Its disk, for the shell that commits it.
+    /// The node's store, so that the shell can commit it.
     pub fn store_mut(&mut self) -> &mut S {
         &mut self.base.store
     }
@@ -120,8 +121,8 @@ impl<S: Store> DerefMut for Node<S> {
 }
 
 impl Node {
-    /// Takes one step. Total: whatever comes in, the node neither panics nor blocks. The same state and input
-    /// give the same effects.
+    /// Handles one input and returns its effects. No input makes the node panic or block. The same
+    /// state and input always give the same effects.
     pub fn handle(&mut self, input: Input) -> Effects {
         self.base.store.begins(&input);
         match input {
@@ -193,7 +194,7 @@ impl Node {
         base.set(Timer::Exchange(peer), Delay::Exchange);
     }
 
-    /// Goes on with the rebuilding of indexes, and with what a change has left behind.
+    /// Continues the index rebuild and the cleanup after a layout change.
     fn settle_timer(&mut self) {
         let Node { base, requests, change, .. } = self;
         let was_sweeping = base.sweep.is_some();
@@ -240,10 +241,11 @@ impl Node {
         }
     }
 
-    /// Whether a message is served. One from outside the cluster is not, unless it answers a question: its
-    /// sender may have left since it was asked. News of a later layout is served from any node: all members that this node
-    /// knows may have been replaced while it was away, and a node that is no member learns how to become one.
-    /// Messages that are bound to other layouts are not served either.
+    /// Whether to serve a message. The node drops messages that are bound to other layouts, and
+    /// messages from non-members, with two exceptions. It accepts answers, because the sender may
+    /// have left since it was asked. It also accepts news of a later layout: all members that this
+    /// node knows may have been replaced while it was away, and a joining node learns its
+    /// membership that way.
     fn listens_to(&mut self, from: NodeId, view: View, message: &Message) -> bool {
         let base = &mut self.base;
         let is_known = base.rings.contains(from) || change::gossips_with(base, from);
@@ -282,7 +284,8 @@ impl Node {
             }
             SameLayout::Read { id, key, home } => replica::read(base, from, id, &key, home),
             SameLayout::Handoff { key, object } => hints::take(base, from, key, &object),
-            // A comparison would mostly find what the pages bring anyway. The rest waits until the last one.
+            // Skip anti-entropy during a refill from this peer: it would mostly find what the pages
+            // bring anyway.
             SameLayout::Roots { .. } if refiller.is_amid_pages_of(base, from) => {
                 base.ignore(Ignored::Stale);
             }

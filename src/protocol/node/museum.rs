@@ -1,5 +1,6 @@
-//! What the wrong decisions of the museum do, where that takes more than a condition in a mechanism. A production
-//! node does none of it: there [`Policy::has`](crate::policy::Policy::has) is always false.
+//! The deliberately wrong behaviour for the museum of known bugs, where it takes more than a
+//! condition in a mechanism. A production node runs none of it: there
+//! [`Policy::has`](crate::policy::Policy::has) is always false.
 
 use super::base::{Base, Place, Rings};
 use crate::config::Quorum;

@@ -10,7 +10,7 @@ use crate::versions::{Dot, Incarnation, Object};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// A copy of the part of a node's memory on which its answers rest.
+/// A snapshot of the volatile state that a node's answers depend on.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Progress {

@@ -1,4 +1,4 @@
-//! What shells, tests and the model checker may ask a node. None of it changes the node.
+//! Read-only queries of a node, for shells, tests and the model checker.
 
 use super::marks::Check;
 use super::requests::sessions;
@@ -14,6 +14,7 @@ use core::hash::{Hash, Hasher};
 use serde::{Serialize, Serializer};
 
 impl Node {
+    /// The node's id.
     pub fn id(&self) -> NodeId {
         self.base.id
     }
@@ -24,12 +25,12 @@ impl Node {
         self.base.incarnation.is_some()
     }
 
-    /// Who owns what in the layout that is to stay.
+    /// The ring of the next layout while data moves, otherwise the current ring.
     pub fn ring(&self) -> &Ring {
         self.base.rings.target()
     }
 
-    /// The peers that this node takes for failed.
+    /// The peers that this node suspects to be down.
     pub fn suspects(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.base.suspects.iter().copied()
     }
@@ -49,12 +50,13 @@ impl Node {
         self.base.refill().is_some()
     }
 
-    /// Whether indexes are being made anew.
+    /// Whether the indexes are being rebuilt.
     pub fn is_sweeping(&self) -> bool {
         self.base.sweep.is_some()
     }
 
-    /// The last client session that this node has forgotten, and with it all that have begun before.
+    /// The latest client session that this node has forgotten. All earlier sessions are forgotten
+    /// too.
     pub fn forgotten_sessions(&self) -> Option<ClientId> {
         sessions::known(&self.base).1
     }
@@ -111,7 +113,7 @@ impl Node {
         awaited
     }
 
-    /// Whether leftovers of a change may be left.
+    /// Whether the cleanup after a layout change is still running.
     pub fn is_settling(&self) -> bool {
         self.change.settling.is_some()
     }
@@ -121,7 +123,8 @@ impl Node {
         change::staged(&self.base)
     }
 
-    /// What the membership is after a command; `None` if the command only changes the plan.
+    /// Validates a command, and returns the membership after it; `None` if it only changes the
+    /// staged plan.
     pub fn check_command(&self, command: &Command) -> Result<Option<Membership>, CommandError> {
         change::check(&self.base, command)
     }
@@ -135,11 +138,12 @@ impl<S: ?Sized> Node<S> {
     }
 }
 
-/// Begins a memory that names removed tombstones first. No number is encoded like this, so no other memory begins with it.
+/// The prefix of an encoded memory that starts with the removed tombstones. It is not a valid
+/// varint, so no other memory starts with it.
 pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
 
-/// The last part of a node's memory. Nothing is encoded as nothing, because the journals of earlier versions have no
-/// such part.
+/// The last part of a node's encoded memory. `None` takes no bytes, because the journals of earlier
+/// versions lack this part.
 #[derive(PartialEq, Eq, Hash)]
 struct Tail<'a>(&'a Option<Check>);
 

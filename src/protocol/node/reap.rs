@@ -1,14 +1,14 @@
 //! The removal of tombstones.
 //!
 //! A deleted value comes back if anything older than its tombstone is left when the tombstone goes: on a disk
-//! that was down, in a hint, in a message, in the hands of a get (bugs B1 to B12). So the key's first owner,
+//! that was down, in a hint, in a message, in an open get (bugs B1 to B12). So the key's first owner,
 //! its *reaper*, asks **every node of the cluster** three times whether it holds anything else of the key.
 //!
 //! - Between the answers and the next question lies a delay that no message outlives. So whatever a node had
 //!   sent before its first yes has arrived by the second question.
 //! - A node says yes again only if nothing else of the key has passed through it since its first yes. It
 //!   *watches* the key for that.
-//! - A repeated first question makes a node begin to watch anew, and forget what has passed. No first question
+//! - A repeated first question makes a node restart its watch, and forget what has passed. No first question
 //!   is under way any more when the second is asked. That is why there is a third round.
 //!
 //! After the third answers nothing older exists anywhere, and nothing older can be made. One node that is down
@@ -36,13 +36,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Reaper {
     asking: Option<Question>,
-    /// The last tombstone that had its turn, if more come after it.
+    /// The last key of the previous batch, if more tombstones follow it.
     asked_up_to: Option<Key>,
-    /// Tombstones that this node has said yes to, by the hashes of their objects. Nothing else of their keys
-    /// has passed here since.
+    /// Tombstones that this node has voted yes on, with the hashes of their objects. The node has
+    /// seen no other version of their keys since.
     watched: BTreeMap<Key, Hash>,
-    /// The tombstones that this owner has removed, of many batches: otherwise two keys could come back in turns,
-    /// for ever. Digests leave them out, so that the traces of earlier versions replay.
+    /// The tombstones that this owner has removed. They are kept across batches: otherwise two keys
+    /// could come back alternately, for ever. Digests leave them out, so that traces of earlier
+    /// versions replay.
     #[serde(skip)]
     pub(super) removed: BTreeMap<Key, Hash>,
 }
@@ -54,10 +55,10 @@ struct Question {
     tombstones: BTreeMap<Key, (Hash, BTreeSet<NodeId>)>,
 }
 
-/// Keys, and the hashes of their objects, which are nothing but tombstones.
+/// Keys with the hashes of their objects, which hold only tombstones.
 type Tombstones = Vec<(Key, Hash)>;
 
-/// The reaper while the node takes a step.
+/// The reaper's state together with the node's base, borrowed for one step.
 pub(super) struct Reaping<'a> {
     pub(super) reaper: &'a mut Reaper,
     pub(super) base: &'a mut Base,
@@ -66,10 +67,10 @@ pub(super) struct Reaping<'a> {
 }
 
 impl Reaping<'_> {
-    /// It is time for the next round, or for the next batch.
+    /// Starts the next round, or the next batch.
     pub(super) fn timer(&mut self) {
         if self.base.rings.view.phase != Phase::Settled {
-            // Who is to be asked is not settled (bug B12).
+            // Wait: the set of voters is uncertain during a layout change (bug B12).
             return self.base.set(Timer::Reap, Delay::Reap);
         }
         let gives_up = self.base.policy().has(Wrong::FailedReapGivenUp);
@@ -120,12 +121,14 @@ impl Reaping<'_> {
         }
     }
 
-    /// The tombstones besides which this node holds nothing of their keys, and did not between the rounds.
+    /// Returns the tombstones that this node votes yes on: it holds no other version of their keys,
+    /// and has seen none between the rounds.
     fn agree(&mut self, reaper: NodeId, round: Round, mut tombstones: Tombstones) -> Tombstones {
         if round == Round::First {
-            // A reaper asks about one batch at a time: it has given up what it asked about before.
+            // A reaper asks about one batch at a time, so drop the watches of its previous batch.
             self.reaper.watched.retain(|key, _| self.base.reaper(key) != Some(reaper));
-            // The reaper has forgotten that these were removed. Their owners must take them back to say yes.
+            // The reaper asks about tombstones that this owner has removed. Accept them again,
+            // because an owner must hold a tombstone to vote yes.
             tombstones.iter().for_each(|(key, _)| _ = self.reaper.removed.remove(key));
         }
         tombstones.retain(|(key, hash)| {
@@ -144,7 +147,7 @@ impl Reaping<'_> {
         tombstones
     }
 
-    /// Removes tombstones, unless something has come since all nodes agreed.
+    /// Removes the tombstones, except where another version has arrived since the vote.
     pub(super) fn remove(&mut self, reaper: NodeId, tombstones: &[(Key, Hash)]) {
         for (key, hash) in tombstones {
             if self.base.reaper(key) != Some(reaper) {
@@ -181,7 +184,8 @@ impl Reaping<'_> {
 }
 
 impl Reaper {
-    /// At the limit it forgets the others. One of them may then come back and be reaped once more.
+    /// Remembers a removed tombstone. At the limit the node forgets all others; they may then come
+    /// back and be reaped again.
     fn remember(&mut self, key: &Key, hash: Hash) {
         if self.removed.len() >= limits::MAX_WATCHED {
             self.removed.clear();
@@ -189,7 +193,8 @@ impl Reaper {
         self.removed.insert(key.clone(), hash);
     }
 
-    /// Ends the present question: its round, and the tombstones that every voter has said yes to.
+    /// Ends the current round. Returns the round and the tombstones that got a yes from every
+    /// voter.
     fn agreed(&mut self, base: &Base) -> Option<(Round, Tombstones)> {
         let Question { round, tombstones } = self.asking.take()?;
         let agreed = |(key, (_, yes)): &(Key, (Hash, BTreeSet<NodeId>))| {
@@ -199,7 +204,7 @@ impl Reaper {
         Some((round, agreed.map(|(key, (hash, _))| (key, hash)).collect()))
     }
 
-    /// The tombstones whose turn it is.
+    /// The next batch of tombstones to ask about.
     fn next_batch(&mut self, base: &Base) -> Tombstones {
         let after = self.asked_up_to.take();
         let keys: Vec<Key> = base
@@ -217,8 +222,8 @@ impl Reaper {
         keys.into_iter().filter_map(with_hash).collect()
     }
 
-    /// A node holds nothing else of these keys. The delay starts anew, even if the node has said so before:
-    /// whatever it had sent must die out.
+    /// Records a node's yes votes. The delay restarts even after a repeated vote: every message
+    /// that the voter sent before must have expired.
     pub(super) fn answered(
         &mut self,
         base: &mut Base,
@@ -243,8 +248,8 @@ impl Reaper {
         }
     }
 
-    /// An object of `key` has passed through this node. If it is not the watched tombstone itself, the node
-    /// can no longer say yes.
+    /// Notes that this node has seen an object of `key`. Any object but the watched tombstone ends
+    /// the watch, so the node can no longer vote yes.
     pub(super) fn has_moved(&mut self, key: &Key, object: &Object) {
         if let Some(watched) = self.watched.get(key)
             && Hash::of_object(key, object) != *watched
@@ -253,7 +258,7 @@ impl Reaper {
         }
     }
 
-    /// Other layouts are live: other nodes are to be asked, and other reapers ask.
+    /// Drops the open question and all watches: a new layout has other voters and other reapers.
     pub(super) fn layout_changed(&mut self) {
         self.asking = None;
         self.watched.clear();
@@ -286,7 +291,8 @@ fn tell_voters(
     }
 }
 
-/// Whether this node holds the tombstone with this hash, if it owns the key, and nothing else of it.
+/// Whether this node holds no version of the key except the tombstone with this hash. An owner must
+/// hold that tombstone.
 fn holds_only(base: &Base, key: &Key, hash: Hash) -> bool {
     // A hint may also be kept for a home that no longer owns the key, or by an owner.
     if base.homes().any(|home| base.store.get(&Place::Hint(home).name(key)).is_some()) {
@@ -300,7 +306,7 @@ fn holds_only(base: &Base, key: &Key, hash: Hash) -> bool {
     }
 }
 
-/// A yes is a promise: a crash must not bring back what was here before the tombstone.
+/// Makes the key's state durable before a yes vote: a crash must not bring back an older version.
 fn make_durable(base: &mut Base, key: &Key) {
     if !base.buffers() {
         return;

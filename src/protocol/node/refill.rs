@@ -24,19 +24,19 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Where a node is with fetching other nodes' copies. What it has merged is on its disk ([`Refill`]).
+/// The volatile progress of a refill. The durable part is the record [`Refill`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Refiller {
-    /// The last key of each node's copies that is merged.
+    /// For each peer, the last key that was merged from it.
     pub(super) merged_up_to: BTreeMap<NodeId, Key>,
 }
 
-/// The disk is younger than the cluster: none of its copies counts.
+/// Starts a refill of all copies, because the disk is newer than the cluster.
 pub(super) fn begin(base: &mut Base) {
     record(base, Refill::of(Missing::All), Durability::Durable);
 }
 
-/// Looks again whether what is merged is enough: fewer nodes may be awaited.
+/// Checks again whether the refill is complete, because fewer peers may be needed now.
 pub(super) fn review(base: &mut Base) {
     if let Some(refill) = base.refill() {
         let durability = durability_of_pages(base);
@@ -44,7 +44,7 @@ pub(super) fn review(base: &mut Base) {
     }
 }
 
-/// Records how far the refill has come, until all copies of this node count.
+/// Stores the progress of the refill, or removes its record once all copies count.
 fn record(base: &mut Base, refill: Refill, durability: Durability) {
     let mine = |position: &Position| base.rings.owns_at(base.id, *position);
     let counts = |position| base.has_merged_enough(&refill, position);
@@ -57,7 +57,7 @@ fn record(base: &mut Base, refill: Refill, durability: Durability) {
 }
 
 impl Refiller {
-    /// Other layouts than `before` are live: this node must fetch what it owns now and did not own then.
+    /// Starts fetching the keys that this node owns now and did not own in `before`.
     pub(super) fn layout_changed(&mut self, base: &mut Base, before: &Rings) {
         if let Some(missing) = missing_after(base, before) {
             record(base, Refill::of(missing), Durability::Durable);
@@ -77,8 +77,8 @@ impl Refiller {
         }
     }
 
-    /// Merges a page if it is the one that this node waits for, and leads on. Asks for the next, or begins anew
-    /// if the page tells of another lost disk.
+    /// Merges a page if it is the expected one and makes progress. Then asks for the next page, or
+    /// restarts the refill if the page reports another lost disk.
     pub(super) fn take_page(
         &mut self,
         base: &mut Base,
@@ -104,7 +104,7 @@ impl Refiller {
         }
         let Some(mut refill) = base.refill() else { return };
         match (lost.map(|life| (from, life)), next) {
-            // Others' copies from before may lack a put that the lost disk had acknowledged.
+            // Restart: pages merged earlier may lack a put that the lost disk had acknowledged.
             (Some(disk), _) if !refill.lost.contains(&disk) => {
                 self.merged_up_to.clear();
                 let lost = refill.lost.into_iter().chain([disk]).collect();
@@ -125,7 +125,8 @@ impl Refiller {
     }
 }
 
-/// Which copies this node misses now that other layouts than `before` are live; `None` if it misses none.
+/// The copies that this node lacks after the layouts changed from `before`; `None` if it lacks
+/// none.
 fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
     let known = base.refill().map(|refill| refill.missing);
     let (after, then) = (base.rings.view, before.view);
@@ -135,7 +136,7 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
         || (has_ended && (is_withdrawn || then.phase == Phase::Reading));
     let owned_by = |list: crate::ring::PreferenceList<'_>| list.contains_primary(base.id);
     let had = |position| match &known {
-        // A node that has missed a change does not know what it has missed.
+        // A node that has skipped a change cannot tell which of its copies are complete.
         _ if !is_next => false,
         None if has_ended && !is_withdrawn => {
             owned_by(before.target().preference_list_at(position))
@@ -151,7 +152,7 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
     if known.is_none() && positions().all(had) {
         None
     } else if positions().filter(|&position| current(position)).all(had) {
-        // The present layout gives it nothing new, so the rest of its copies count.
+        // The node gains keys only in the next layout, so its other copies still count.
         Some(Missing::Gained)
     } else {
         Some(Missing::All)
@@ -163,8 +164,8 @@ fn id(base: &Base) -> Option<RefillId> {
     Some(RefillId { life: base.incarnation?, losses })
 }
 
-/// While a change moves data, pages are written durably: an old owner removes its copy once its successors
-/// have said that they hold it.
+/// While a change moves data, pages are written durably: an old owner removes its copy once the new
+/// owners have confirmed that they hold it.
 fn durability_of_pages(base: &Base) -> Durability {
     match base.rings.view.phase {
         Phase::Settled => base.usual_durability(),
@@ -180,8 +181,8 @@ pub(super) fn serve(base: &mut Base, from: NodeId, refill: RefillId, after: Opti
     base.send(from, SameLayout::RefillPage { refill, after, objects, next, lost });
 }
 
-/// The objects after a key that `from` and this node both own, as many as a page holds, and the last key that
-/// was looked at, unless there is none after it.
+/// Returns one page of the objects that `from` and this node both own, starting after a key. Also
+/// returns the last key scanned, or `None` at the end.
 fn page(base: &Base, from: NodeId, after: Option<&Key>) -> (Vec<(Key, Object)>, Option<Key>) {
     let first = RecordKey::Object(after.cloned().unwrap_or_default());
     let sent = after.cloned().map(RecordKey::Object);

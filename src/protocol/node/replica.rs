@@ -1,4 +1,5 @@
-//! What an owner of a key, or a fallback in its place, does for other coordinators (paper §4.5, §4.6).
+//! The replica's side of requests: an owner or a fallback serves other coordinators (paper §4.5,
+//! §4.6).
 
 use super::base::{Base, Place};
 use crate::door::{Ignored, Note};
@@ -8,7 +9,7 @@ use crate::message::AnyLayout;
 use crate::store::Durability;
 use crate::versions::Object;
 
-/// The coordinator of a put or of a blocking get wants this node to hold an object. Says whether it does now.
+/// Merges the object of a put or of a blocking get. Returns whether this node now holds it.
 pub(super) fn keeps(
     base: &mut Base,
     from: NodeId,
@@ -24,7 +25,7 @@ pub(super) fn keeps(
     base.merge_sent(place, key, object, durability)
 }
 
-/// A get wants this node's copy.
+/// Answers a get with this node's copy.
 pub(super) fn read(base: &mut Base, from: NodeId, id: RequestId, key: &Key, home: Option<NodeId>) {
     let answer = match base.place(key, home) {
         None => AnyLayout::NotAReplica { id },
@@ -34,7 +35,7 @@ pub(super) fn read(base: &mut Base, from: NodeId, id: RequestId, key: &Key, home
     base.send(from, answer);
 }
 
-/// Read repair, or an exchange, brings what this node's copy lacks.
+/// Merges an object from read repair or anti-entropy.
 pub(super) fn repair(base: &mut Base, key: &Key, object: &Object) {
     if !base.owns(key) {
         return base.ignore(Ignored::NotAReplica);
@@ -42,7 +43,8 @@ pub(super) fn repair(base: &mut Base, key: &Key, object: &Object) {
     base.merge_sent(Place::Own, key, object, base.usual_durability());
 }
 
-/// An operator brings an object. It is merged like a repair, but durably: no other node may have it.
+/// Merges an imported object. Unlike a repair the write is durable, because no other node may have
+/// the object.
 pub(super) fn import(base: &mut Base, key: &Key, object: &Object) {
     if key.0.len() > MAX_KEY_BYTES {
         base.ignore(Ignored::KeyTooLong);

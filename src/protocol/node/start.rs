@@ -1,4 +1,4 @@
-//! The beginning of a node's life: on an empty disk, on its own disk, or on an old state of its disk.
+//! Starts a node: on an empty disk, on its own disk, or on an old state of its disk.
 
 use super::base::Base;
 use super::requests::sessions;
@@ -11,14 +11,14 @@ use crate::versions::Incarnation;
 use alloc::vec::Vec;
 
 impl Node {
-    /// Starts on an empty disk, or on this node's own disk if its cluster was founded on what the
-    /// configuration says. Any other disk is left alone and the node ignores everything: somebody has mixed up
-    /// folders or configurations.
+    /// Starts on an empty disk, or on this node's own disk if that matches the configured cluster.
+    /// On any other disk the node writes nothing and ignores all inputs, because folders or
+    /// configurations were mixed up.
     pub(super) fn start(&mut self, start: Start) {
         let base = &mut self.base;
         let incarnation = match start {
             _ if base.incarnation.is_some() => None,
-            Start::Restart { latest } => lives_on(base, latest),
+            Start::Restart { latest } => resumes(base, latest),
             Start::Bootstrap { incarnation } => begins(base, incarnation),
             Start::Amnesia { incarnation, latest } => {
                 begins(base, incarnation).inspect(|_| lost_disk(base, latest))
@@ -30,7 +30,7 @@ impl Node {
         self.set_timers();
     }
 
-    /// Background work that was under way goes on (bug D3).
+    /// Sets the timers of background work, so that it resumes after a restart (bug D3).
     pub(super) fn set_timers(&mut self) {
         let base = &mut self.base;
         self.change.begin_to_settle(base);
@@ -47,17 +47,17 @@ impl Node {
     }
 }
 
-/// A first life: the disk must be empty.
+/// Begins an incarnation on a disk that must be empty.
 fn begins(base: &mut Base, incarnation: Incarnation) -> Option<Incarnation> {
     if base.store.next(None).is_some() {
         return None;
     }
-    begin_life(base, incarnation);
+    begin_incarnation(base, incarnation);
     Some(incarnation)
 }
 
-/// The next life on this node's own disk.
-fn lives_on(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
+/// Continues the incarnation that is recorded on this node's own disk.
+fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     let identity = base.store.get(&RecordKey::Identity);
     let Some(Record::Identity { incarnation, indexes, buffered, .. }) = identity else {
         return None;
@@ -78,20 +78,20 @@ fn lives_on(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     Some(incarnation)
 }
 
-/// A new life on an earlier state of the disk. The node keeps objects and hints: each of them was here before,
-/// and could come again in a late message. Everything else begins anew.
+/// Begins a new incarnation on an old state of the disk. The node keeps objects and hints, because
+/// a late message could bring each of them again anyway. It resets everything else.
 fn restored(base: &mut Base, incarnation: Incarnation, latest: ClientId) -> Option<Incarnation> {
     let has_identity = base.store.get(&RecordKey::Identity).is_some();
     if base.config.settings().reap || (has_identity && !is_own_disk(base)) {
         return None;
     }
-    begin_life(base, incarnation);
+    begin_incarnation(base, incarnation);
     lost_disk(base, latest);
     base.forget_counters_and_indexes();
     Some(incarnation)
 }
 
-/// The disk lacks writes that the node has answered for.
+/// Recovers from a disk that lacks writes which the node has acknowledged.
 fn lost_disk(base: &mut Base, latest: ClientId) {
     if !museum::ignores_lost_disk(base) {
         refill::begin(base);
@@ -99,8 +99,8 @@ fn lost_disk(base: &mut Base, latest: ClientId) {
     }
 }
 
-/// Writes whose disk this is, and what its cluster was founded on.
-fn begin_life(base: &mut Base, incarnation: Incarnation) {
+/// Writes the records that identify the node and its cluster.
+fn begin_incarnation(base: &mut Base, incarnation: Incarnation) {
     base.write_identity(incarnation);
     if let Some(founding) = base.config.founding() {
         let record = Record::Founding(founding.cluster());
@@ -118,8 +118,9 @@ fn is_own_disk(base: &Base) -> bool {
     }
 }
 
-/// Whether the cluster was founded on something else than the configuration says. This node would look for keys
-/// where nobody has stored them, or take too few answers for a quorum.
+/// Whether the disk's cluster was founded with another layout or other settings than the configured
+/// ones. This node would then look for keys on the wrong nodes, or take too few answers for a
+/// quorum.
 fn is_of_other_cluster(base: &Base) -> bool {
     let mine = base.config.founding().map(|founding| founding.cluster());
     let founded = match base.store.get(&RecordKey::Founding) {

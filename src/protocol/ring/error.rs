@@ -23,45 +23,79 @@ const _: () = assert!(MAX_MEMBERS as u64 * MAX_PARTITIONS as u64 <= MAX_PREFEREN
 /// Bytes of a member's name, zone or address.
 pub const MAX_NAME_BYTES: usize = 255;
 
+/// Why a layout is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LayoutError {
+    /// The layout has no members.
     #[error("the layout has no members; name at least one")]
     NoMembers,
+    /// The layout has more than [`MAX_MEMBERS`] members.
     #[error("{0} members are too many; a layout has at most {MAX_MEMBERS}")]
     TooManyMembers(usize),
+    /// Two members have the same id.
     #[error("two members have the id {0}; give each its own")]
     DuplicateId(NodeId),
     /// Two members have the same name, and so would have the same tokens.
     #[error("two members are called {0:?}; give each its own name")]
     DuplicateName(String),
+    /// A member's name, zone or address is invalid.
     #[error("the name, zone or address {0:?} of {1} is unusable; use 1 to {MAX_NAME_BYTES} bytes")]
     BadName(String, NodeId),
+    /// The named member has weight 0.
     #[error("member {0:?} has weight 0; use 1 or more, or leave it out")]
     ZeroWeight(String),
+    /// N is 0.
     #[error("N is 0; store each key on at least one node")]
     ZeroReplicas,
     /// N copies need N machines (paper §4.3).
     #[error(
         "N is {n}, which needs {n} members, not {members}; add members, or found a cluster with a lower N"
     )]
-    TooFewMembers { n: u8, members: usize },
+    TooFewMembers {
+        /// N, the number of owners of a key.
+        n: u8,
+        /// The number of members.
+        members: usize,
+    },
+    /// The number of tokens is 0.
     #[error("T is 0; give each node at least one token")]
     ZeroTokens,
+    /// A member would have more than [`MAX_TOKENS_PER_NODE`] tokens.
     #[error(
         "member {name:?} would have {tokens} tokens, the limit is {MAX_TOKENS_PER_NODE}; lower T or its weight"
     )]
-    TooManyTokens { name: String, tokens: u64 },
+    TooManyTokens {
+        /// The member's name.
+        name: String,
+        /// The member's number of tokens.
+        tokens: u64,
+    },
+    /// Tokens times members exceeds [`MAX_PREFERENCE_PLACES`].
     #[error("{tokens} tokens for {members} members are too many; lower T or the weights")]
-    RingTooLarge { tokens: u64, members: usize },
+    RingTooLarge {
+        /// The number of tokens of the whole ring.
+        tokens: u64,
+        /// The number of members.
+        members: usize,
+    },
+    /// The number of partitions is 0.
     #[error("Q is 0; cut the ring into at least as many partitions as there are members")]
     ZeroPartitions,
     /// There are fewer partitions than members, so that some member would own none.
     #[error("{partitions} partitions are too few for {members} members; raise Q")]
-    TooFewPartitions { partitions: u32, members: usize },
+    TooFewPartitions {
+        /// The number of partitions.
+        partitions: u32,
+        /// The number of members.
+        members: usize,
+    },
+    /// There are more than [`MAX_PARTITIONS`] partitions.
     #[error("{0} partitions are too many; a layout has at most {MAX_PARTITIONS}")]
     TooManyPartitions(u32),
+    /// The layout has no member with this id.
     #[error("{0} is not a member, so it cannot leave")]
     UnknownMember(NodeId),
+    /// The table of partition owners does not match the members or the strategy.
     #[error("the table of owners does not name one member for each partition; ask for it again")]
     BadOwners,
 }

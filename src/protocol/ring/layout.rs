@@ -65,16 +65,19 @@ impl Layout {
         self.with(members, |members| owners::reweigh(&self.owners, members, node))
     }
 
+    /// The layout with another zone for `node`.
     pub fn rezone(&self, node: NodeId, zone: Option<String>) -> Result<Layout, LayoutError> {
         self.with(self.with_member(node, |member| member.zone = zone)?, |_| self.owners.clone())
     }
 
+    /// The layout with another address for `node`. No key moves.
     pub fn readdress(&self, node: NodeId, address: String) -> Result<Layout, LayoutError> {
         let members = self.with_member(node, |member| member.address = address)?;
         self.with(members, |_| self.owners.clone())
     }
 
-    /// The layout of other members, if they are possible, and the owners that follow from them.
+    /// The layout with other members and the owners that follow from them. Fails if the members are
+    /// invalid.
     fn with(
         &self,
         mut members: Vec<Member>,
@@ -96,14 +99,17 @@ impl Layout {
         Ok(members)
     }
 
+    /// Whether `node` is a member.
     pub fn has(&self, node: NodeId) -> bool {
         self.members.binary_search_by_key(&node, |member| member.id).is_ok()
     }
 
+    /// The partitioning strategy.
     pub fn strategy(&self) -> Strategy {
         self.strategy
     }
 
+    /// N: the number of owners of each key.
     pub fn n(&self) -> u8 {
         self.n
     }

@@ -90,14 +90,17 @@ impl Ring {
         Ok(Ring { ranges, lists })
     }
 
+    /// N: the number of owners of each key.
     pub fn n(&self) -> u8 {
         self.lists.nodes.n as u8
     }
 
+    /// Whether `node` is a member.
     pub fn contains(&self, node: NodeId) -> bool {
         self.nodes().binary_search(&node).is_ok()
     }
 
+    /// The number of members.
     pub fn members(&self) -> usize {
         self.nodes().len()
     }
@@ -113,10 +116,12 @@ impl Ring {
         (range < self.lists.len()).then(|| self.lists.get(range))
     }
 
+    /// The preference list of `key` (paper §4.3).
     pub fn preference_list(&self, key: &Key) -> PreferenceList<'_> {
         self.preference_list_at(Position::of(&key.0))
     }
 
+    /// The preference list of the keys at `position`.
     pub fn preference_list_at(&self, position: Position) -> PreferenceList<'_> {
         self.lists.get(self.ranges.holding(position))
     }

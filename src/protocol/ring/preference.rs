@@ -51,10 +51,12 @@ impl<'ring> PreferenceList<'ring> {
             .take(nodes.ids.len() - primaries.len())
     }
 
+    /// All nodes in order: the owners, then the fallbacks.
     pub fn all(self) -> impl Iterator<Item = NodeId> + 'ring {
         self.primaries().iter().copied().chain(self.fallbacks())
     }
 
+    /// Whether `node` is one of the N owners.
     pub fn contains_primary(self, node: NodeId) -> bool {
         self.primaries().contains(&node)
     }

@@ -24,6 +24,7 @@ pub enum Strategy {
     /// whose tokens come first from its end on, as in strategy 1 for its last position. A token exactly on
     /// the end counts.
     RandomTokensEqualPartitions {
+        /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
         /// Q: the number of partitions. It should be much larger than S*T.
         partitions: u32,

@@ -12,18 +12,22 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Given {
+    /// An integer.
     Number(i64),
+    /// A string.
     Text(String),
     /// Another type, by its name in TOML, such as `boolean`.
     #[serde(skip)]
     Other(String),
 }
 
+/// A setting that is missing or has an invalid value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{problem}")]
 pub struct BadSetting {
     /// The key of the wrong setting; `None` if a setting is missing.
     pub key: Option<&'static str>,
+    /// What is wrong, and how to correct it.
     pub problem: Problem,
 }
 

@@ -64,6 +64,7 @@ named! {
     }
 }
 
+/// The settings of a cluster. [`SETTINGS`] has their keys and help texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
     /// N: replicas of a key (paper §4.3).
@@ -72,20 +73,26 @@ pub struct Settings {
     pub r: u8,
     /// W: replicas that a put waits for (paper §4.5).
     pub w: u8,
+    /// Whose answers count towards R and W, unless a request chooses.
     pub quorum: Quorum,
+    /// How the versions of a key are ordered (paper §4.4).
     pub versioning: Versioning,
+    /// Whether and when a get repairs stale replicas.
     pub read_repair: ReadRepair,
     /// Whether fallbacks give their hints back (paper §4.6).
     pub handoff: bool,
     /// Whether replicas compare Merkle trees and exchange what differs (paper §4.7).
     pub anti_entropy: bool,
+    /// Which writes are on disk before they are answered.
     pub durability: DurabilityMode,
+    /// Whether tombstones are removed once all nodes agree.
     pub reap: bool,
     /// How the ring is partitioned (paper §6.2).
     pub strategy: Strategy,
 }
 
 impl Versioning {
+    /// The name in files, flags and JSON.
     pub const fn name(self) -> &'static str {
         match self {
             Versioning::Dotted => table::VERSIONINGS[0].0,

@@ -9,6 +9,7 @@ use alloc::format;
 
 /// A setting: a key in the table `[cluster]`, and a flag with the same name.
 pub struct Setting {
+    /// The key in `[cluster]`, and the name of the flag.
     pub key: &'static str,
     /// The help text, in one sentence.
     pub about: &'static str,

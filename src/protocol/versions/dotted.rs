@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The siblings of a key, and all dots that this copy knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dotted {
-    /// Sorted by dot. Mostly there is one, for which a map would allocate a kilobyte.
+    /// Sorted by dot. Usually there is one sibling, for which a map would allocate a kilobyte.
     pub(super) siblings: Vec<(Dot, Written)>,
     pub(crate) seen: VersionVector,
 }

@@ -12,6 +12,7 @@ pub struct WriteStamp {
     /// The coordinator's clock, or one more than the highest stamp that the coordinator or the client had
     /// seen.
     pub stamp: Stamp,
+    /// The coordinator of the write.
     pub node: NodeId,
 }
 

@@ -35,6 +35,7 @@ pub struct Stamp(pub u64);
 /// The scheme that orders the versions of a key. It must be the same on every node of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Versioning {
+    /// Dotted version vectors, the default. They lose no concurrent write.
     Dotted,
     /// The paper's vector clocks (§4.4): one counter for each node.
     VectorClock {
@@ -58,8 +59,11 @@ pub struct Written {
 /// the whole object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Object {
+    /// Under [`Versioning::Dotted`].
     Dotted(Dotted),
+    /// Under [`Versioning::VectorClock`].
     Clocked(Clocked),
+    /// Under [`Versioning::LastWriterWins`].
     Register(Register),
 }
 
@@ -80,11 +84,14 @@ pub enum Context {
 pub struct NewVersion {
     /// The dot of the version, under [`Versioning::Dotted`].
     pub dot: Dot,
+    /// The coordinator's time, for last-writer-wins and for truncating vector clocks.
     pub stamp: Stamp,
+    /// The wrong decisions to make; none in production.
     pub policy: Policy,
 }
 
 impl NewVersion {
+    /// The stamps of a new version under the safe policy.
     pub fn new(dot: Dot, stamp: Stamp) -> NewVersion {
         NewVersion { dot, stamp, policy: Policy::default() }
     }
@@ -244,6 +251,7 @@ impl Object {
         siblings.into_iter().filter_map(|written| written.value.as_mut()).map(swap).collect()
     }
 
+    /// The total bytes of the siblings' values.
     pub fn value_bytes(&self) -> usize {
         self.siblings().filter_map(|written| written.value.as_ref()).map(|v| v.0.len()).sum()
     }

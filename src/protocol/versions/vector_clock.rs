@@ -35,7 +35,8 @@ impl VectorClock {
         self.0.iter().filter(|&(&node, &(counter, _))| counter > other.counter(node)).count()
     }
 
-    pub(super) fn len(&self) -> usize {
+    /// The number of nodes that the clock names.
+    pub fn len(&self) -> usize {
         self.0.len()
     }
 

@@ -5,7 +5,8 @@ use alloc::{format, vec::Vec};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// One life of a node's disk. The shell draws it at random at `Bootstrap`, `Amnesia` and `Restored`.
+/// One lifetime of a node's disk. The shell draws a new one at random for `Bootstrap`, `Amnesia`
+/// and `Restored`.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -22,14 +23,18 @@ pub struct Epoch(pub u64);
 /// given twice: otherwise one dot would name two writes (bugs A2 to A6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Actor {
+    /// The coordinator.
     pub node: NodeId,
+    /// The coordinator's incarnation.
     pub incarnation: Incarnation,
+    /// The epoch within that incarnation.
     pub epoch: Epoch,
 }
 
 /// A dot, the name of one write: the `counter`-th event of `actor`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dot {
+    /// The actor that made the write.
     pub actor: Actor,
     /// The number of the write, from 1.
     pub counter: u64,
@@ -62,6 +67,7 @@ impl VersionVector {
         self.add_ranges(&[(dot.at(1), dot.counter)]);
     }
 
+    /// Adds all dots of `other`.
     pub fn merge(&mut self, other: &VersionVector) {
         self.add_ranges(&other.0);
     }
@@ -105,6 +111,7 @@ impl VersionVector {
         &self.0
     }
 
+    /// Whether this set contains all dots of `other`.
     pub fn descends(&self, other: &VersionVector) -> bool {
         other.lacking(self) == 0
     }
@@ -131,7 +138,7 @@ impl VersionVector {
     }
 
     /// The number of ranges: one for each actor, and one more for each gap.
-    pub(super) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.0.len()
     }
 }

@@ -10,11 +10,11 @@ use crate::ring::PreferenceList;
 use crate::store::{Durability, Record, RecordKey, first_from, records_from};
 use crate::versions::Object;
 
-/// Where a copy lies.
+/// Where a copy is stored: as this node's own object, or as a hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
     Own,
-    /// A hint: kept for this owner until it is reached again.
+    /// A hint, kept for the given owner until that owner is reachable again.
     Hint(NodeId),
 }
 
@@ -28,7 +28,8 @@ impl Place {
 }
 
 impl Base {
-    /// Where a copy of `key` goes that is sent for `home`; `None` if this node does not keep it.
+    /// Where to store a copy of `key` that was sent for the owner `home`; `None` if this node must
+    /// refuse it.
     pub(crate) fn place(&self, key: &Key, home: Option<NodeId>) -> Option<Place> {
         if self.owns(key) {
             return Some(Place::Own);
@@ -76,7 +77,7 @@ impl Base {
         self.save(place, key, merged, durability);
     }
 
-    /// Merges an object that a peer has sent. Refuses one of another versioning scheme and says so.
+    /// Merges an object from a peer. Ignores one of another versioning scheme, with a note.
     pub(crate) fn merge_sent(
         &mut self,
         place: Place,
@@ -113,7 +114,7 @@ impl Base {
         self.store.remove(&place.name(key), durability);
     }
 
-    /// A hint for `home` is about to be written. The first one sets the timer that offers them.
+    /// Call before writing a hint for `home`. The first hint starts the handoff timer.
     fn keep_hint(&mut self, home: NodeId) {
         self.note(Note::KeptHint(home));
         if self.config.settings().handoff && self.hints_of(home).next().is_none() {

@@ -9,7 +9,7 @@ use crate::ring::Position;
 use crate::store::{Missing, Record, RecordKey, Refill};
 
 impl Base {
-    /// How far this node has come with refilling; `None` if all of its copies count.
+    /// The progress of this node's refill; `None` if all of its copies count for reads.
     pub(crate) fn refill(&self) -> Option<Refill> {
         let Some(Record::Refill(refill)) = self.store.get(&RecordKey::Refill) else { return None };
         Some(refill)
@@ -47,13 +47,14 @@ impl Base {
             && self.refill().is_some_and(|refill| !refill.merged.contains(&peer))
     }
 
-    /// Whether none of this node's copies counts by itself. It may not know the present layout either.
+    /// Whether this node is refilling all of its copies, as after a lost disk. Its layout may be
+    /// out of date too.
     pub(crate) fn has_lost_its_disk(&self) -> bool {
         self.refill().is_some_and(|refill| refill.missing == Missing::All)
     }
 
-    /// Whether this node begins comparisons of copies with `peer` (the lower of two does), or must
-    /// fetch `peer`'s copies.
+    /// Whether this node starts exchanges with `peer`: it has the lower id of the two, or must
+    /// refill from `peer`.
     pub(crate) fn exchanges_with(&self, peer: NodeId) -> bool {
         let begins = self.config.settings().anti_entropy && self.id < peer;
         self.rings.contains(peer) && (begins || self.must_fetch_from(peer))

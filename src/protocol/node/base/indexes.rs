@@ -1,11 +1,11 @@
-//! What a node keeps beside its objects: Merkle trees (paper §4.7) and the list of tombstones that it is to
+//! The indexes of a node: Merkle trees (paper §4.7) and the list of tombstones that it is to
 //! remove. Every write of an object updates both, in the same atomic step.
 //!
-//! A *sweep* makes them anew, when the configuration or the ranges of the ring have changed, and after a
+//! A *sweep* rebuilds them, when the configuration or the ranges of the ring have changed, and after a
 //! crash that may have lost buffered writes. It handles a batch of records at once and the others by a
 //! timer, so that no step takes long, however many keys there are. Until the sweep is done
 //!
-//! - a counter that may be older than what the node has answered for does not count
+//! - a counter that may be older than what the node has acknowledged does not count
 //!   ([`Base::distrust_counter`]);
 //! - this node compares no trees with others, because its own lack most keys;
 //! - the identity record says that there are no indexes: if the process ends, the next one sweeps again.
@@ -23,10 +23,11 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Sweep {
-    /// Where it goes on: with the counters, then the index entries (both are removed), then the objects
-    /// (which are indexed).
+    /// The next record to visit. The sweep removes counters, then index entries, then indexes the
+    /// objects.
     next: RecordKey,
-    /// Keys whose old counters were removed before the sweep came to them.
+    /// Keys whose old counters a put has removed ahead of the sweep. The sweep keeps their new
+    /// counters.
     renewed: BTreeSet<Key>,
 }
 
@@ -63,7 +64,8 @@ impl Base {
         }
     }
 
-    /// Lists the key if its object is nothing but tombstones and this node is to remove them.
+    /// Adds the key to the tombstone index if its object has only tombstones and this node is its
+    /// reaper.
     pub(crate) fn index_tombstone(
         &mut self,
         key: &Key,
@@ -87,7 +89,7 @@ impl Base {
         self.rings.current.preference_list(key).primaries().first().copied()
     }
 
-    /// The keys whose tombstones this node is to remove, after one of them.
+    /// The keys in the tombstone index that follow a given key.
     pub(crate) fn tombstones_after<'a>(
         &'a self,
         after: Option<&'a Key>,
@@ -100,20 +102,20 @@ impl Base {
         keys.filter(move |key| Some(key) != after)
     }
 
-    /// Makes the indexes anew, or removes those that the configuration no longer asks for (bug G2).
+    /// Rebuilds the indexes, and removes those that the configuration no longer asks for (bug G2).
     pub(crate) fn rebuild_indexes(&mut self) {
         self.sweep_from(first_index());
     }
 
-    /// After a crash that may have lost buffered writes, removes the counters and makes the indexes anew.
-    /// An index entry speaks of many objects, some of which may be lost. A counter cannot be continued:
-    /// its last dots may have left the node, so every put takes a fresh epoch (bug A2).
+    /// Removes the counters and rebuilds the indexes, after a crash that may have lost buffered
+    /// writes. An index entry covers many objects, some of which may be lost. A counter may be
+    /// behind dots that the node has already sent, so every put takes a fresh epoch (bug A2).
     pub(crate) fn forget_counters_and_indexes(&mut self) {
         self.sweep_from(RecordKey::Counter(Key::default()));
     }
 
     fn sweep_from(&mut self, next: RecordKey) {
-        // Do not forget the counters that an unfinished sweep had still to remove.
+        // If an unfinished sweep was still removing counters, continue that work.
         let (next, renewed) = match self.sweep.take() {
             Some(Sweep { next: counter @ RecordKey::Counter(_), renewed }) => (counter, renewed),
             _ => (next, BTreeSet::new()),
@@ -141,7 +143,7 @@ impl Base {
         }
     }
 
-    /// Sweeps a batch; whether it was the last.
+    /// Sweeps one batch. Returns whether the sweep is finished.
     fn sweep_batch(&mut self) -> bool {
         let Some(mut sweep) = self.sweep.take() else { return true };
         for _ in 0..self.config.batch(limits::SWEEP_BATCH) {
@@ -179,21 +181,23 @@ impl Base {
         }
     }
 
-    /// Removes the key's counter if the sweep has yet to do so: a put is about to continue it.
+    /// Removes the key's counter if the sweep has not reached it yet, so that a put cannot continue
+    /// a stale counter.
     pub(crate) fn distrust_counter(&mut self, key: &Key) {
         let Some(sweep) = &mut self.sweep else { return };
         let is_left = matches!(&sweep.next, RecordKey::Counter(next) if next <= key);
         if !is_left || sweep.renewed.contains(key) {
             return;
         }
-        // Beyond the limit each put takes a fresh epoch until the sweep has come by.
+        // Beyond the limit each put takes a fresh epoch until the sweep reaches its key.
         if sweep.renewed.len() < limits::MAX_RENEWED {
             sweep.renewed.insert(key.clone());
         }
         self.store.remove(&RecordKey::Counter(key.clone()), Durability::Durable);
     }
 
-    /// Whether the sweep still removes entries. Then nothing is indexed: it indexes all objects later.
+    /// Whether the sweep is still removing index entries. Writes then skip indexing, because the
+    /// sweep indexes all objects afterwards.
     fn removes_indexes(&self) -> bool {
         self.sweep.as_ref().is_some_and(|sweep| !matches!(sweep.next, RecordKey::Object(_)))
     }

@@ -1,6 +1,6 @@
-//! The layer below the mechanisms: who this node is, which layouts it acts on, its disk, and what the
-//! present step does. Requests, hints, exchange, refill, reaping and layout changes call this layer, and
-//! never each other.
+//! The layer below the mechanisms: the node's identity, its layouts, its disk, and the effects of
+//! the current step. Requests, hints, exchange, refill, reaping and layout changes call this layer,
+//! and never each other.
 
 mod copies;
 mod counts;
@@ -27,19 +27,19 @@ use serde::Serialize;
 /// The owned form of [`Base::volatile`].
 pub(crate) type Volatile = (NodeId, Option<Incarnation>, BTreeSet<NodeId>, Option<Sweep>);
 
-/// What every mechanism of a node builds on.
+/// The state that all mechanisms of a node share.
 #[derive(Clone, Debug)]
 pub(crate) struct Base<S: ?Sized = dyn Store> {
     pub(crate) config: Arc<Config>,
     pub(crate) id: NodeId,
-    /// The life of this disk; `None` until the node is started.
+    /// The incarnation of this node; `None` until the node is started.
     pub(crate) incarnation: Option<Incarnation>,
-    /// Peers that let a request timer fire and have been silent since (paper §4.8.3).
+    /// Suspected peers: they missed a timeout and have been silent since (paper §4.8.3).
     pub(crate) suspects: BTreeSet<NodeId>,
     pub(crate) sweep: Option<Sweep>,
     /// The layouts that this node acts on. They follow from `config` and `store`.
     pub(crate) rings: Rings,
-    /// What the present step has done so far; empty between two steps.
+    /// The effects of the current step so far; empty between steps.
     effects: Effects,
     pub(crate) store: S,
 }
@@ -55,7 +55,7 @@ impl<S: Store> Base<S> {
         Base { config, id, incarnation, suspects, sweep, rings, effects, store }
     }
 
-    /// The layer that had these volatile parts and this store.
+    /// Restores the layer from its volatile state and its store.
     pub(crate) fn recall(config: Arc<Config>, store: S, volatile: Volatile) -> Base<S> {
         let (id, incarnation, suspects, sweep) = volatile;
         Base { incarnation, suspects, sweep, ..Base::new(config, id, store) }
@@ -72,7 +72,7 @@ impl Base {
         self.rings.owns(self.id, key)
     }
 
-    /// Whether this node is no member of the layout that is to stay.
+    /// Whether this node is missing from the target layout.
     pub(crate) fn is_leaving(&self) -> bool {
         !self.rings.target().contains(self.id)
     }
@@ -97,7 +97,8 @@ impl Base {
         Indexes { trees: settings.anti_entropy, tombstones: settings.reap }
     }
 
-    /// Writes whose disk this is, in which life, and what it keeps.
+    /// Writes the identity record: the node, its incarnation, and how it stores and indexes
+    /// objects.
     pub(crate) fn write_identity(&mut self, incarnation: Incarnation) {
         let versioning = self.config.versioning();
         let (node, indexes, buffered) = (self.id, self.indexes(), self.buffers());
@@ -105,8 +106,8 @@ impl Base {
         self.store.put(RecordKey::Identity, record, Durability::Durable);
     }
 
-    /// Begins a new life on a disk that stays as it is.
-    pub(crate) fn rename_life(&mut self, life: Incarnation) {
+    /// Replaces the incarnation, and leaves the rest of the disk unchanged.
+    pub(crate) fn replace_incarnation(&mut self, life: Incarnation) {
         if let Some(Record::Identity { node, versioning, indexes, buffered, .. }) =
             self.store.get(&RecordKey::Identity)
         {
@@ -118,7 +119,7 @@ impl Base {
     }
 }
 
-/// What the present step does. [`Base::finish`] hands it over.
+/// The effects of the current step. [`Base::finish`] returns them.
 impl<S: ?Sized> Base<S> {
     pub(crate) fn send(&mut self, to: NodeId, message: impl Into<Message>) {
         // `finish` fills in the view: the step may still change it.
@@ -157,9 +158,9 @@ impl<S: ?Sized> Base<S> {
         effects
     }
 
-    /// What a crash loses of this layer, for comparisons and digests.
+    /// The part of this layer that a crash loses, for comparisons and digests.
     pub(crate) fn volatile(&self) -> impl Serialize + Eq + core::hash::Hash + '_ {
-        // `rings` follow from `store`, which is compared by itself.
+        // `rings` are left out: they follow from `store`, which is compared separately.
         let Base { id, incarnation, suspects, sweep, .. } = self;
         (id, incarnation, suspects, sweep)
     }

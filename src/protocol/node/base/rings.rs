@@ -9,7 +9,7 @@ use crate::ring::{Position, PreferenceList, Ring};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
-/// Who owns what in the live layouts.
+/// The rings of the live layouts, and facts derived from them.
 #[derive(Clone, Debug)]
 pub(crate) struct Rings {
     /// What this node knows of the cluster's layouts; `None` if the cluster was not founded on one.
@@ -18,16 +18,17 @@ pub(crate) struct Rings {
     /// The present layout; the old one while data moves.
     pub(crate) current: Arc<Ring>,
     next: Option<Arc<Ring>>,
-    /// Whether both are cut into the same ranges. Kept, because under strategy 1 it takes long to find out.
+    /// Whether both rings have the same ranges. Cached, because the comparison is slow under
+    /// strategy 1.
     pub(crate) cut_alike: bool,
     /// Whether gets act on the next layout.
     pub(crate) reads_next: bool,
     /// Nodes that the change under way does not wait for.
     pub(crate) down: BTreeSet<NodeId>,
-    /// Nodes that it waits for; empty if there is none.
+    /// Nodes that the change under way waits for; empty if there is no change.
     pub(crate) awaited: BTreeSet<NodeId>,
-    /// The nodes that own some key together with this one, in the same live layout or in the other one. Kept, because
-    /// finding them walks the whole ring, and each mark goes to them.
+    /// The nodes that share a key with this node, in either live layout. Cached, because finding
+    /// them walks the whole ring, and each raise of the rollback counters needs them.
     pub(crate) neighbours: Arc<BTreeSet<NodeId>>,
 }
 
@@ -68,7 +69,7 @@ impl Rings {
         Rings { neighbours: Arc::new(rings.neighbours_of(node)), ..rings }
     }
 
-    /// The layout that is to stay.
+    /// The ring of the next layout while data moves, otherwise the current ring.
     pub(crate) fn target(&self) -> &Ring {
         self.next.as_ref().unwrap_or(&self.current)
     }
@@ -114,7 +115,8 @@ impl Rings {
         mine.version() > other.version() && mine.current() == other.current()
     }
 
-    /// Whether there are nodes beyond a key's top N. Without them suspicion is of no use.
+    /// Whether there are nodes beyond a key's top N. Without such fallbacks, suspicion cannot
+    /// reroute a request.
     pub(crate) fn have_fallbacks(&self) -> bool {
         self.live().any(|ring| ring.members() > usize::from(ring.n()))
     }
@@ -129,8 +131,8 @@ impl Rings {
     }
 }
 
-/// The nodes that were declared down, or nobody if these are too many together. Two operators may each
-/// declare as many as one may: then the change waits for everybody after all.
+/// The nodes that were declared down, or none if the change cannot do without all of them. That
+/// happens if two operators each declare the maximum; the change then waits for every member.
 fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> BTreeSet<NodeId> {
     let waits_for_all = config.policy().has(Wrong::DeclaredDownAwaited);
     match !waits_for_all && suffice(config, membership, current) {

@@ -1,4 +1,5 @@
-//! On which nodes a request acts, and which peers are suspected to be down (paper §4.5, §4.6, §4.8.3).
+//! Chooses the replicas of a request, and tracks the peers that are suspected to be down (paper
+//! §4.5, §4.6, §4.8.3).
 
 use super::Base;
 use crate::config::Quorum;
@@ -61,7 +62,7 @@ impl Base {
         let n = usize::from(self.config.settings().n);
         let up = list.primaries().iter().filter(|&&node| is_up(node)).map(primary);
         let mut stand_ins = list.stand_ins(is_up);
-        // A leaving node stands in for nobody.
+        // A leaving node does not serve as a fallback.
         stand_ins.retain(|(node, _)| self.rings.target().contains(*node));
         // An owner and its fallback count as one replica, so ask the owner only if it has none.
         let has_none =
@@ -93,7 +94,7 @@ impl Base {
             !tally.was_asked(*node) && !self.suspects.contains(node) && !primaries.contains(node)
         };
         let fallbacks = self.rings.target().preference_list(key).all();
-        // `zip` ends with the missing owners: the walk for fallbacks goes no further than it must.
+        // `zip` stops after the last missing owner, so the lazy walk for fallbacks stops there too.
         let others = homes.zip(fallbacks.filter(free));
         let others: Vec<Target> =
             others.map(|(&home, node)| Target { node, home: Some(home) }).collect();
@@ -115,8 +116,8 @@ impl Base {
         }
     }
 
-    /// The failure detector suspects `node`. Unlike a timeout, this counts in a cluster without fallbacks, too: there it
-    /// tells an operator which nodes are out of reach.
+    /// Records that the failure detector suspects `node`. Unlike a timeout, this also counts in a
+    /// cluster without fallbacks, where it shows an operator which nodes are unreachable.
     pub(crate) fn detected(&mut self, node: NodeId) {
         if node == self.id || !self.rings.contains(node) || !self.suspects.insert(node) {
             return self.ignore(Ignored::Stale);
@@ -132,14 +133,15 @@ impl Base {
         }
     }
 
-    /// A suspect has been left alone long enough: it is taken for healthy until it fails to answer again.
+    /// Ends the suspicion after the retry delay: `node` counts as healthy until it misses another
+    /// timeout.
     pub(crate) fn retry(&mut self, node: NodeId) {
         if !self.clear_suspicion(node) {
             self.ignore(Ignored::Stale);
         }
     }
 
-    /// Says whether `node` was a suspect.
+    /// Stops suspecting `node`. Returns whether it was suspected.
     fn clear_suspicion(&mut self, node: NodeId) -> bool {
         let was_suspect = self.suspects.remove(&node);
         if was_suspect {

@@ -1,4 +1,5 @@
-//! What operators order: a plan is put together at one node, step by step, and committed there.
+//! The commands of operators. An operator stages a plan on one node, step by step, and commits it
+//! there.
 
 use crate::door::Ignored;
 use crate::ids::NodeId;
@@ -16,7 +17,8 @@ pub(crate) fn staged(base: &Base) -> Vec<Step> {
     }
 }
 
-/// What the membership is after a command; `None` if the command only changes the plan.
+/// Validates a command, and returns the membership after it; `None` if it only changes the staged
+/// plan.
 pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>, CommandError> {
     let membership = base.membership().ok_or(CommandError::NoLayout)?;
     if !membership.current().has(base.id) {
@@ -88,7 +90,7 @@ fn declare_down(
     if !membership.has(node) || base.rings.down.contains(&node) {
         return Err(CommandError::NotAwaited(node));
     }
-    // A newcomer may have an old disk, and not have heard what of that was given up.
+    // A joining node may have an old disk, with copies that the cluster has dropped since.
     if base.rings.view.phase == Phase::Settled && !membership.current().has(node) {
         return Err(CommandError::Newcomer(node));
     }
@@ -99,7 +101,7 @@ fn declare_down(
     }
 }
 
-/// Obeys a command, or ignores it if it is refused. Returns the new membership, if it changes that.
+/// Executes a command, or ignores an invalid one. Returns the new membership, if it has changed.
 pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
     match (check(base, &command), command) {
         (Err(_), _) => base.ignore(Ignored::BadCommand),
@@ -114,8 +116,8 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
     None
 }
 
-/// Removes the plan once its layout is sure to come. If another plan took its place, it stays, for the operator
-/// to look at again.
+/// Removes the staged plan once its layout can no longer be replaced. If another plan has won, the
+/// staged plan stays, so that the operator can review it.
 pub(crate) fn forget_decided_plan(base: &mut Base) {
     let staged = staged(base);
     let Some(membership) = base.membership().filter(|_| !staged.is_empty()) else { return };

@@ -1,9 +1,10 @@
-//! What a change of the layout leaves behind: copies of keys that this node no longer owns, and hints for nodes
-//! that no longer own the key. The node looks through its records, a batch at a time.
+//! Cleanup after a layout change: copies of keys that this node no longer owns, and hints for nodes
+//! that no longer own the key. The node scans its records in batches.
 //!
-//! When a change has come to its end, the new owners hold all that they own, so an old owner removes its copy.
-//! Owners that were declared down get it as a hint. A hint whose home no longer owns the key goes to all nodes
-//! that do. A leaving node gives its hints away before the change goes on.
+//! When a change has ended, the new owners hold all their keys, so an old owner removes its copy.
+//! It keeps the copy as a hint for owners that were declared down. A hint whose home no longer owns
+//! the key goes to all of the key's owners. A leaving node hands off its hints before the change
+//! continues.
 
 use super::Change;
 use crate::door::{Delay, Note, Timer};
@@ -17,7 +18,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 impl Change {
-    /// Begins to look for leftovers, if there may be any.
+    /// Starts the cleanup scan, if there may be leftovers.
     pub(crate) fn begin_to_settle(&mut self, base: &mut Base) {
         let first = begins_at(base).filter(|first| {
             let names: Vec<RecordKey> =
@@ -31,7 +32,7 @@ impl Change {
         self.settling = first;
     }
 
-    /// It is time for the next batch. Says whether there was one.
+    /// Cleans up the next batch. Returns whether a cleanup was under way.
     pub(crate) fn settle_timer(
         &mut self,
         base: &mut Base,
@@ -46,8 +47,9 @@ impl Change {
         true
     }
 
-    /// Settles everything at once. A node that was declared down may learn that the others have gone on before
-    /// it is done. An old copy must be gone before the next layout gives its key back to this node.
+    /// Finishes the cleanup at once. A node that was declared down may learn of the next layout
+    /// before its cleanup is done. An old copy must be gone before that layout gives its key back
+    /// to this node.
     pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
         while let Some(first) = self.settling.take() {
             for key in self.settle_batch(base, &first, &is_being_put) {
@@ -72,7 +74,7 @@ impl Change {
         let mut again = Vec::new();
         for name in names {
             match name {
-                // A replica that has not answered the put may have to be sent the object again.
+                // Keep the object during an open put: a silent replica may need it again.
                 RecordKey::Object(key) if !base.owns(&key) && is_being_put(&key) => again.push(key),
                 RecordKey::Object(key) => settle_object(base, &key),
                 RecordKey::Hint { home, key } => settle_hint(base, home, &key),
@@ -83,8 +85,8 @@ impl Change {
     }
 }
 
-/// Where the search begins: with the objects when a change has come to its end, with the hints of a node that
-/// leaves while data moves.
+/// Where the cleanup scan starts: at the objects after a change has ended, or at the hints if this
+/// node is leaving and data moves.
 fn begins_at(base: &Base) -> Option<RecordKey> {
     match base.rings.view.phase {
         Phase::Settled if base.rings.view.version > 0 => Some(RecordKey::Object(Key::default())),
@@ -106,7 +108,7 @@ fn first_hint() -> RecordKey {
 
 fn is_leftover(base: &Base, name: &RecordKey) -> bool {
     match name {
-        // The node that removes tombstones may have changed.
+        // With reaping, check owned keys too: their reaper may have changed.
         RecordKey::Object(key) => !base.owns(key) || base.config.settings().reap,
         RecordKey::Hint { home, key } => !owners_to_be(base, key).contains(home),
         _ => false,
@@ -146,10 +148,10 @@ fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
     base.note(Note::Rehomed(home));
 }
 
-/// The owners in the layout that is to stay and that can be given something. A leaving node does not wait for
+/// The key's owners in the target layout, which get its hints. A leaving node does not wait for
 /// owners that are declared down.
 fn owners_to_be(base: &Base, key: &Key) -> BTreeSet<NodeId> {
-    // No node takes anything from one that is no member any more.
+    // Peers drop messages from a node that is no longer a member.
     let is_outside = !base.rings.contains(base.id);
     let moves = base.rings.view.phase == Phase::Moving;
     let owners = base.rings.target().preference_list(key).primaries().iter().copied();

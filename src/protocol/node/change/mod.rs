@@ -1,9 +1,9 @@
 //! A node's part in a change of the layout (paper §4.8, §4.9).
 //!
-//! Nodes gossip a hash of what they know of the layouts, and whether they have done their part of the change's
-//! present stage. A node that has heard so from everybody whom the change waits for goes on to the next stage,
-//! and the others learn of it. It does not matter which node is the first. What a new layout means for the
-//! other mechanisms is in `node/layouts.rs`.
+//! Nodes gossip a hash of what they know of the layouts, and whether they have done their part of
+//! the change's present stage. When all awaited nodes have confirmed that, a node enters the next
+//! stage, and gossip spreads the news. It does not matter which node is the first. What a new
+//! layout means for the other mechanisms is in `node/layouts.rs`.
 
 mod commands;
 mod leftovers;
@@ -20,17 +20,18 @@ use crate::store::RecordKey;
 use alloc::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
-/// Where a node is in a change of the layout.
+/// A node's progress in a layout change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Change {
     /// The nodes that have done their part of the present stage.
     pub(super) confirmed: BTreeSet<NodeId>,
-    /// Where the search for leftovers of the last change goes on, if it is not done.
+    /// The record at which the cleanup after the last change continues; `None` if it is finished.
     pub(super) settling: Option<RecordKey>,
 }
 
 impl Change {
-    /// `node` knows the same layouts, and has `done` its part of the present stage or not.
+    /// Records whether `node`, which knows the same layouts, has `done` its part of the present
+    /// stage.
     pub(super) fn confirm(&mut self, base: &Base, node: NodeId, done: bool) {
         if done && base.rings.awaited.contains(&node) {
             self.confirmed.insert(node);
@@ -45,8 +46,9 @@ impl Change {
             // An old copy must be gone before its key may come back to this node: what it has missed may have
             // been deleted and forgotten meanwhile (bug B12).
             Phase::Settled => self.settling.is_none(),
-            // Nor may the change end without what a node has lost since, or fetches late. When it has ended,
-            // no node serves a put or a get that a leaving node coordinates.
+            // The change must not end while this node refills, after a lost disk or a late fetch. A
+            // leaving node must also answer its open requests first: afterwards no replica serves
+            // them.
             Phase::Reading => !(is_refilling || serves && base.is_leaving()),
             // A leaving node gives its hints away first.
             Phase::Moving => !is_refilling && (!base.is_leaving() || base.homes().next().is_none()),

@@ -1,5 +1,6 @@
-//! A put at a node on which it does not act goes to one on which it does. A second node is tried only after a
-//! refusal, which says "not applied": two coordinators of one put would make two siblings (bugs A9, A10).
+//! Forwarding: a node that is not a replica of a put passes it to one that is. It tries a second
+//! node only after a refusal, which guarantees "not applied". Two coordinators of one put would
+//! make two siblings (bugs A9, A10).
 
 use super::{Coordinator, Origin, Pending, answer, sessions};
 use crate::config::Quorum;
@@ -28,7 +29,7 @@ impl Forward {
 }
 
 impl Coordinator<'_> {
-    /// Forwards a client's put to a node on which it acts.
+    /// Forwards a client's put to one of its replicas.
     pub(super) fn forward(&mut self, request: Request) {
         let id = request.id;
         if let Some(forward) = send_on(self.base, request, BTreeSet::new()) {
@@ -47,7 +48,8 @@ impl Coordinator<'_> {
         if !sessions::admit(self.base, origin, id) {
             return;
         }
-        // With a sloppy quorum the forwarder knows of no healthy node before this one.
+        // With a sloppy quorum, the forwarder coordinates as a fallback if no earlier node is
+        // healthy.
         let stands_in = self.base.quorum(&request) == Quorum::Sloppy && !self.base.is_leaving();
         let is_mine = stands_in || self.base.owns(&request.key);
         let not_mine = (!is_mine).then_some(Refusal::NotAnOwner);
@@ -72,7 +74,7 @@ impl Coordinator<'_> {
         use Refusal::{Busy, DiskFull, NotAMember, NotAnOwner};
         if matches!(answer, Answer::Refused(Busy | DiskFull | NotAMember | NotAnOwner)) {
             if self.base.owns(&forward.request.key) && self.refusal(&forward.request).is_none() {
-                // The layout has changed since.
+                // The layout has changed since the put was forwarded, so route it again.
                 return self.put(Origin::Client, forward.request, ambient);
             }
             if let Some(next) = forward.send_to_next(self.base) {

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 pub(super) struct Get {
     pub(super) key: Key,
     tally: Tally,
-    /// Whether others may be asked when those are silent.
+    /// The kind of quorum. A sloppy get asks fallbacks in place of silent replicas.
     pub(super) quorum: Quorum,
     copies: BTreeMap<NodeId, Option<Object>>,
     pub(super) stage: Stage,
@@ -28,7 +28,7 @@ pub(super) struct Get {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum Stage {
-    /// Fewer than R copies are here.
+    /// Fewer than R copies have arrived.
     Reading,
     /// Blocking read repair: `holders` must hold `result` before it is returned.
     Confirming { result: Object, holders: Tally },
@@ -42,7 +42,7 @@ impl Coordinator<'_> {
         let tally = Tally::new(self.base.config.settings().r, targets.iter().copied());
         let mut get = Get { key, tally, quorum, copies: BTreeMap::new(), stage: Stage::Reading };
         get.ask_myself(self.base);
-        // Without read repair nobody would look at further copies.
+        // Without read repair, further copies are not needed.
         let is_enough = get.tally.standing() == Standing::Reached
             && self.base.config.settings().read_repair == ReadRepair::Off;
         if !is_enough {
@@ -68,7 +68,8 @@ impl Coordinator<'_> {
         self.advance_get(id, get);
     }
 
-    /// A replica has no copy that counts. If it `stores`, it can still confirm the result.
+    /// Handles a replica whose copy does not count. If it `stores` objects, it can still confirm
+    /// the result.
     pub(super) fn get_refused(&mut self, id: RequestId, mut get: Get, from: NodeId, stores: bool) {
         get.tally.refuse(from);
         if let Stage::Confirming { holders, .. } = &mut get.stage
@@ -79,7 +80,7 @@ impl Coordinator<'_> {
         self.advance_get(id, get);
     }
 
-    /// Goes on as far as the copies at hand allow.
+    /// Advances the get as far as the received copies allow.
     fn advance_get(&mut self, id: RequestId, mut get: Get) {
         if let Stage::Reading = get.stage {
             match (get.tally.standing(), self.base.config.settings().read_repair) {
@@ -111,7 +112,7 @@ impl Coordinator<'_> {
         self.requests.keep(id, Pending::Get(get));
     }
 
-    /// The nodes asked are silent. A sloppy get turns to others, as long as there are any.
+    /// Handles the timeout of a get. A sloppy get asks further fallbacks while there are any.
     pub(super) fn get_timed_out(&mut self, id: RequestId, mut get: Get) {
         let tally = match &get.stage {
             Stage::Reading if get.quorum == Quorum::Sloppy => {
@@ -176,7 +177,7 @@ impl Get {
         base.reply(id, found(&object, replicas));
     }
 
-    /// Sends what is to be returned to every replica not known to hold it.
+    /// Sends the result to every replica that is not known to hold it.
     fn confirm(&mut self, base: &mut Base, id: RequestId) {
         let nothing = base.config.versioning().empty_object();
         let result = self.merged().unwrap_or_else(|| nothing.clone());
@@ -213,7 +214,7 @@ impl Get {
         self.stage = Stage::Confirming { result, holders };
     }
 
-    /// Asks `node` what it was asked before.
+    /// Repeats the get's last message to `node`.
     pub(super) fn ask_again(&self, base: &mut Base, id: RequestId, node: NodeId) {
         let is_it = |target: &Target| target.node == node;
         match &self.stage {
@@ -287,7 +288,7 @@ impl Get {
         tally.waits_for(node)
     }
 
-    /// The merge of the copies at hand; `None` if no replica has any.
+    /// The merge of the received copies; `None` if no replica has one.
     fn merged(&self) -> Option<Object> {
         let mut copies = self.copies.values().flatten();
         let first = copies.next()?.clone();
@@ -309,7 +310,7 @@ fn give_up(base: &mut Base, id: RequestId, tally: &Tally) {
     base.reply(id, unavailable(tally));
 }
 
-/// What a client is told of an object.
+/// The answer for a client that has read `object`.
 fn found(object: &Object, replicas: Replicas) -> Answer {
     let context = object.context();
     let siblings: Vec<_> = object.siblings().cloned().collect();

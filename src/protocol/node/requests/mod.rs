@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Requests {
     open: BTreeMap<RequestId, Pending>,
-    /// Bytes of values that `open` holds; kept, because each new request asks for it.
+    /// Bytes of values in `open`. Cached, because each new request checks the limit.
     #[serde(skip)]
     bytes: usize,
     /// Nodes that a request waits for and that do not know the present layouts. They are asked again as
@@ -74,7 +74,7 @@ impl Pending {
     }
 }
 
-/// The requests of a node that takes a step.
+/// The open requests together with the node's base, borrowed for one step.
 pub(crate) struct Coordinator<'a> {
     pub(crate) requests: &'a mut Requests,
     pub(crate) base: &'a mut Base,
@@ -103,8 +103,8 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Refuses a request because the shell has no room to serve it. A put is admitted first, like every
-    /// put that is refused: a second copy of its message must not be applied later.
+    /// Refuses a request because the shell is overloaded. Like every refused put, the put is first
+    /// recorded in its session, so that a duplicate of its message is not applied later.
     pub(crate) fn overload(&mut self, request: &Request) {
         if self.is_new(request) {
             self.base.reply(request.id, Answer::Refused(Refusal::Busy));
@@ -123,7 +123,7 @@ impl Coordinator<'_> {
 
     /// Why the request cannot be served here, if it cannot.
     fn refusal(&self, request: &Request) -> Option<Refusal> {
-        // A leaving node ends what it has begun: when it has left, no other node serves its requests.
+        // A leaving node only finishes its open requests: once it has left, no replica serves them.
         let rings = &self.base.rings;
         let has_left = rings.view.phase == Phase::Reading && self.base.is_leaving();
         if has_left || !rings.contains(self.base.id) {
@@ -179,7 +179,7 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Ignores an answer that nobody waits for. The request of that name, if any, stays as it was.
+    /// Ignores an answer that no request waits for. An open request with that id stays unchanged.
     fn stale(&mut self, id: RequestId, found: Option<Pending>) {
         if let Some(pending) = found {
             self.requests.keep(id, pending);
@@ -202,7 +202,7 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Keeps a request and starts its clock.
+    /// Keeps a request open and starts its timer.
     fn wait(&mut self, id: RequestId, pending: Pending) {
         self.requests.keep(id, pending);
         self.base.set(Timer::Request(id), Delay::Request);
@@ -210,7 +210,8 @@ impl Coordinator<'_> {
 
     // Changes of the layout.
 
-    /// `node` knows the present layouts: it is asked again what it would not serve before.
+    /// Repeats the messages that `node` dropped while it was behind, now that it knows the present
+    /// layouts.
     pub(crate) fn ask_again(&mut self, node: NodeId) {
         if !self.requests.behind.remove(&node) {
             return;
@@ -224,7 +225,7 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Other layouts are live: begins the unfinished requests anew in them.
+    /// Restarts the unfinished requests under the new layouts.
     pub(crate) fn layout_changed(&mut self) {
         self.requests.behind.clear();
         self.requests.bytes = 0;
@@ -240,7 +241,7 @@ impl Coordinator<'_> {
 }
 
 impl Requests {
-    /// The same after decoding, which leaves out the count of bytes.
+    /// Recomputes `bytes`, which is not encoded.
     pub(crate) fn recounted(self) -> Requests {
         let bytes = self.open.values().map(Pending::bytes).sum();
         Requests { bytes, ..self }
@@ -300,13 +301,14 @@ impl Requests {
     }
 }
 
-/// What shells ask about open requests, and a checker that need not try every order of steps.
+/// Queries about open requests, for shells and for the checker's partial-order reduction.
 impl Node {
     /// The requests that are not finished here.
     pub fn pending(&self) -> impl Iterator<Item = RequestId> + '_ {
         self.requests.open.keys().copied()
     }
 
+    /// Whether the request is still open on this node.
     pub fn is_pending(&self, id: RequestId) -> bool {
         self.requests.open.contains_key(&id)
     }
@@ -338,8 +340,8 @@ impl Node {
         }
     }
 
-    /// Whether a get has met a copy that holds something, and the missing copies can change nothing but
-    /// what read repair does after the answer.
+    /// Whether a get has received a non-empty copy, and the missing copies can affect only the read
+    /// repair after the answer.
     pub fn only_repairs_are_open(&self, id: RequestId) -> bool {
         match self.requests.open.get(&id) {
             Some(Pending::Get(get)) if get.has_met_an_object() => {

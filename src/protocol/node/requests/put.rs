@@ -22,9 +22,9 @@ pub(super) struct Put {
     origin: Origin,
     pub(super) tally: Tally,
     pub(super) key: Key,
-    /// Of the new version.
+    /// The dot of the new version.
     dot: Dot,
-    /// Whether others may be asked when those asked are silent.
+    /// The kind of quorum. A sloppy put asks fallbacks in place of silent replicas.
     quorum: Quorum,
     /// Answered already: the put waits for the replicas that the answer did not need.
     pub(super) is_answered: bool,
@@ -51,10 +51,11 @@ impl Coordinator<'_> {
             false => (self.base.write_targets(&key, quorum), self.base.several_quorums(&key)),
         };
         let mine = targets.iter().find(|target| target.node == self.base.id).copied();
-        // The others may all be silent: the forwarder has not heard from them.
+        // If this node is not a target, all targets may be down: the forwarder could not reach
+        // them.
         let is_alone = targets.len() == 1 || mine.is_none();
         let mine = mine.unwrap_or_else(|| {
-            // The forwarder believes that no node before this one is up.
+            // The forwarder found every earlier node down, so stand in for the first owner.
             let home = self.base.rings.target().preference_list(&key).primaries().first().copied();
             targets.push(Target { node: self.base.id, home });
             Target { node: self.base.id, home }
@@ -75,7 +76,7 @@ impl Coordinator<'_> {
         self.advance_put(id, put);
     }
 
-    /// Begins a put anew in other layouts than before. The nodes that hold it still count.
+    /// Restarts a put under the new layouts. Replicas that already hold it still count.
     pub(super) fn renew_put(&mut self, id: RequestId, mut put: Put) {
         let targets = self.base.write_targets(&put.key, put.quorum);
         put.tally.renew(self.base.quorums(&put.key), targets);
@@ -105,8 +106,9 @@ impl Coordinator<'_> {
         self.advance_put(id, put);
     }
 
-    /// Goes on as far as the answers at hand allow. A sloppy put looks after the replicas that its
-    /// answer did not need: if one is silent, a fallback is to keep a hint for it (paper §4.6).
+    /// Advances the put as far as the received answers allow. After its answer a sloppy put still
+    /// waits for the other replicas: if one stays silent, a fallback gets a hint for it (paper
+    /// §4.6).
     fn advance_put(&mut self, id: RequestId, mut put: Put) {
         let is_silent = put.tally.silent().next().is_some();
         let is_sloppy = put.quorum == Quorum::Sloppy;
@@ -131,7 +133,7 @@ impl Coordinator<'_> {
         self.requests.keep(id, Pending::Put(put));
     }
 
-    /// The nodes asked are silent. A sloppy put turns to others, as long as there are any.
+    /// Handles the timeout of a put. A sloppy put asks further fallbacks while there are any.
     pub(super) fn put_timed_out(&mut self, id: RequestId, mut put: Put) {
         match (put.turn_to_others(self.base, id), put.is_answered) {
             (true, false) => self.wait(id, Pending::Put(put)),
@@ -151,7 +153,7 @@ impl Put {
         OpenRequest::Put { key, quorum, dot, tally }
     }
 
-    /// Sends `node` what it was sent before.
+    /// Sends the put's object to `node` again.
     pub(super) fn ask_again(&self, base: &mut Base, id: RequestId, node: NodeId) {
         let target = self.tally.silent_targets().filter(|target| target.node == node);
         if let Some(object) = self.held_by(base, id) {
@@ -159,8 +161,8 @@ impl Put {
         }
     }
 
-    /// This node's copy, if it still holds what was put. A hint may have gone home since, and what came
-    /// after it is another put.
+    /// This node's copy, if it still contains the put's version. A hint may have been handed off
+    /// since, and a new hint for the key then belongs to another put.
     fn held_by(&self, base: &Base, id: RequestId) -> Option<Object> {
         // The node may no longer own the key, and hold the object still.
         let own = || base.load(&RecordKey::Object(self.key.clone()));
@@ -245,9 +247,9 @@ fn too_much(
     id: RequestId,
 ) -> Option<Refusal> {
     if object.context().actors() > limits::MAX_CONTEXT_ACTORS {
-        // Clients can invent actors, and these stay for ever. What this node's copy knows already is always
-        // accepted: a client that has read what the owners hold can put and delete the key, however many
-        // actors it has.
+        // Limit new actors, because clients can invent them and they stay for ever. Actors that
+        // this node's copy already knows are always accepted, so a client that has read the owners'
+        // copy can always put and delete the key.
         let copy = base.copy(key).unwrap_or_else(|| base.config.versioning().empty_object());
         if context.unknown_to(&copy) > 0 {
             return Some(Refusal::ForeignContext);

@@ -1,9 +1,8 @@
-//! Client sessions: which puts this node was asked for, so that it never coordinates one twice (bugs A9,
-//! A10).
+//! Client sessions: deduplication, so that a node never coordinates a put twice (bugs A9, A10).
 //!
-//! The node records the highest put of each session. It *forgets* sessions whose records are lost, with the
-//! disk or its buffer, or give way to newer ones at a limit: all up to one id, because ids grow with the time
-//! at which sessions begin. It does not serve forgotten sessions any more, and says so.
+//! The node records the highest put of each session. It *forgets* a session if the record is lost
+//! with the disk or its buffer, or is evicted at the limit. Ids grow with a session's start time,
+//! so one id describes all forgotten sessions. The node answers their puts with `OtherSession`.
 
 use super::{Origin, answer};
 use crate::door::Ignored;
@@ -13,9 +12,9 @@ use crate::message::Answer;
 use crate::node::base::Base;
 use crate::store::{Durability, Record, RecordKey};
 
-/// Whether the put is new here. The node remembers it before it does anything else: another copy of the
-/// message must not be coordinated after a refusal, which says "not applied", nor refused or forwarded after
-/// the put was applied, not even after a restart.
+/// Records the put in its session, and returns whether it is new. This comes before all other work.
+/// A duplicate must not be coordinated after a refusal, which guarantees "not applied". Nor may it
+/// be refused or forwarded after the put was applied, even after a restart.
 pub(super) fn admit(base: &mut Base, origin: Origin, id: RequestId) -> bool {
     // The record of a forgotten session may be older than its last put.
     if let Some(after) = known(base).1.filter(|forgotten| id.client <= *forgotten) {
@@ -54,10 +53,10 @@ fn remember(base: &mut Base, id: RequestId, is_new: bool) {
     base.store.put(RecordKey::Sessions, Record::Sessions { count, forgotten }, durability);
 }
 
-/// Forgets all sessions up to `latest`: what was put in them is lost with the disk or its buffer, and more
-/// copies of the same messages may be on their way.
+/// Forgets all sessions up to `latest`. Their records were lost with the disk or its buffer, and
+/// duplicates of their puts may still be in flight.
 ///
-/// Removes a batch of their records now; the others go as new sessions come.
+/// Removes one batch of their records now; new sessions evict the others.
 pub(crate) fn forget(base: &mut Base, latest: ClientId) {
     let (mut count, forgotten) = known(base);
     let forgotten = forgotten.max(Some(latest));
@@ -74,9 +73,9 @@ pub(crate) fn forget(base: &mut Base, latest: ClientId) {
     base.store.put(RecordKey::Sessions, record, Durability::Durable);
 }
 
-/// No client session that has begun by now has a higher id than `latest`. If this node has forgotten more than
-/// that, its clock was ahead when it forgot. The sessions that it had to forget had all begun by then, so it
-/// serves those after `latest` again.
+/// Lowers the bound of forgotten sessions to `latest`, the highest id that a session can have by
+/// now. A higher bound came from a clock that ran ahead. Every session that had to be forgotten had
+/// begun by then, so later sessions are safe to serve.
 pub(crate) fn clock_shows(base: &mut Base, latest: ClientId) {
     let (count, forgotten) = known(base);
     if forgotten <= Some(latest) {
@@ -86,7 +85,7 @@ pub(crate) fn clock_shows(base: &mut Base, latest: ClientId) {
     base.store.put(RecordKey::Sessions, record, Durability::Durable);
 }
 
-/// How many sessions there are records of, and up to which sessions are forgotten.
+/// The number of session records, and the latest forgotten session.
 pub(crate) fn known(base: &Base) -> (u64, Option<ClientId>) {
     match base.store.get(&RecordKey::Sessions) {
         Some(Record::Sessions { count, forgotten }) => (count, forgotten),

@@ -60,7 +60,7 @@ fn next_dot(
     last.map_or(fresh, |last| Dot { counter: last.counter + 1, ..last })
 }
 
-/// The actor that counts the put `by` in this epoch: one life of this node's disk (bugs A5 to A7).
+/// The actor that numbers the put `by`: this node's incarnation in this epoch (bugs A5 to A7).
 fn actor(base: &Base, epoch: Epoch, by: RequestId) -> Actor {
     let (node, incarnation) = (base.id, base.incarnation.unwrap_or(Incarnation(0)));
     let of_all_time = |node| Actor { node, incarnation: Incarnation(0), epoch: Epoch(0) };
