@@ -16,6 +16,7 @@
 #![warn(missing_docs)]
 
 mod bulk;
+mod compat;
 mod gets;
 mod outcome;
 mod puts;

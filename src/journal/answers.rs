@@ -1,9 +1,9 @@
 //! The store of a re-executed node: it answers what the journal says that the node's own store answered.
 
 use crate::format::{ABSENT, END, FULL, NEXT, PRESENT, ROOM, SAME, encode};
-use crate::known::{Known, weight};
+use crate::known::{RecordCache, weight};
 use crate::recorder::{KNOWN_BYTES, MAX_KNOWN_RECORD, append};
-use crate::replay::What;
+use crate::replay::Mismatch;
 use dynamo_protocol::door::Effects;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::Hash;
@@ -17,14 +17,14 @@ use xxhash_rust::xxh3::xxh3_64;
 /// A record, or its absence. It is shared, because a record with many siblings is expensive to copy.
 pub type Content = Option<Arc<Record>>;
 
-pub(crate) struct Answers(RefCell<Tape>);
+pub(crate) struct RecordedStore(RefCell<Tape>);
 
 /// The journal of the present turn, and what is known of the node's store.
 pub(crate) struct Tape {
     turn: Vec<u8>,
     at: usize,
     /// The latest content of each record.
-    pub(crate) known: Known<RecordKey, Content>,
+    pub(crate) known: RecordCache<RecordKey, Content>,
     /// Writes and effects of the present input, encoded.
     outcome: Vec<u8>,
     /// What the core has read and written in the present step.
@@ -33,18 +33,18 @@ pub(crate) struct Tape {
     /// Whether a write of the present turn must survive a crash.
     pub(crate) is_durable: bool,
     /// The first thing that does not fit. After it the answers mean nothing.
-    pub(crate) trouble: Option<What>,
+    pub(crate) trouble: Option<Mismatch>,
 }
 
-impl Answers {
+impl RecordedStore {
     /// A store whose first answer is the record of the membership.
-    pub(crate) fn new(membership: Option<&Record>) -> Answers {
+    pub(crate) fn new(membership: Option<&Record>) -> RecordedStore {
         let mut turn = Vec::new();
         append(membership, &mut turn);
-        Answers(RefCell::new(Tape {
+        RecordedStore(RefCell::new(Tape {
             turn,
             at: 0,
-            known: Known::new(4 * KNOWN_BYTES),
+            known: RecordCache::new(4 * KNOWN_BYTES),
             outcome: Vec::new(),
             reads: Vec::new(),
             writes: Vec::new(),
@@ -76,18 +76,18 @@ impl Tape {
     }
 
     /// Ends a step: compares its effects and writes with those of the node.
-    pub(crate) fn end(&mut self, effects: &Effects) -> Option<What> {
+    pub(crate) fn end(&mut self, effects: &Effects) -> Option<Mismatch> {
         if self.trouble.is_some() {
             return self.trouble.take();
         }
         if self.byte() != Some(END) {
-            return Some(What::Questions);
+            return Some(Mismatch::Questions);
         }
         encode(effects, &mut self.outcome);
         let hash = self.turn.get(self.at..).and_then(|left| left.first_chunk());
         self.at += size_of::<u64>();
         let is_same = hash == Some(&xxh3_64(&self.outcome).to_le_bytes());
-        (!is_same).then_some(What::Outcome)
+        (!is_same).then_some(Mismatch::Outcome)
     }
 
     fn byte(&mut self) -> Option<u8> {
@@ -114,7 +114,7 @@ impl Tape {
         let before = self.keep(name, content.clone());
         if let Some(known) = before.filter(|known| !is_same(known, &content)) {
             let answer = content.clone();
-            self.trouble = Some(What::Store { name: name.clone(), known, answer });
+            self.trouble = Some(Mismatch::Store { name: name.clone(), known, answer });
         }
         self.reads.push((name.clone(), content.clone()));
         Some(content)
@@ -131,7 +131,7 @@ impl Tape {
     /// The answer, or the note that the core asks something else than the node did.
     fn or_note<T>(&mut self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && self.trouble.is_none() {
-            self.trouble = Some(What::Questions);
+            self.trouble = Some(Mismatch::Questions);
         }
         answer
     }
@@ -172,7 +172,7 @@ fn is_same(known: &Content, now: &Content) -> bool {
     known == now || without_trees(known) == without_trees(now)
 }
 
-impl Store for Answers {
+impl Store for RecordedStore {
     fn get(&self, name: &RecordKey) -> Option<Record> {
         let mut tape = self.0.borrow_mut();
         let answer = tape.content(name);

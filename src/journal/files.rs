@@ -9,6 +9,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The file extension of a segment.
 pub const ENDING: &str = "journal";
 
 /// Into how many segments a full journal is divided. The oldest is deleted to make room.
@@ -63,7 +64,7 @@ impl Files {
             let start = bytes.len();
             bytes.extend([0; FRAME_BYTES]);
             bytes.extend(content);
-            seal(&mut bytes[start..])?;
+            fill_frame_head(&mut bytes[start..])?;
         }
         let mut left = self.limit - self.limit / SEGMENTS;
         for (_, path, size) in old.iter().rev() {
@@ -90,7 +91,7 @@ impl Files {
         time_us: u64,
         is_urgent: bool,
     ) -> io::Result<()> {
-        seal(frame)?;
+        fill_frame_head(frame)?;
         self.written += frame.len() as u64;
         self.waiting.extend_from_slice(frame);
         let has_room = self.waiting.len() < MAX_WAITING_BYTES;
@@ -158,7 +159,7 @@ fn is_deleted(_: &File) -> io::Result<bool> {
 }
 
 /// Fills in the length and the hash of a frame.
-fn seal(frame: &mut [u8]) -> io::Result<()> {
+fn fill_frame_head(frame: &mut [u8]) -> io::Result<()> {
     let (head, content) = frame.split_at_mut(FRAME_BYTES);
     let length = u32::try_from(content.len()).map_err(io::Error::other)?;
     head[..4].copy_from_slice(&length.to_le_bytes());

@@ -55,8 +55,11 @@ pub(crate) const FULL: u8 = 6;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Header {
+    /// The [`CORE`] of the program that wrote the segment.
     pub core: String,
+    /// The node's id.
     pub node: NodeId,
+    /// The node's name.
     pub name: String,
     /// The run of the node's process, drawn at random.
     pub run: u64,
@@ -64,12 +67,14 @@ pub struct Header {
     pub segment: u64,
     /// How many inputs of the run come before this segment.
     pub inputs: u64,
+    /// The table `[cluster]` of the node.
     pub settings: Settings,
     /// The layout on which the cluster was founded.
     pub founding: Layout,
     /// The `name` of the cluster. It is part of the cluster's identity, which the core writes and sends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
+    /// Whether the node gossips.
     pub gossip: bool,
     /// The name of each protocol decision with that of its choice.
     pub policy: BTreeMap<String, String>,

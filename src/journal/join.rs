@@ -5,7 +5,7 @@
 //! has sent it. Among the steps that can come next, the one that is the earliest on the clock of its node comes.
 
 use crate::format::encode;
-use crate::known::{Known, LEAST};
+use crate::known::{LEAST, RecordCache};
 use crate::replay::Step;
 use crate::run::Event;
 use dynamo_protocol::door::{Effect, Input, Start};
@@ -24,7 +24,7 @@ const PATIENCE_US: u64 = 10_000_000;
 /// The runs of several nodes as one sequence. Each item has the place of its node in the list.
 pub struct Joined<R> {
     nodes: Vec<Node<R>>,
-    sent: Known<u64, ()>,
+    sent: RecordCache<u64, ()>,
 }
 
 struct Node<R> {
@@ -44,7 +44,7 @@ impl<R: Iterator<Item = Event>> Joined<R> {
             node.advance();
             node
         });
-        Joined { nodes: nodes.collect(), sent: Known::new(MESSAGES * LEAST) }
+        Joined { nodes: nodes.collect(), sent: RecordCache::new(MESSAGES * LEAST) }
     }
 
     /// Whether the next step of `node` receives a message that its sender may still have to send.

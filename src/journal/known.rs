@@ -6,7 +6,7 @@ use std::hash::{BuildHasherDefault, Hash, Hasher};
 
 /// The latest content of each record. Two generations bound it: when the younger one is full, it becomes the
 /// older one, and what the older one held is forgotten.
-pub(crate) struct Known<K, V> {
+pub(crate) struct RecordCache<K, V> {
     young: HashMap<K, V, Quick>,
     old: HashMap<K, V, Quick>,
     /// Size of the records in `young`, in bytes.
@@ -61,10 +61,10 @@ impl Hasher for Folded {
     }
 }
 
-impl<K: Hash + Eq, V> Known<K, V> {
+impl<K: Hash + Eq, V> RecordCache<K, V> {
     /// A table of two generations of `limit` bytes.
-    pub(crate) fn new(limit: usize) -> Known<K, V> {
-        Known { young: HashMap::default(), old: HashMap::default(), bytes: 0, limit }
+    pub(crate) fn new(limit: usize) -> RecordCache<K, V> {
+        RecordCache { young: HashMap::default(), old: HashMap::default(), bytes: 0, limit }
     }
 
     pub(crate) fn get(&self, name: &K) -> Option<&V> {
@@ -95,7 +95,7 @@ mod tests {
 
     #[test]
     fn the_last_records_are_known_and_the_number_is_bounded() {
-        let mut known = Known::new(10 * LEAST);
+        let mut known = RecordCache::new(10 * LEAST);
         for name in 0_usize..1000 {
             assert_eq!(known.set(name, 1, name), None);
             assert!((name.saturating_sub(9)..=name).all(|name| known.get(&name) == Some(&name)));

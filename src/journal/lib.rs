@@ -4,24 +4,31 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`recorder`] | wraps a node's store, and notes what goes in and comes out |
-//! | [`files`] | writes the notes into files of limited size |
+//! | `recorder` | wraps a node's store, and notes what goes in and comes out |
+//! | `files` | writes the notes into files of limited size |
 //! | [`segment`] | reads a file |
 //! | [`replay`] | re-executes a node, and names the first step that differs |
 //! | [`run`] | does so for all files of a node |
 //! | [`join`] | puts the steps of all nodes into one order |
-//! | [`words`] | says what a step is |
+//! | `words` | says what a step is |
 //! | [`format`](mod@format) | the format of the files |
 
+#![warn(missing_docs)]
+
 mod answers;
+#[doc(hidden)]
+mod compat;
+#[doc(hidden)]
 pub mod files;
 pub mod format;
 pub mod join;
 mod known;
+#[doc(hidden)]
 pub mod recorder;
 pub mod replay;
 pub mod run;
 pub mod segment;
+#[doc(hidden)]
 pub mod words;
 
 pub use answers::Content;

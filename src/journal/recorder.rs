@@ -10,7 +10,7 @@ use crate::files::Files;
 use crate::format::{
     ABSENT, Checkpoint, END, FRAME_BYTES, FULL, NEXT, PRESENT, ROOM, SAME, TURN_BYTES, encode,
 };
-use crate::known::{Known, Quick, weight};
+use crate::known::{Quick, RecordCache, weight};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::{self, Hash};
@@ -50,7 +50,7 @@ struct Tape {
     /// Writes and effects of the present input.
     outcome: Vec<u8>,
     /// The hash of each record's latest content, by the hash of its name.
-    known: Known<u64, u64>,
+    known: RecordCache<u64, u64>,
     /// Whether the present turn writes a record, or begins a put that others may write before this node does.
     is_urgent: bool,
     inputs: u64,
@@ -79,7 +79,7 @@ pub fn open<S: Store>(node: &mut Node<Recorder<S>>, files: Files, commit: u64) -
         is_on: false,
         turn: vec![0; FRAME_BYTES + TURN_BYTES],
         outcome: Vec::new(),
-        known: Known::new(KNOWN_BYTES),
+        known: RecordCache::new(KNOWN_BYTES),
         is_urgent: false,
         inputs: 0,
         next_hash: HASH_EVERY,
@@ -124,7 +124,7 @@ pub fn end_turn<S: Store>(
         tape.write(time_us, commit, hash)?;
         if tape.files.is_full() {
             tape.files.begin(&checkpoint(node, commit), tape.inputs)?;
-            tape.known = Known::new(KNOWN_BYTES);
+            tape.known = RecordCache::new(KNOWN_BYTES);
         }
     }
     node.store_mut().tape = Some(RefCell::new(tape));

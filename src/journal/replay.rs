@@ -1,11 +1,15 @@
 //! Re-executes a node from its journal, step by step. The memory that this takes does not grow with the length of
 //! the journal.
 
-use crate::answers::{Answers, Content};
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::What;
+
+use crate::answers::{Content, RecordedStore};
 use crate::format::{Checkpoint, Header, TURN_BYTES};
-use crate::known::Known;
+use crate::known::RecordCache;
 use crate::recorder::KNOWN_BYTES;
-use crate::segment::{Turn, Why};
+use crate::segment::{SkipReason, Turn};
 use dynamo_protocol::door::{Effects, Input, Start};
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::node::Node;
@@ -19,7 +23,9 @@ pub struct Step {
     pub number: u64,
     /// The end of the turn in which the node handled it, in microseconds since 1970.
     pub time_us: u64,
+    /// The input that the node handled.
     pub input: Input,
+    /// The effects that the core returns for it.
     pub effects: Effects,
     /// The records written, in order.
     pub writes: Vec<(RecordKey, Content)>,
@@ -28,7 +34,8 @@ pub struct Step {
 /// A step at which what ran is not what the core does.
 #[derive(Debug)]
 pub struct Difference {
-    pub what: What,
+    /// How the node and the core differ.
+    pub what: Mismatch,
     /// The step, as the core does it.
     pub step: Step,
     /// The unfinished requests before and after the step.
@@ -37,23 +44,37 @@ pub struct Difference {
     pub reads: Vec<(RecordKey, Content)>,
 }
 
+/// How a recorded step differs from its re-execution.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum What {
+pub enum Mismatch {
     /// The node has sent, answered or written something else than the core does.
     Outcome,
     /// The node has asked its store something else than the core does.
     Questions,
     /// The store has answered something else than what was last written or read.
-    Store { name: RecordKey, known: Content, answer: Content },
+    Store {
+        /// The record.
+        name: RecordKey,
+        /// Its content when it was last written or read.
+        known: Content,
+        /// Its content now.
+        answer: Content,
+    },
     /// The node's memory after this step is another one than the core's.
     Memory,
     /// The node has started on a store without a commit that was durable, as if nothing were missing.
-    OldStore { durable: u64, found: u64 },
+    OldStore {
+        /// The last durable commit before the restart.
+        durable: u64,
+        /// The store's last commit after the restart.
+        found: u64,
+    },
 }
 
+/// A node that is re-executed from its journal.
 pub struct Replay {
     run: u64,
-    node: Node<Answers>,
+    node: Node<RecordedStore>,
     inputs: u64,
     time_us: u64,
     /// The hash of the node's memory at the end of the present turn; 0 if it is not known.
@@ -63,40 +84,44 @@ pub struct Replay {
     /// The last commit that no crash can undo.
     durable: u64,
     /// What the store lacks that it must have after a restart on the same disk.
-    lost: Option<What>,
+    lost: Option<Mismatch>,
 }
 
 impl Replay {
     /// The node at the beginning of a segment. Fails if this program's core cannot be in that state.
-    pub fn new(header: &Header, from: &Checkpoint) -> Result<Replay, Why> {
-        let store = Answers::new(from.membership.as_ref());
+    pub fn new(header: &Header, from: &Checkpoint) -> Result<Replay, SkipReason> {
+        let store = RecordedStore::new(from.membership.as_ref());
         let node = header.config().and_then(|config| Node::recall(config, store, &from.memory));
-        let node = node.ok_or_else(|| Why::OtherCore(header.core.clone()))?;
+        let node = node.ok_or_else(|| SkipReason::OtherCore(header.core.clone()))?;
         let (inputs, commit) = (header.inputs, from.commit);
         let (time_us, memory, durable, lost) = Default::default();
         Ok(Replay { run: header.run, node, inputs, time_us, memory, commit, durable, lost })
     }
 
     /// Goes on with the next segment of the same node. Returns what is missing before it or not compared.
-    pub fn enter(&mut self, header: &Header, from: &Checkpoint) -> Result<Option<Why>, Why> {
+    pub fn enter(
+        &mut self,
+        header: &Header,
+        from: &Checkpoint,
+    ) -> Result<Option<SkipReason>, SkipReason> {
         if self.run == header.run && self.inputs == header.inputs {
             return Ok(None);
         }
         let mut next = Replay::new(header, from)?;
         let skipped = if self.run == header.run {
-            Some(Why::Missing(header.inputs.saturating_sub(self.inputs)))
+            Some(SkipReason::Missing(header.inputs.saturating_sub(self.inputs)))
         } else if header.inputs > 0 {
-            Some(Why::Missing(header.inputs))
+            Some(SkipReason::Missing(header.inputs))
         } else {
             let (durable, found) = (self.durable, from.commit);
             next.durable = durable;
-            next.lost = (found < durable).then_some(What::OldStore { durable, found });
+            next.lost = (found < durable).then_some(Mismatch::OldStore { durable, found });
             let is_same = self.commit == from.commit;
             if is_same {
                 let known = &mut self.node.store_mut().tape().known;
                 std::mem::swap(&mut next.node.store_mut().tape().known, known);
             }
-            (!is_same).then_some(Why::OtherCommit)
+            (!is_same).then_some(SkipReason::OtherCommit)
         };
         *self = next;
         Ok(skipped)
@@ -121,7 +146,7 @@ impl Replay {
         let missing = match &input {
             Some(Input::Start(start)) => self.starts(*start),
             Some(_) => None,
-            None => Some(What::Questions),
+            None => Some(Mismatch::Questions),
         };
         let input = input.unwrap_or(Input::Timer(dynamo_protocol::door::Timer::Settle));
         let before: Vec<RequestId> = self.node.pending().collect();
@@ -133,7 +158,7 @@ impl Replay {
                 self.durable = self.commit;
             }
             let is_other = self.memory != 0 && self.memory != xxh3_64(&self.node.memory());
-            what = what.or(is_other.then_some(What::Memory));
+            what = what.or(is_other.then_some(Mismatch::Memory));
         }
         self.inputs += 1;
         let tape = self.node.store_mut().tape();
@@ -146,11 +171,11 @@ impl Replay {
     }
 
     /// The node's process starts. Only after a restart on the same disk must the store hold what it held.
-    fn starts(&mut self, start: Start) -> Option<What> {
+    fn starts(&mut self, start: Start) -> Option<Mismatch> {
         if matches!(start, Start::Restart { .. }) {
             return self.lost.take();
         }
-        self.node.store_mut().tape().known = Known::new(4 * KNOWN_BYTES);
+        self.node.store_mut().tape().known = RecordCache::new(4 * KNOWN_BYTES);
         self.durable = 0;
         None
     }

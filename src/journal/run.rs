@@ -1,10 +1,15 @@
 //! Re-executes a node from all segments of its journal, one after the other.
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::Why;
+
 use crate::format::{CORE, Header};
 use crate::replay::{Difference, Replay, Step};
-use crate::segment::{Segment, Why};
+use crate::segment::{Segment, SkipReason};
 use std::io::{self, Read};
 
+/// What the re-execution of a journal finds next.
 #[expect(clippy::large_enum_variant, reason = "nearly every event is a step")]
 #[derive(Debug)]
 pub enum Event {
@@ -17,10 +22,13 @@ pub enum Event {
     Differs(Box<Difference>),
 }
 
+/// A part of a journal that is not checked.
 #[derive(Debug)]
 pub struct Skipped {
+    /// The name of the segment.
     pub segment: String,
-    pub why: Why,
+    /// Why the part is not checked.
+    pub why: SkipReason,
 }
 
 /// A node that is re-executed from `segments`: the name of each, and where to read it, oldest first.
@@ -33,10 +41,12 @@ pub struct Run<I, R> {
 }
 
 impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
+    /// Starts at the first segment.
     pub fn new(segments: I) -> Run<I, R> {
         Run { segments, present: None, replay: None, is_over: false }
     }
 
+    /// How many bytes of the current segment have been read.
     pub fn position(&self) -> u64 {
         self.present.as_ref().map_or(0, |(_, segment)| segment.position())
     }
@@ -44,7 +54,7 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
     /// Opens the next segment; `None` if there is none.
     fn enter(&mut self) -> Option<Result<(), Skipped>> {
         let (name, from) = self.segments.next()?;
-        let entered = from.map_err(Why::Io).and_then(Segment::open).and_then(|segment| {
+        let entered = from.map_err(SkipReason::Io).and_then(Segment::open).and_then(|segment| {
             let skipped = match &mut self.replay {
                 Some(replay) => replay.enter(&segment.header, &segment.checkpoint)?,
                 None => {
@@ -63,7 +73,7 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
         match self.present.take() {
             Some((segment, Segment { header: Header { core, .. }, .. })) if core != CORE => {
                 self.replay = None;
-                Event::Skipped(Skipped { segment, why: Why::OtherCore(core) })
+                Event::Skipped(Skipped { segment, why: SkipReason::OtherCore(core) })
             }
             _ => {
                 self.is_over = true;

@@ -1,29 +1,40 @@
 //! Reads one segment of a journal.
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::{Unreadable, Why};
+
 use crate::format::{CORE, Checkpoint, FRAME_BYTES, Header, MAGIC, TURN_BYTES};
 use std::io::{self, Read};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Why a part of a journal is not judged.
+/// Why a part of a journal is not checked.
 #[derive(Debug, thiserror::Error)]
-pub enum Why {
+pub enum SkipReason {
+    /// The file is not a journal, or has another format.
     #[error(
         "is no journal of a node, or of another format; name a file that `dynamo node --journal` wrote"
     )]
     NotAJournal,
+    /// The frame at this byte is incomplete.
     #[error("is cut off at byte {0}: the last turn of the node is missing")]
     CutOff(u64),
+    /// The frame at this byte has a wrong checksum.
     #[error("is damaged at byte {0}: the checksum is wrong")]
     Damaged(u64),
+    /// The operating system cannot read the file.
     #[error("cannot be read: {0}")]
     Io(#[from] io::Error),
+    /// This many inputs before the segment are in none of the given files.
     #[error("begins after {0} inputs of the same run that no given file has")]
     Missing(u64),
+    /// The node restarted on another commit than the journal's last, so the two runs are not compared.
     #[error(
         "begins with another commit than the last one before it: the node ended between a commit and its journal, or \
          ran without one, so what its store held is not compared"
     )]
     OtherCommit,
+    /// The core with this hash wrote the segment, and behaves differently.
     #[error(
         "was written by another version of the core ({0}, this is {CORE}), which does something else, so it cannot be \
          judged; use the `dynamo` that ran the node"
@@ -31,15 +42,18 @@ pub enum Why {
     OtherCore(String),
 }
 
-impl Why {
-    /// Whether some inputs are not judged. Otherwise only a comparison between two runs is left out.
+impl SkipReason {
+    /// Whether some inputs are not checked. Otherwise only a comparison between two runs is left out.
     pub fn is_loss(&self) -> bool {
-        !matches!(self, Why::OtherCommit)
+        !matches!(self, SkipReason::OtherCommit)
     }
 }
 
+/// One file of a journal, open for reading.
 pub struct Segment<R> {
+    /// The node that wrote the segment, and its configuration.
     pub header: Header,
+    /// The node's state at the start of the segment.
     pub checkpoint: Checkpoint,
     from: R,
     at: u64,
@@ -59,40 +73,42 @@ pub struct Turn {
 }
 
 impl<R: Read> Segment<R> {
-    pub fn open(mut from: R) -> Result<Segment<R>, Why> {
+    /// Reads the header and the checkpoint.
+    pub fn open(mut from: R) -> Result<Segment<R>, SkipReason> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;
         if magic != MAGIC {
-            return Err(Why::NotAJournal);
+            return Err(SkipReason::NotAJournal);
         }
         let mut at = MAGIC.len() as u64;
-        let header = frame(&mut from, &mut at)?.ok_or(Why::CutOff(at))?;
-        let header = serde_json::from_slice(&header).map_err(|_| Why::NotAJournal)?;
-        let checkpoint = frame(&mut from, &mut at)?.ok_or(Why::CutOff(at))?;
-        let checkpoint = postcard::from_bytes(&checkpoint).map_err(|_| Why::NotAJournal)?;
+        let header = frame(&mut from, &mut at)?.ok_or(SkipReason::CutOff(at))?;
+        let header = serde_json::from_slice(&header).map_err(|_| SkipReason::NotAJournal)?;
+        let checkpoint = frame(&mut from, &mut at)?.ok_or(SkipReason::CutOff(at))?;
+        let checkpoint = postcard::from_bytes(&checkpoint).map_err(|_| SkipReason::NotAJournal)?;
         Ok(Segment { header, checkpoint, from, at })
     }
 
     /// Reads the next turn; `None` at the end.
     ///
     /// # Errors
-    /// [`Why`] says where the segment is damaged. Nothing after that can be read.
-    pub fn turn(&mut self) -> Result<Option<Turn>, Why> {
+    /// [`SkipReason`] says where the segment is damaged. Nothing after that can be read.
+    pub fn turn(&mut self) -> Result<Option<Turn>, SkipReason> {
         let start = self.at;
         let Some(bytes) = frame(&mut self.from, &mut self.at)? else { return Ok(None) };
         let (head, _) = bytes.as_chunks::<8>();
-        let [time_us, commit, memory, ..] = *head else { return Err(Why::Damaged(start)) };
+        let [time_us, commit, memory, ..] = *head else { return Err(SkipReason::Damaged(start)) };
         let [time_us, commit, memory] = [time_us, commit, memory].map(u64::from_le_bytes);
         Ok(Some(Turn { time_us, commit, memory, bytes }))
     }
 
+    /// How many bytes have been read.
     pub fn position(&self) -> u64 {
         self.at
     }
 }
 
 /// The content of the next frame; `None` at the end. `at` is the position in the file.
-fn frame(from: &mut impl Read, at: &mut u64) -> Result<Option<Vec<u8>>, Why> {
+fn frame(from: &mut impl Read, at: &mut u64) -> Result<Option<Vec<u8>>, SkipReason> {
     // A length in a damaged file must not cause an allocation larger than the file.
     let mut read = |bytes: u64| {
         let mut content = Vec::new();
@@ -104,15 +120,15 @@ fn frame(from: &mut impl Read, at: &mut u64) -> Result<Option<Vec<u8>>, Why> {
     }
     let Some((length, hash)) = head.split_first_chunk::<4>().filter(|_| head.len() == FRAME_BYTES)
     else {
-        return Err(Why::CutOff(*at));
+        return Err(SkipReason::CutOff(*at));
     };
     let length = u32::from_le_bytes(*length);
     let content = read(length.into())?;
     if content.len() < length as usize {
-        return Err(Why::CutOff(*at));
+        return Err(SkipReason::CutOff(*at));
     }
     if hash != xxh3_64(&content).to_le_bytes() {
-        return Err(Why::Damaged(*at));
+        return Err(SkipReason::Damaged(*at));
     }
     *at += FRAME_BYTES as u64 + u64::from(length);
     Ok(Some(content))

@@ -31,7 +31,16 @@ pub const MIN_REAP_MS: u64 = 5_000;
 /// The longest timeout that a file may set: one hour.
 pub const MAX_TIMEOUT_MS: u64 = 3_600_000;
 
-/// [`Lengths`] explains the times that this file does not.
+/// The default of `flush-ms`.
+pub const DEFAULT_FLUSH_MS: u64 = 1_000;
+
+/// The default of `reserve-mib`.
+pub const DEFAULT_RESERVE_MIB: u64 = 1024;
+
+/// The default of `journal-mib`.
+pub const DEFAULT_JOURNAL_MIB: u64 = 256;
+
+/// The content of a node's configuration file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct NodeConfig {
@@ -44,7 +53,7 @@ pub struct NodeConfig {
     #[serde(default, deserialize_with = "optional_address")]
     pub listen: Option<SocketAddr>,
     /// The members' file of `dynamo secrets`. In a file, a relative path begins at the folder of that file. Left out,
-    /// datagrams are not sealed.
+    /// datagrams are not sealed (encrypted and authenticated).
     pub secrets: Option<PathBuf>,
     /// The address at which `dynamo node` serves `/metrics`, `/livez` and `/readyz`.
     #[serde(default, deserialize_with = "optional_address")]
@@ -52,41 +61,52 @@ pub struct NodeConfig {
     /// Whether to allow an address that other machines can reach although there are no secrets.
     #[serde(default)]
     pub allow_remote: bool,
+    /// See [`Lengths::request_timeout_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.request_timeout_ms }>")]
     pub request_timeout_ms: u64,
+    /// See [`Lengths::straggler_timeout_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.straggler_timeout_ms }>")]
     pub straggler_timeout_ms: u64,
+    /// See [`Lengths::handoff_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.handoff_ms }>")]
     pub handoff_ms: u64,
+    /// See [`Lengths::retry_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.retry_ms }>")]
     pub retry_ms: u64,
+    /// See [`Lengths::exchange_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.exchange_ms }>")]
     pub exchange_ms: u64,
+    /// See [`Lengths::reap_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.reap_ms }>")]
     pub reap_ms: u64,
     /// The longest time until a buffered write is on disk.
-    #[serde(default = "is::<1_000>")]
+    #[serde(default = "is::<DEFAULT_FLUSH_MS>")]
     pub flush_ms: u64,
     /// How many MiB to keep free on the disk. With less, the node refuses puts but serves gets.
-    #[serde(default = "is::<1024>")]
+    #[serde(default = "is::<DEFAULT_RESERVE_MIB>")]
     pub reserve_mib: u64,
     /// The folder for the node's journal, which `dynamo audit` reads. In a file, a relative path begins at the
     /// folder of that file. Left out, the node keeps none.
     pub journal: Option<PathBuf>,
     /// How many MiB the journal may take. Beyond, its oldest part is deleted.
-    #[serde(default = "is::<256>")]
+    #[serde(default = "is::<DEFAULT_JOURNAL_MIB>")]
     pub journal_mib: u64,
+    /// See [`Lengths::gossip_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.gossip_ms }>")]
     pub gossip_ms: u64,
+    /// The pace of gossip.
     #[serde(default)]
     pub gossip: Pace,
+    /// See [`Lengths::settle_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.settle_ms }>")]
     pub settle_ms: u64,
+    /// Faults to inject, for tests.
     pub faults: Option<FaultConfig>,
     /// Host name and port of members, by their names. The node resolves them again while it runs. [`NodeConfig::read`] adds
     /// those of `[[nodes]]` and `[joiner]`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<String, String>,
+    /// The table `[cluster]`: the settings that all nodes share.
     pub cluster: ClusterTable,
     /// This node, if it is not one of the `[[nodes]]`: a node that joins the cluster later.
     pub joiner: Option<JoinerConfig>,
@@ -98,6 +118,7 @@ pub struct NodeConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct MemberConfig<Id = u64> {
+    /// The name by which operators and logs refer to the node.
     pub name: String,
     /// It stays the same when the address changes. Never give it to another node.
     pub id: Id,
@@ -116,6 +137,7 @@ pub struct MemberConfig<Id = u64> {
 pub type JoinerConfig = MemberConfig<Option<u64>>;
 
 impl<Id> MemberConfig<Id> {
+    /// The member of the ring that this entry describes.
     pub fn member(&self, id: NodeId) -> Member {
         let (name, weight, zone) = (self.name.clone(), self.weight, self.zone.clone());
         Member { id, name, weight, zone, address: self.address.to_string() }
@@ -123,6 +145,7 @@ impl<Id> MemberConfig<Id> {
 }
 
 impl NodeConfig {
+    /// Reads and checks a configuration file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(file: &Path) -> Result<NodeConfig, BadFile> {
         NodeConfig::read_allowing(file, false)
@@ -147,6 +170,7 @@ impl NodeConfig {
         Ok(config)
     }
 
+    /// Reads the file that `secrets` names, if any. It must be the members' file.
     pub fn read_secrets(&self) -> Result<Option<Secrets>> {
         let Some(file) = &self.secrets else { return Ok(None) };
         let secrets = Secrets::read(file).map_err(|error| anyhow!("{error:#}"))?;
@@ -163,6 +187,7 @@ impl NodeConfig {
         self.nodes.iter().map(|node| node.member(NodeId(node.id))).collect()
     }
 
+    /// The name of this node.
     pub fn name(&self) -> &str {
         self.joiner.as_ref().map_or(&self.node, |joiner| &joiner.name)
     }
@@ -183,6 +208,7 @@ impl NodeConfig {
         Ok(JoinerConfig { name, id: Some(id), address, weight, zone })
     }
 
+    /// The address to bind.
     pub fn listen(&self) -> Result<SocketAddr> {
         let listen = self.listen.unwrap_or(self.me()?.address);
         match self.hosts.get(self.name()).filter(|_| listen == UNRESOLVED) {
@@ -207,10 +233,12 @@ impl NodeConfig {
         ))
     }
 
+    /// The configuration of the core.
     pub fn protocol(&self) -> Result<Config> {
         self.cluster.config(self.founders())
     }
 
+    /// The timeouts and intervals.
     pub fn lengths(&self) -> Lengths {
         Lengths {
             request_timeout_ms: self.request_timeout_ms,
@@ -236,6 +264,7 @@ impl NodeConfig {
         })
     }
 
+    /// Checks that the settings are valid together. The error says what to change.
     pub fn check(&self) -> Result<()> {
         self.check_joiner()?;
         self.check_addresses()?;

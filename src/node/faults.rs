@@ -39,6 +39,7 @@ const MAX_HELD: usize = 16 * 1024;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct FaultConfig {
+    /// Probability that a datagram is lost.
     pub loss: f64,
     /// Probability that a datagram arrives a second time, up to `reorder-ms` later.
     pub duplicate: f64,
@@ -73,12 +74,14 @@ pub struct FaultConfig {
 pub struct Partition {
     /// When it begins, in milliseconds after the node's start.
     pub from_ms: u64,
+    /// When it ends, in milliseconds after the node's start.
     pub until_ms: u64,
     /// The nodes on the other side.
     pub others: Vec<SocketAddr>,
 }
 
 impl FaultConfig {
+    /// Checks the ranges of all values.
     pub fn check(&self) -> Result<()> {
         for (name, chance) in
             [("loss", self.loss), ("duplicate", self.duplicate), ("reorder", self.reorder)]

@@ -1,24 +1,29 @@
 //! The production node: the protocol core behind a UDP socket, with its records in a log on disk.
 //!
-//! The node itself is [`dynamo_shell::Shell`]. One thread here carries its datagrams, commits all writes of a turn
-//! together, and only then sends. If a commit or a read fails, the process ends and sends nothing.
+//! The node itself is [`dynamo_shell::Shell`]. One thread here carries its datagrams, commits all writes of an iteration
+//! together, and only then sends. If a commit or a read fails, the process exits and sends nothing.
 //!
 //! | module | purpose |
 //! |---|---|
 //! | `server`, `gather`, `stop`, `probe` | the event loop, its group commit, how it ends, and how it is asked for metrics |
-//! | [`stepped`] | a node that takes one step at a time, for replays |
+//! | `stepped` | a node that takes one step at a time, for replays |
 //! | `start`, `founding` | checks that the disk belongs to this node and this cluster |
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
-//! | [`promise`] | notices a store that is older than what the node has answered for |
+//! | `watermark` | notices a store that is older than what the node has acknowledged |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
-//! | `socket`, `sources`, [`wire`] | sockets of nodes and clients |
+//! | `socket`, `sources`, `wire` | sockets of nodes and clients |
 //! | `hosts` | resolves the host names of members again |
 //! | `recording` | the journal of the node's inputs, for `dynamo audit` |
-//! | [`client`] | the client library |
-//! | [`config`], [`local`] | the configuration file; a cluster of child processes on one machine |
-//! | [`faults`], [`carrier`] | injected packet loss and latency, for tests |
+//! | [`client`] | the client library (the crate `dynamo-client`) |
+//! | [`config`], `local` | the configuration file; a cluster of child processes on one machine |
+//! | [`faults`], `carrier` | injected packet loss and latency, for tests |
 
+#![warn(missing_docs)]
+
+#[doc(hidden)]
 pub mod carrier;
+#[doc(hidden)]
+mod compat;
 pub mod config;
 pub mod disk;
 pub mod faults;
@@ -27,21 +32,26 @@ mod format;
 mod founding;
 mod gather;
 mod hosts;
+#[doc(hidden)]
 pub mod local;
 mod lock;
 mod migrate;
 mod probe;
-pub mod promise;
 mod recording;
 mod replace;
 mod room;
 mod server;
 mod socket;
 mod sources;
+#[doc(hidden)]
 pub mod start;
+#[doc(hidden)]
 pub mod stepped;
 mod stop;
+mod watermark;
 
+#[doc(hidden)]
+pub use compat::promise;
 pub use dynamo_client as client;
 #[doc(hidden)]
 pub use dynamo_client::wire;
@@ -49,12 +59,16 @@ pub use probe::Probe;
 pub use server::Server;
 pub use stop::Stopper;
 
+/// Why a node does not start, or has to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
+    /// The node cannot bind this address.
     #[error("cannot listen on {0}: {1}; stop what listens there, or choose another address")]
     Listen(std::net::SocketAddr, std::io::Error),
+    /// The socket failed while the node was running.
     #[error("the socket failed: {0}")]
     Socket(#[from] std::io::Error),
+    /// The data folder cannot be used.
     #[error(transparent)]
     Disk(#[from] disk::DiskError),
     /// The configuration contradicts itself or the data folder. The text says what to change.

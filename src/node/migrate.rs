@@ -1,8 +1,8 @@
 //! Moves the records of earlier versions into a log. Formats 1 and 2 had them in a database of `fjall`.
 
 use super::disk::{DiskError, STORE};
-use super::promise::Promised;
 use super::replace::{build, finish, is_database};
+use super::watermark::Watermark;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_shell::log::records::{Unread, decode_key, decode_record};
 use dynamo_shell::log::{Commit, Life};
@@ -30,8 +30,8 @@ pub(super) fn migrate(folder: &Path) -> Result<(), DiskError> {
         return Ok(());
     }
     tracing::info!("the data in {} gets the format of this version", folder.display());
-    let promised = Promised::read(folder).map_err(io)?;
-    let copied = catch_unwind(AssertUnwindSafe(|| copy(folder, &store, promised)));
+    let watermark = Watermark::read(folder).map_err(io)?;
+    let copied = catch_unwind(AssertUnwindSafe(|| copy(folder, &store, watermark)));
     let copied = copied.unwrap_or_else(|_| Err(Failure::Damaged("its files are damaged".into())));
     copied.map_err(|failure| match failure {
         Failure::OtherVersion => DiskError::OtherVersion(folder.into()),
@@ -59,12 +59,12 @@ impl From<fjall::Error> for Failure {
     }
 }
 
-fn copy(folder: &Path, store: &Path, promised: Promised) -> Result<(), Failure> {
+fn copy(folder: &Path, store: &Path, watermark: Watermark) -> Result<(), Failure> {
     let database = Database::builder(store).worker_threads(1).open()?;
     let old = database.keyspace("records", KeyspaceCreateOptions::default)?;
     let last = old.get(COMMIT)?.and_then(|bytes| numbers(&bytes));
-    // Without the life that the node has answered for, it will notice that something is missing.
-    let life = last.filter(|_| !promised.exceeds(last)).map_or(Life::default(), |last| last.life);
+    // Without the generation that the node has acknowledged, it will notice that something is missing.
+    let life = last.filter(|_| !watermark.exceeds(last)).map_or(Life::default(), |last| last.life);
     let records = old.iter().filter_map(|entry| match entry.into_inner() {
         Ok((name, content)) => read(&name, &content).transpose(),
         Err(error) => Some(Err(error.into())),

@@ -37,6 +37,7 @@ const MAX_BATCH_BYTES: usize = 16 << 20;
 const SOCKET: Token = Token(0);
 const STOP: Token = Token(1);
 
+/// A node with its socket and its disk. [`Server::run`] runs its event loop on the calling thread.
 pub struct Server {
     name: String,
     pub(crate) shell: Shell<RecordedDisk>,
@@ -80,9 +81,9 @@ type Core = (Arc<Config>, (Node<RecordedDisk>, Effects), Input);
 fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
     let protocol = Arc::new(config.protocol()?);
     let latest = last_session_of(Clock::of(config).now().clock_us / 1000);
-    let life = Incarnation(rand::random());
-    let started = start::start(config, &protocol, bootstrap, life, latest)?;
-    Ok((protocol, started, Input::Verify { life, latest }))
+    let incarnation = Incarnation(rand::random());
+    let started = start::start(config, &protocol, bootstrap, incarnation, latest)?;
+    Ok((protocol, started, Input::Verify { life: incarnation, latest }))
 }
 
 fn shell_of(about: About, started: (Node<RecordedDisk>, Effects), now: Now) -> Shell<RecordedDisk> {
@@ -180,10 +181,12 @@ impl Server {
         })
     }
 
+    /// A handle that stops the node from another thread.
     pub fn stopper(&self) -> Stopper {
         self.stopper.clone()
     }
 
+    /// A handle that reads the node's metrics from another thread.
     pub fn probe(&self) -> Probe {
         self.probe.clone()
     }

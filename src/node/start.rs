@@ -14,6 +14,10 @@
 //! After the last two the node takes writes at once, but its copies count for reads only when it has finished
 //! refilling.
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::Life;
+
 use super::config::NodeConfig;
 use super::disk::{Disk, DiskError};
 pub use super::recording::RecordedDisk;
@@ -36,8 +40,8 @@ const UNUSED_ID_BITS: u32 = 16;
 /// Opens the disk and starts the core on it. `bootstrap` says that the node is new. The returned effects are
 /// committed but not performed yet.
 ///
-/// `incarnation` is the number of the life that begins if the disk is empty or an older state. No two lives may share
-/// one. `latest` is the highest id of a client session that can have begun by now.
+/// `incarnation` is used if the disk is empty or rolled back. No two starts may share it.
+/// `latest` is the highest id of a client session that can have begun by now.
 ///
 /// A damaged record shows only when it is read. The first attempt then leaves the file `suspect`, so the
 /// second one repairs the store before it starts.
@@ -90,7 +94,7 @@ fn attempt(
              one that `dynamo admin status` shows, or start with --bootstrap if the node is new"
         ),
     };
-    // An empty store counts if `promised` shows that this node has answered for commits.
+    // An empty store counts if `promised` shows that this node has acknowledged commits.
     ensure!(
         !bootstrap || (is_empty && !disk.is_older),
         "the data folder {folder} holds a node already; start without --bootstrap"

@@ -3,6 +3,10 @@
 //!
 //! Only the process itself can start this mode. No datagram switches it on.
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::StepError;
+
 use crate::config::NodeConfig;
 use crate::server::Server;
 use crate::socket::Socket;

@@ -22,6 +22,7 @@ impl Setup {
         toml::from_str(text).expect("a test reads it")
     }
 
+    /// Reads and checks a setup file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(path: &Path) -> Result<Setup> {
         let text = latency::read(path)?;
@@ -32,6 +33,7 @@ impl Setup {
         Ok(setup)
     }
 
+    /// The setup as the text of a file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn to_toml(&self) -> Result<String> {
         Ok(toml::to_string(self)?)
@@ -116,6 +118,7 @@ impl Setup {
         Ok(())
     }
 
+    /// Whether a violation of this property fails the simulation.
     pub fn must_hold(&self, property: Property) -> bool {
         // Only dotted versions have dots.
         let is_judged =
@@ -125,6 +128,7 @@ impl Setup {
         is_judged && is_expected || self.holds.contains(&property)
     }
 
+    /// The configuration of the core.
     pub fn config(&self) -> Result<Config> {
         self.cluster.config(self.members()).map_err(|error| anyhow::anyhow!("[cluster]: {error}"))
     }

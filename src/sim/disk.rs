@@ -15,7 +15,7 @@ pub(super) struct Disk {
     durable: BTreeMap<RecordKey, Option<Record>>,
     /// `visible` and `durable` as the last commit left them, as far as they have changed since.
     committed: BTreeMap<RecordKey, (Option<Record>, Option<Option<Record>>)>,
-    /// Whether the next commit changes more than marks.
+    /// Whether the next commit changes more than rollback counters.
     has_news: bool,
     /// Whether the next commit has a durable write.
     pub(super) must_sync: bool,

@@ -109,6 +109,7 @@ fn pair(nodes: u32, random: &mut Xoshiro256PlusPlus) -> (u32, u32) {
 }
 
 impl Event {
+    /// An event with these times and no fault yet: set one of the optional fields.
     pub fn at(at_ms: f64, for_ms: f64) -> Event {
         Event { at_ms, for_ms, ..Event::default() }
     }

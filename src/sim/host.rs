@@ -43,8 +43,8 @@ pub(super) struct Host {
     pub(super) shell: Shell<WithTrees<Disk>>,
     log: Option<SimulatedLog>,
     pub(super) faults: u32,
-    /// Number of crashes. Events of an earlier life are ignored.
-    pub(super) life: u32,
+    /// Number of crashes. Events of an earlier process are ignored.
+    pub(super) process: u32,
     /// Datagrams that have arrived, with their senders.
     pub(super) inbox: VecDeque<(SocketAddr, Vec<u8>)>,
     /// Whether a turn is under way.
@@ -105,14 +105,14 @@ impl World {
     pub(super) fn bootstrap(&mut self, node: u32) {
         let most = self.setup.machines.clock_skew_ms as f64 * 1000.0;
         let skew = (most * (2.0 * uniform(&mut self.random.nodes) - 1.0)) as i64;
-        let life = Incarnation(self.give());
-        let start = Start::Bootstrap { incarnation: life };
+        let incarnation = Incarnation(self.give());
+        let start = Start::Bootstrap { incarnation };
         let shell = self.start(node, 0, skew, Disk::default(), start);
         self.hosts.push(Host {
             shell,
             log: self.setup.machines.log.then(SimulatedLog::new),
             faults: 0,
-            life: 0,
+            process: 0,
             inbox: VecDeque::new(),
             is_busy: false,
             reaps: false,
@@ -121,7 +121,7 @@ impl World {
             skew,
             is_flushing: false,
         });
-        self.verify(node, life);
+        self.verify(node, incarnation);
     }
 
     /// Starts a node that was down, with its disk or, if that was lost, an empty one.
@@ -129,7 +129,7 @@ impl World {
         let (latest, incarnation) =
             (ClientId(self.sessions.len() as u64), Incarnation(self.give()));
         let host = &mut self.hosts[node as usize];
-        let (disk, process, skew) = (std::mem::take(host.disk_mut()), host.life, host.skew);
+        let (disk, process, skew) = (std::mem::take(host.disk_mut()), host.process, host.skew);
         let start = match disk.is_empty() {
             false => Start::Restart { latest },
             true => Start::Amnesia { incarnation, latest },
@@ -167,9 +167,9 @@ impl World {
     }
 
     /// The node asks the others whether its disk is old, as after each start.
-    fn verify(&mut self, node: u32, life: Incarnation) {
+    fn verify(&mut self, node: u32, incarnation: Incarnation) {
         let latest = ClientId(self.sessions.len() as u64);
-        self.order(node, Input::Verify { life, latest });
+        self.order(node, Input::Verify { life: incarnation, latest });
     }
 
     /// A turn with an input that no datagram brings.
@@ -218,7 +218,7 @@ impl World {
         if ms == 0.0 {
             return self.work(node, count);
         }
-        let worked = Happening::Worked { node, life: host.life, count };
+        let worked = Happening::Worked { node, process: host.process, count };
         self.queue.push(self.now.after_ms(ms), worked);
     }
 
@@ -245,7 +245,7 @@ impl World {
         if ms == 0.0 {
             return self.committed(node);
         }
-        let committed = Happening::Committed { node, life: host.life };
+        let committed = Happening::Committed { node, process: host.process };
         self.queue.push(self.now.after_ms(ms), committed);
     }
 
@@ -260,7 +260,7 @@ impl World {
         host.disk_mut().commit();
         if host.node().store().has_buffered() && !host.is_flushing {
             host.is_flushing = true;
-            let flush = Happening::Flush { node, life: host.life };
+            let flush = Happening::Flush { node, process: host.process };
             self.queue.push(self.now.after_ms(self.setup.machines.flush_ms as f64), flush);
         }
         Machine::new(self, node).release();
@@ -281,7 +281,7 @@ impl World {
             *host.shell.counters_mut() = Default::default();
         }
         host.faults += 1;
-        host.life += 1;
+        host.process += 1;
         host.inbox.clear();
         self.recover_log(node, erases);
         let disk = self.hosts[node as usize].disk_mut();
@@ -364,11 +364,11 @@ impl World {
 
     /// Schedules an event for the node's next turn, unless an earlier one is scheduled.
     fn set_alarm(&mut self, node: u32) {
-        let Host { shell, woken, life, .. } = &mut self.hosts[node as usize];
+        let Host { shell, woken, process, .. } = &mut self.hosts[node as usize];
         let next = shell.next_deadline().map(|next| Time::after_start(next).max(self.now));
         if let Some(next) = next.filter(|next| woken.is_none_or(|woken| *next < woken)) {
             *woken = Some(next);
-            self.queue.push(next, Happening::Wake { node, life: *life });
+            self.queue.push(next, Happening::Wake { node, process: *process });
         }
     }
 

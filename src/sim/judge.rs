@@ -21,15 +21,18 @@ use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::versions::{Dot, Object};
 use std::collections::{BTreeMap, HashMap};
 
+/// How the simulator treats a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Judgement {
     /// It must hold, unless the setup says that it may fail.
     Demanded,
     /// Its violations are counted. Whether it holds depends on quorums, sessions and read repair.
     Counted,
+    /// The simulator does not check it.
     Unjudged,
 }
 
+/// How the simulator treats `property`, unless the setup says otherwise.
 pub const fn judgement(property: Property) -> Judgement {
     match property {
         Property::NoLostWrite

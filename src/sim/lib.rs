@@ -15,17 +15,22 @@
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
 //! | `judge` | compares answers and disks with the true history (crate `dynamo-judge`) |
 //! | `outcome`, `sum`, `sweep`, `shrink` | results of many runs; smaller setups that still fail |
-//! | [`live`] | a cluster that a page shows and breaks |
+//! | `live` | a cluster that a page shows and breaks |
 //! | [`pbs`] | probabilistically bounded staleness, without the core |
+
+#![warn(missing_docs)]
 
 mod bandwidth;
 mod check;
 mod clients;
+#[doc(hidden)]
+mod compat;
 mod disk;
 mod driver;
 mod faults;
 mod host;
 mod judge;
+#[doc(hidden)]
 pub mod live;
 mod load;
 mod log;
@@ -37,6 +42,7 @@ mod places;
 mod queue;
 mod setup;
 mod shrink;
+#[doc(hidden)]
 pub mod stepped;
 mod sum;
 mod sweep;
@@ -53,6 +59,7 @@ pub use sweep::{MAX_RUNS, Seeds, Shard, sweep};
 use anyhow::Result;
 use world::Prepared;
 
+/// Simulates one run. The same setup and seed give the same outcome.
 pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {
     Ok(Prepared::new(setup)?.run(seed))
 }

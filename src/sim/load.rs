@@ -17,6 +17,7 @@ pub enum Contact {
     Random,
     /// A random owner of the key, like a partition-aware client (client-driven).
     Owner,
+    /// The first node of the key's preference list.
     First,
     /// Always this node.
     Node(u32),
@@ -63,6 +64,7 @@ impl Keys {
         Ok(Keys { load: Load::new(setup)?, random: latency::stream(seed, stream) })
     }
 
+    /// The number of the next key.
     pub fn draw(&mut self) -> u32 {
         self.load.key(&mut self.random)
     }

@@ -5,11 +5,15 @@ use crate::pbs::Histogram;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The results of one run, or the sum of many.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Outcome {
+    /// Number of runs.
     pub runs: u64,
+    /// Number of simulated events.
     pub events: u64,
+    /// Number of datagrams.
     pub packets: u64,
     /// Tasks that clients began.
     pub requests: u64,
@@ -31,9 +35,11 @@ pub struct Outcome {
     pub fresh_copies: Tally,
     /// Stale gets by the age of the latest write.
     pub staleness: Staleness,
+    /// The results for each entry of `probes-ms`.
     pub probes: Vec<Probe>,
     /// Counters by name: answers to clients, notes of the core, and faults.
     pub counts: BTreeMap<String, u64>,
+    /// The properties that were violated.
     pub violations: BTreeMap<Property, Violation>,
 }
 
@@ -43,20 +49,25 @@ pub struct Outcome {
 pub struct Probe {
     /// The time between acknowledgement and get, in milliseconds.
     pub after_ms: f64,
+    /// Number of gets.
     pub gets: u64,
+    /// Number of gets that returned the value of the put.
     pub fresh: u64,
 }
 
+/// The violations of one property.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Violation {
     /// Number of runs with a violation.
     pub runs: u64,
+    /// Number of violations in all runs.
     pub times: u64,
     /// The lowest seed with a violation.
     pub seed: u64,
     /// When the first violation of that run happened, in simulated milliseconds.
     pub at_ms: f64,
+    /// A description of that violation.
     pub what: String,
 }
 
@@ -88,6 +99,7 @@ pub const AGES_MS: [f64; 16] = [
 /// not regular. Gets of keys without an acknowledged write do not count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Staleness {
+    /// All gets, by the classes of [`AGES_MS`].
     pub gets: [u64; AGES_MS.len() + 1],
     /// Gets that were not regular, by class.
     pub stale: [u64; AGES_MS.len() + 1],
@@ -149,6 +161,7 @@ impl Outcome {
         probes[probe] = Probe { after_ms, gets: gets + 1, fresh: fresh + u64::from(is_fresh) };
     }
 
+    /// Adds the results of other runs.
     pub fn merge(&mut self, other: &Outcome) {
         self.runs += other.runs;
         self.events += other.events;

@@ -14,8 +14,10 @@ use std::path::PathBuf;
 /// The most nodes: the limit of a ring.
 pub const MAX_NODES: u32 = dynamo_protocol::ring::MAX_MEMBERS as u32;
 
+/// The most clients of a simulation.
 pub const MAX_CLIENTS: u32 = 100_000;
 
+/// The most keys of a simulation.
 pub const MAX_KEYS: u32 = 10_000_000;
 
 /// The largest difference between a clock and the true time.
@@ -31,10 +33,11 @@ pub struct Setup {
     /// A title in one line.
     #[serde(default)]
     pub title: String,
+    /// Number of nodes.
     pub nodes: u32,
     /// The settings of the cluster, as in a node's configuration.
     pub cluster: ClusterTable,
-    /// Whether nodes and clients seal their datagrams.
+    /// Whether nodes and clients seal (encrypt and authenticate) their datagrams.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sealed: bool,
     /// The lengths of the core's delays.
@@ -46,8 +49,10 @@ pub struct Setup {
     /// Processing time, clocks and disks.
     #[serde(default)]
     pub machines: Machines,
+    /// The clients and their requests.
     #[serde(default)]
     pub load: Load,
+    /// Crashes, partitions and other faults.
     #[serde(default)]
     pub faults: Faults,
     /// How long the cluster may take to converge after the last fault has ended.
@@ -68,6 +73,7 @@ pub struct Setup {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Network {
+    /// The latency of a message.
     pub latency: Latency,
     /// The probability that a message is lost.
     pub loss: f64,
@@ -96,6 +102,7 @@ pub struct Link {
     /// The receivers; all nodes if empty.
     #[serde(default)]
     pub to: Vec<u32>,
+    /// The latency of a message on these links.
     pub latency: Latency,
     /// The probability that a message is lost.
     #[serde(default)]
@@ -121,6 +128,7 @@ pub struct Machines {
     pub log: bool,
 }
 
+/// The clients and their requests.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Load {
@@ -139,13 +147,17 @@ pub struct Load {
     /// The number of requests after which the clients stop, if that comes earlier.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub requests: Option<u64>,
+    /// Number of keys.
     pub keys: u32,
+    /// How clients choose a key.
     pub choice: Choice,
+    /// How clients choose a node.
     pub contact: Contact,
     /// The timeout of a request. After it, the client continues as a new session.
     pub timeout_ms: u64,
     /// Length of a value in bytes.
     pub value_bytes: u32,
+    /// How clients choose an operation.
     pub mix: Mix,
     /// Replaces the mix by probes, for comparison with PBS: a client puts a new key, waits one of these times
     /// after the acknowledgement, and gets the key.
@@ -208,6 +220,7 @@ pub struct Faults {
     /// Nodes need more time for each input.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slowness: Option<Slowness>,
+    /// Single faults at fixed times.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<Event>,
 }
@@ -218,6 +231,7 @@ pub struct Faults {
 pub struct Every {
     /// The mean time between two of these faults. The times are exponentially distributed.
     pub every_ms: f64,
+    /// How long the fault lasts.
     pub lasts: Spec,
 }
 
@@ -246,6 +260,7 @@ pub struct Crashes {
 pub struct Partitions {
     /// The mean time between two partitions. The times are exponentially distributed.
     pub every_ms: f64,
+    /// How long the fault lasts.
     pub lasts: Spec,
     /// The probability that messages are lost in one direction only.
     #[serde(default)]
@@ -258,6 +273,7 @@ pub struct Partitions {
 pub struct Slowness {
     /// The mean time between two of these faults. The times are exponentially distributed.
     pub every_ms: f64,
+    /// How long the fault lasts.
     pub lasts: Spec,
     /// The additional time for each input.
     pub extra_ms: f64,
@@ -267,7 +283,9 @@ pub struct Slowness {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Event {
+    /// When the fault begins.
     pub at_ms: f64,
+    /// How long the fault lasts.
     pub for_ms: f64,
     /// This node crashes, and starts again at the end.
     #[serde(default, skip_serializing_if = "Option::is_none")]

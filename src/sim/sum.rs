@@ -8,6 +8,7 @@ use anyhow::{Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
+/// The number of the file format.
 pub const FORMAT: u32 = 2;
 
 /// The results of a sweep, or of some of its shards.
@@ -16,22 +17,30 @@ pub const FORMAT: u32 = 2;
 pub struct Sum {
     /// Always [`FORMAT`].
     pub format: u32,
+    /// What was simulated.
     pub setup: Setup,
+    /// The first seed of the whole sweep.
     pub seed: u64,
     /// The number of seeds of the whole sweep.
     pub runs: u64,
+    /// Number of shards of the whole sweep.
     pub of: u64,
+    /// The shards that these results include.
     pub shards: BTreeSet<u64>,
+    /// Whether all of these shards ran to their end.
     pub is_complete: bool,
+    /// The sum of their runs.
     pub outcome: Outcome,
 }
 
 impl Sum {
+    /// The results of one shard.
     pub fn new(setup: Setup, seeds: Seeds, outcome: Outcome, is_complete: bool) -> Sum {
         let Seeds { seed, runs, shard: Shard { index, of } } = seeds;
         Sum { format: FORMAT, setup, seed, runs, of, shards: [index].into(), is_complete, outcome }
     }
 
+    /// Checks the format and the seeds, after the file was read.
     pub fn check(&self) -> Result<()> {
         let format = self.format;
         ensure!(
@@ -41,6 +50,7 @@ impl Sum {
         Seeds { seed: self.seed, runs: self.runs, shard: Shard::WHOLE }.check()
     }
 
+    /// Adds other shards of the same sweep. Fails if they belong to another sweep, or are included already.
     pub fn merge(&mut self, other: &Sum) -> Result<()> {
         ensure!(self.setup == other.setup, "it has another setup; merge only files of one sweep");
         let sweep = |sum: &Sum| (sum.seed, sum.runs, sum.of);
@@ -57,10 +67,12 @@ impl Sum {
         Ok(())
     }
 
+    /// The shards that are not included.
     pub fn missing(&self) -> impl Iterator<Item = u64> {
         (0..self.of).filter(|shard| !self.shards.contains(shard))
     }
 
+    /// Whether the results cover every seed of the sweep.
     pub fn is_whole(&self) -> bool {
         self.is_complete && self.missing().next().is_none()
     }

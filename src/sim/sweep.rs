@@ -9,13 +9,17 @@ use std::str::FromStr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+/// The most runs of a sweep.
 pub const MAX_RUNS: u64 = 1_000_000_000;
 
 /// The seeds of a sweep, and the shard of them that runs here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seeds {
+    /// The first seed.
     pub seed: u64,
+    /// Number of seeds in all shards together.
     pub runs: u64,
+    /// The shard that runs here.
     pub shard: Shard,
 }
 
@@ -24,10 +28,12 @@ pub struct Seeds {
 pub struct Shard {
     /// The number of this shard, from 0.
     pub index: u64,
+    /// Number of shards.
     pub of: u64,
 }
 
 impl Shard {
+    /// The only shard of an undivided sweep.
     pub const WHOLE: Shard = Shard { index: 0, of: 1 };
 }
 
@@ -46,6 +52,7 @@ impl FromStr for Shard {
 }
 
 impl Seeds {
+    /// Checks that the number of runs is allowed, and that the last seed fits into 64 bits.
     pub fn check(self) -> Result<()> {
         ensure!((1..=MAX_RUNS).contains(&self.runs), "{} runs; use 1 to {MAX_RUNS}", self.runs);
         ensure!(

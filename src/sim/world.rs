@@ -90,11 +90,14 @@ pub(super) struct World {
     pub(super) finished: Option<Vec<Finished>>,
 }
 
+/// A finished request of a client.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Finished {
     /// When it was sent, in simulated milliseconds.
     pub at_ms: f64,
+    /// Its latency, in simulated milliseconds.
     pub took_ms: f64,
+    /// The number of its key.
     pub key: u32,
     /// Whether it was a get; otherwise it was a put or a delete.
     pub is_get: bool,
@@ -114,18 +117,18 @@ pub(super) struct Randoms {
 }
 
 /// An event. `Worked`: a node has spent the processing time of a turn with `count` datagrams. `Committed`: the turn is on
-/// disk. `Wake`: something may be due. `Probe`: the get of a probe is due. Events of an earlier life of a node are
+/// disk. `Wake`: something may be due. `Probe`: the get of a probe is due. Events of an earlier process of a node are
 /// ignored.
 #[derive(Debug)]
 pub(super) enum Happening {
     Begin { client: u32 },
     Arrive,
     Datagram { from: SocketAddr, sent: Time, datagram: Datagram },
-    Worked { node: u32, life: u32, count: usize },
-    Committed { node: u32, life: u32 },
-    Wake { node: u32, life: u32 },
+    Worked { node: u32, process: u32, count: usize },
+    Committed { node: u32, process: u32 },
+    Wake { node: u32, process: u32 },
     WakeClient { client: u32 },
-    Flush { node: u32, life: u32 },
+    Flush { node: u32, process: u32 },
     Probe { client: u32, key: u32, probe: usize },
     GiveUp { id: RequestId },
     FaultBegins { event: usize },
@@ -148,13 +151,13 @@ impl Happening {
         }
     }
 
-    /// The life of the node that it belongs to.
-    fn life(&self) -> Option<(u32, u32)> {
+    /// The node and the process that it belongs to.
+    fn process(&self) -> Option<(u32, u32)> {
         match self {
-            Happening::Worked { node, life, .. }
-            | Happening::Committed { node, life }
-            | Happening::Wake { node, life }
-            | Happening::Flush { node, life } => Some((*node, *life)),
+            Happening::Worked { node, process, .. }
+            | Happening::Committed { node, process }
+            | Happening::Wake { node, process }
+            | Happening::Flush { node, process } => Some((*node, *process)),
             _ => None,
         }
     }
@@ -306,7 +309,10 @@ impl World {
 
     pub(super) fn happen(&mut self, happening: Happening) {
         self.outcome.events += 1;
-        if happening.life().is_some_and(|(node, life)| self.hosts[node as usize].life != life) {
+        if happening
+            .process()
+            .is_some_and(|(node, process)| self.hosts[node as usize].process != process)
+        {
             return;
         }
         match happening {

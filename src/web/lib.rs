@@ -17,7 +17,12 @@
 //!
 //! To add a part to the page, add an arm to [`answer`].
 
+#![warn(missing_docs)]
+
+#[doc(hidden)]
 pub mod cluster;
+#[doc(hidden)]
+mod compat;
 mod form;
 mod lessons;
 mod museum;
@@ -38,9 +43,11 @@ use maud::{Markup, Render, html};
 
 /// What an answer may cost, and who hears how it goes.
 pub struct Work<'a> {
+    /// The limits of each search.
     pub limits: Limits,
     /// Receives progress from time to time. It stops the work by returning false.
     pub report: &'a mut dyn FnMut(&Progress) -> bool,
+    /// The clusters that run for this page.
     pub clusters: &'a Clusters,
 }
 

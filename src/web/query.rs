@@ -20,6 +20,7 @@ pub struct Query {
 pub struct Refusal {
     /// The field of the form that is to blame, if one is.
     pub field: Option<String>,
+    /// The reason, for the reader of the page.
     pub message: String,
 }
 
@@ -29,6 +30,7 @@ impl Refusal {
         Refusal { field: None, message: message.into() }
     }
 
+    /// A refusal that blames this field of the form.
     pub fn of(field: &str, message: impl fmt::Display) -> Refusal {
         Refusal { field: Some(field.into()), message: message.to_string() }
     }
@@ -50,6 +52,7 @@ fn sentence(text: &str) -> String {
 }
 
 impl Query {
+    /// A question about this subject, without fields.
     pub fn new(about: &str) -> Query {
         Query { about: about.into(), fields: BTreeMap::new() }
     }
@@ -62,6 +65,7 @@ impl Query {
         Query { about: about.into(), fields }
     }
 
+    /// The subject: the part before the `?`.
     pub fn about(&self) -> &str {
         &self.about
     }

@@ -16,9 +16,9 @@ use std::process::ExitCode;
 const SAMPLES: u64 = 1_000_000;
 
 /// A statistic of a latency histogram, with its name.
-type Told = (&'static str, fn(&Histogram) -> f64);
+type Statistic = (&'static str, fn(&Histogram) -> f64);
 
-const TOLD: [Told; 3] = [
+const STATISTICS: [Statistic; 3] = [
     ("mean", Histogram::mean),
     ("p50", |all| all.quantile(0.5).ms),
     ("p99", |all| all.quantile(0.99).ms),
@@ -121,7 +121,7 @@ fn json_of(args: &MeasureArgs, report: &Report, expected: &Outcome) -> Value {
         "p-consistent": consistent.collect::<Vec<_>>(),
     });
     for (what, measured, pbs) in latencies(report, expected) {
-        for (name, of) in TOLD {
+        for (name, of) in STATISTICS {
             object[format!("{what}-{name}-ms")] = of(measured).into();
             if let Some(pbs) = pbs {
                 object[format!("{what}-{name}-pbs-ms")] = of(pbs).into();
@@ -134,8 +134,8 @@ fn json_of(args: &MeasureArgs, report: &Report, expected: &Outcome) -> Value {
 fn text(args: &MeasureArgs, quorum: Quorum, report: &Report, expected: &Outcome) -> String {
     let interval = format!("{:.0} % interval", 100.0 * CONFIDENCE);
     let times = latencies(report, expected).map(|(what, measured, pbs)| {
-        let both =
-            TOLD.map(|(_, of)| [ms(of(measured)), pbs.map_or_else(String::new, |pbs| ms(of(pbs)))]);
+        let both = STATISTICS
+            .map(|(_, of)| [ms(of(measured)), pbs.map_or_else(String::new, |pbs| ms(of(pbs)))]);
         [what.to_owned()].into_iter().chain(both.into_iter().flatten()).collect()
     });
     let consistent = measured(report, expected).map(|(t, probe, pbs)| {

@@ -1,18 +1,18 @@
 //! The numbers in the texts of the figures, by the names that `figures.toml` gives them.
 
 use super::Tables;
-use super::desk::{Cell, Desk};
+use super::measurement::{Cell, Measurement};
 use anyhow::Result;
 
 type Facts = Vec<(&'static str, String)>;
 
 /// `earlier` has the cells of the figures before this one.
-pub(super) fn facts(desk: &mut Desk, earlier: &Tables) -> Result<Facts> {
-    let name = desk.figure.name.as_str();
+pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
+    let name = measurement.figure.name.as_str();
     if let "simulator-1" | "simulator-2" = name {
-        return races(desk, earlier);
+        return races(measurement, earlier);
     }
-    let cells = &desk.cells;
+    let cells = &measurement.cells;
     let at = |row: usize, column: usize| cells[row][column].number.unwrap_or(f64::NAN);
     // How much larger a number is than another one, in per cent.
     let more = |a: f64, b: f64| 100.0 * (a / b - 1.0);
@@ -54,7 +54,7 @@ pub(super) fn facts(desk: &mut Desk, earlier: &Tables) -> Result<Facts> {
                 ("far-1", far(1)),
                 ("far-2", far(3)),
                 ("far-3", far(5)),
-                ("rings", desk.lab.scaled(50).to_string()),
+                ("rings", measurement.lab.scaled(50).to_string()),
                 ("last", text(9, 0)),
                 ("last-1", text(9, 1)),
                 ("sixteenth", text(5, 0)),
@@ -94,9 +94,9 @@ fn published(cells: &[Vec<Cell>]) -> Facts {
 }
 
 /// Figures 1 and 2 of "Dynamo Simulator".
-fn races(desk: &mut Desk, earlier: &Tables) -> Result<Facts> {
-    let [gets, stale] = [desk.total("gets", 7)?, desk.total("stale", 7)?];
-    let cells = &desk.cells;
+fn races(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
+    let [gets, stale] = [measurement.total("gets", 7)?, measurement.total("stale", 7)?];
+    let cells = &measurement.cells;
     let pairs = |a: usize, b: usize| cells.iter().map(move |row| (row[a].number, row[b].number));
     let distance = [1, 3, 5, 7].into_iter().flat_map(|column| apart(cells, column));
     let mut facts = vec![

@@ -2,16 +2,16 @@
 //! (`dynamo report seeds`). `figures.toml` says what each of them simulates, draws and says.
 
 mod chart;
-mod desk;
 mod facts;
+mod measurement;
 
-pub use desk::Lab;
+pub use measurement::Lab;
 
 use crate::report::{Sheet, fill, write};
 use anyhow::Context as _;
 use chart::Chart;
-use desk::{Cell, Desk};
 use dynamo_plot::balance::{self, PAPER_MEMBERS, PAPER_N, Study};
+use measurement::{Cell, Measurement};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -84,24 +84,26 @@ pub fn figures(lab: &Lab) -> anyhow::Result<Vec<Drawn>> {
 /// Table 4 of the PBS paper, with N=3, beside our results.
 pub fn pbs_table(lab: &Lab) -> anyhow::Result<Sheet> {
     let last = BOOK.figures.last().context("the last figure")?;
-    Ok(Desk::new(lab, last)?.sheet())
+    Ok(Measurement::new(lab, last)?.sheet())
 }
 
 fn draw(figure: &'static Figure, lab: &Lab, tables: &mut Tables) -> anyhow::Result<Drawn> {
     let Figure { name, title, before, after, .. } = figure;
-    let mut desk = Desk::new(lab, figure)?;
+    let mut measurement = Measurement::new(lab, figure)?;
     let plots = match name.as_str() {
-        "dynamo-8" => vec![efficiency(&mut desk)?],
-        _ => figure.plots.iter().map(|plot| desk.plot(plot)).collect::<anyhow::Result<_>>()?,
+        "dynamo-8" => vec![efficiency(&mut measurement)?],
+        _ => {
+            figure.plots.iter().map(|plot| measurement.plot(plot)).collect::<anyhow::Result<_>>()?
+        }
     };
     let images = figure.plots.iter().zip(1..);
     let images =
         images.map(|(plot, number)| format!("![{}](seeds/{name}-{number}.svg)\n\n", plot.caption));
-    let (table, images) = (desk.sheet().markdown(), images.collect::<String>());
+    let (table, images) = (measurement.sheet().markdown(), images.collect::<String>());
     let [before, after] = [before, after].map(|text| paragraphs(&fill(text, BOOK.texts.clone())));
     let markdown = format!("\n## {title}\n\n{before}\n\n{table}\n\n{images}{after}\n");
-    let markdown = fill(&markdown, facts::facts(&mut desk, tables)?);
-    tables.insert(name, desk.cells);
+    let markdown = fill(&markdown, facts::facts(&mut measurement, tables)?);
+    tables.insert(name, measurement.cells);
     Ok(Drawn { name, markdown, plots })
 }
 
@@ -112,8 +114,8 @@ fn paragraphs(text: &str) -> String {
 }
 
 /// Figure 8 of the Dynamo paper, as `dynamo ring --balance` measures it: fills the table, and returns the plot.
-fn efficiency(desk: &mut Desk) -> anyhow::Result<String> {
-    let rings = desk.lab.scaled(50) as u32;
+fn efficiency(measurement: &mut Measurement) -> anyhow::Result<String> {
+    let rings = measurement.lab.scaled(50) as u32;
     let study = Study { members: PAPER_MEMBERS, n: PAPER_N, partitions: 1024, rings, seed: 0 };
     let points = study.points(&|| {})?;
     let row = |point: &balance::Point| {
@@ -122,7 +124,7 @@ fn efficiency(desk: &mut Desk) -> anyhow::Result<String> {
             both.flat_map(|(ours, paper)| [Cell::of(ours, Some(3)), Cell::of(paper, Some(2))]);
         [Cell::of(point.metadata.into(), Some(0))].into_iter().chain(cells).collect()
     };
-    desk.cells = points.iter().map(row).collect();
+    measurement.cells = points.iter().map(row).collect();
     balance::plot::svg(&study, &points)
 }
 
@@ -156,7 +158,7 @@ mod tests {
 
     fn cells(name: &str) -> Vec<Vec<Cell>> {
         let figure = BOOK.figures.iter().find(|figure| figure.name == name).unwrap();
-        Desk::new(&lab(), figure).unwrap().cells
+        Measurement::new(&lab(), figure).unwrap().cells
     }
 
     #[test]

@@ -18,7 +18,7 @@ use dynamo_protocol::message::{Answer, Operation};
 use dynamo_shell::gossip::Pace;
 use dynamo_shell::latency::{Latency, Spec};
 use dynamo_sim::live::LatestRing;
-use dynamo_web::cluster::{Change, Finished, NodeState, Plan, Running, Sight, Told};
+use dynamo_web::cluster::{Change, Finished, NodeState, Plan, Reply, Running, Snapshot};
 use load::Loaded;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,7 +48,7 @@ struct Real {
 /// What the threads know.
 struct Shared {
     nodes: Mutex<Vec<Seen>>,
-    answers: Mutex<Vec<Told>>,
+    answers: Mutex<Vec<Reply>>,
     loaded: Mutex<Loaded>,
     has_ended: AtomicBool,
 }
@@ -270,7 +270,7 @@ fn ask(address: SocketAddr, key: &Key, operation: Operation) -> Result<Answer> {
 impl Running for Real {
     fn advance(&mut self, _ms: f64) {}
 
-    fn look(&mut self) -> Sight {
+    fn look(&mut self) -> Snapshot {
         let nodes = locked(&self.shared.nodes);
         let membership = latest(&nodes);
         let ring = self.ring.look(membership.as_ref());
@@ -294,7 +294,7 @@ impl Running for Real {
         let is_quiet = |statuses: &[Status]| statuses.iter().all(|status| status.hints == 0);
         let agree = statuses.map(|all| is_quiet(&all) && disagreements(&all).is_empty());
         let loaded = locked(&self.shared.loaded);
-        Sight {
+        Snapshot {
             ring,
             is_changing: is_changing(&nodes),
             now_ms: self.began.elapsed().as_secs_f64() * 1000.0,
@@ -325,7 +325,7 @@ impl Running for Real {
         Ok(ticket)
     }
 
-    fn answers(&mut self) -> Vec<Told> {
+    fn answers(&mut self) -> Vec<Reply> {
         std::mem::take(&mut *locked(&self.shared.answers))
     }
 

@@ -1,5 +1,5 @@
 //! A node process in stepped mode (`dynamo stepped-node`). Its parent writes one JSON object a line to its standard
-//! input: first an [`Opening`], then [`Step`]s. The process answers each with one [`Told`] on its standard output.
+//! input: first an [`Opening`], then [`Step`]s. The process answers each with one [`StepResult`] on its standard output.
 
 use anyhow::{Context as _, Result};
 use dynamo_models::scenario::Scenario;
@@ -30,7 +30,10 @@ pub struct Opening {
 }
 
 /// The address and the digest of a node that has taken the step, or why it cannot go on.
-pub type Told = Result<(SocketAddr, [u8; 32]), String>;
+pub type StepResult = Result<(SocketAddr, [u8; 32]), String>;
+
+#[deprecated(note = "use `StepResult`")]
+pub type Told = StepResult;
 
 /// Runs the process until its standard input ends.
 pub fn run() -> Result<()> {
@@ -38,7 +41,7 @@ pub fn run() -> Result<()> {
     let Some(first) = lines.next() else { return Ok(()) };
     let mut node = open(&serde_json::from_str(&first?).context("the first line")?);
     loop {
-        let told: Told = match &node {
+        let told: StepResult = match &node {
             Ok((node, address)) => Ok((*address, node.digest())),
             Err(error) => Err(format!("{error:#}")),
         };

@@ -4,7 +4,7 @@
 //! arrives there. When the trace delivers a message, it is sent on to the node, from the mailbox of its sender. So a
 //! message can arrive late, twice or never, also after its receiver was killed and has started again.
 
-use super::process::{Opening, Told};
+use super::process::{Opening, StepResult};
 use super::stage::{self, Output};
 use crate::torture::damage::{Files, add_files, read_files};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -138,7 +138,7 @@ impl Cluster {
         while let Some((_, told)) = &self.machine(node).process {
             match told.recv_timeout(LOOK_EVERY) {
                 Ok(told) => {
-                    let told: Told = serde_json::from_str(&told)?;
+                    let told: StepResult = serde_json::from_str(&told)?;
                     let machine = self.machine(node);
                     (machine.address, machine.digest) =
                         told.map_err(|why| anyhow!("{node}: {why}"))?;

@@ -4,7 +4,7 @@
 //! remembers the failure, and the next commit returns it. So no message leaves that was computed from a failed read.
 //!
 //! **Files of a data folder.** `store` the log; `lock` held by the running process; `promised` the last
-//! commit that the node answered for (`promise.rs`); `founding.toml` the founding settings (`founding.rs`);
+//! commit that the node acknowledged (`watermark.rs`); `founding.toml` the founding settings (`founding.rs`);
 //! `format` the number of the records' format (`format.rs`); `suspect` present after a failure.
 
 mod repair;
@@ -12,15 +12,16 @@ mod repair;
 mod sabotage;
 
 #[cfg(feature = "museum")]
+#[doc(hidden)]
 pub use sabotage::Sabotage;
 
 use super::files::{LogFiles, create_private, sync_folder};
 use super::format;
 use super::lock::Lock;
 use super::migrate::migrate;
-use super::promise::{self, Promise, Promised};
 use super::replace;
 use super::room::{self, Room};
+use super::watermark::{self, Watermark, WatermarkFile};
 use dynamo_journal::words::of_name;
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
@@ -43,41 +44,56 @@ const SUSPECT: &str = "suspect";
 /// With less free space, a failure is put down to the full disk.
 const NEXT_TO_NOTHING_MIB: u64 = 64;
 
+/// Why a data folder cannot be used. The path in each variant is the folder.
 #[derive(Debug, thiserror::Error)]
 pub enum DiskError {
+    /// Another process has locked the folder.
     #[error("{0} is in use by another process; stop that one, or choose another data folder")]
     InUse(PathBuf),
+    /// A file outside the store cannot be read or written.
     #[error("cannot use the data folder {0}: {1}; check its permissions, or choose another one")]
     Io(PathBuf, Error),
+    /// A read or a write of the store failed.
     #[error(
         "the store in {0} failed: {1}; start the node again, so that it keeps what it can read and fetches \
          the rest from the other nodes"
     )]
     Failed(PathBuf, Error),
+    /// The disk is full.
     #[error(
         "the disk of {0} is full, so the node cannot use its data ({1}); free some space, then start the node again"
     )]
     Full(PathBuf, Error),
+    /// The folder was deleted while the node was running.
     #[error(
         "the data folder {0} was deleted while the node was running; start the node again, so that it \
          fetches its data from the other nodes"
     )]
     Deleted(PathBuf),
+    /// This version cannot read the format of the records.
     #[error(
         "the data folder {0} was written by another version, whose records this one cannot read; nothing was \
          changed: start it with that version, or choose another data folder"
     )]
     OtherVersion(PathBuf),
+    /// The store has an earlier format, and is too damaged to convert.
     #[error(
         "the data folder {0} has the format of an earlier version, and is damaged ({1}); start that version once, which \
          repairs it, or move the folder `store` in it away, so that the node fetches its data from the other nodes"
     )]
     NotMigrated(PathBuf, String),
+    /// A record has a wrong checksum.
     #[error(
         "{record} in {folder} is damaged: its checksum is wrong; start the node again, so that it keeps the \
          readable records and fetches the others from the other nodes"
     )]
-    Damaged { folder: PathBuf, record: String },
+    Damaged {
+        /// The data folder.
+        folder: PathBuf,
+        /// A description of the record.
+        record: String,
+    },
+    /// A repair needs this many more MiB.
     #[error(
         "the store in {0} is damaged, and its disk has no room to repair it; free {1} MiB, or move the folder `store` in \
          it to another disk, so that the node fetches its data from the other nodes"
@@ -99,6 +115,7 @@ fn is_of_full_disk(error: &Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
+/// An open data folder: the [`Store`] of a UDP node.
 pub struct Disk {
     folder: PathBuf,
     log: Log<LogFiles>,
@@ -106,14 +123,14 @@ pub struct Disk {
     written: usize,
     /// Whether a write since the last commit must be on disk when the commit returns.
     is_durable: bool,
-    /// Whether more than marks was written since the last commit.
+    /// Whether more than rollback counters was written since the last commit.
     has_news: bool,
     failure: RefCell<Option<DiskError>>,
-    /// Whether the store lacks a commit that the node answered for, because it is a restored copy or was
-    /// damaged. The first durable commit begins a new life of the store, so the next start does not report
+    /// Whether the store lacks a commit that the node acknowledged, because it is a restored copy or was
+    /// damaged. The first durable commit begins a new generation of the store, so the next start does not report
     /// this again.
     pub(super) is_older: bool,
-    promise: Promise,
+    watermark_file: WatermarkFile,
     room: Room,
     /// Whether the last call of [`Disk::compact`] has found work.
     is_compacting: bool,
@@ -146,25 +163,28 @@ impl Disk {
         if folder.join(SUSPECT).exists() {
             files.renew_last().and_then(|()| fs::remove_file(folder.join(SUSPECT))).map_err(io)?;
         }
-        let promised = Promised::read(folder).map_err(io)?;
+        let watermark = Watermark::read(folder).map_err(io)?;
         let Opened { mut log, last, has_gap, is_foreign } =
-            Log::open(files, promised.answered()).map_err(|error| failed(folder, error))?;
+            Log::open(files, watermark.answered()).map_err(|error| failed(folder, error))?;
         if is_foreign {
             return Err(DiskError::OtherVersion(folder.into()));
         }
-        let is_older = has_gap || promised.exceeds(last);
-        let mut promise = Promise::open(folder).map_err(io)?;
+        let is_older = has_gap || watermark.exceeds(last);
+        let mut watermark_file = WatermarkFile::open(folder).map_err(io)?;
         if is_older {
-            let (answered, number) = promised.answered().unwrap_or_default();
+            let (answered, number) = watermark.answered().unwrap_or_default();
             let life = log.last().life.after(answered);
             if has_gap {
                 let next = (life, number.max(log.last().durable));
-                log = repair::repair(folder, log, next, &mut promise, reserve_mib)?;
+                log = repair::repair(folder, log, next, &mut watermark_file, reserve_mib)?;
             }
             log.begin_life(life);
         } else if last.is_none() {
             log.begin_life(Life::of_new_store(rand::random()));
-            promise.keep(log.last().life, 0).and_then(|()| sync_folder(folder)).map_err(io)?;
+            watermark_file
+                .keep(log.last().life, 0)
+                .and_then(|()| sync_folder(folder))
+                .map_err(io)?;
         }
         let mut disk = Disk {
             folder: folder.into(),
@@ -174,7 +194,7 @@ impl Disk {
             has_news: false,
             failure: RefCell::new(None),
             is_older,
-            promise,
+            watermark_file,
             room: Room::default(),
             is_compacting: false,
             #[cfg(feature = "museum")]
@@ -186,9 +206,9 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Takes the folder for a copy from a backup: the node's next start begins a new life on it.
+    /// Takes the folder for a copy from a backup: the node's next start begins a new generation on it.
     pub fn disown(self) -> Result<(), DiskError> {
-        promise::forget(&self.folder).map_err(|error| DiskError::Io(self.folder.clone(), error))
+        watermark::forget(&self.folder).map_err(|error| DiskError::Io(self.folder.clone(), error))
     }
 
     /// Sets how many MiB must stay free. With less, [`Store::is_full`] returns true.
@@ -205,7 +225,7 @@ impl Disk {
         let free_mib = self.room.is_full.then(|| room::free_mib(&self.folder)).flatten();
         let compacted = free_mib.map_or(Ok(false), |free_mib| self.log.compact(free_mib << 20));
         self.is_compacting = compacted.map_err(|error| self.failed(error))?;
-        if self.is_compacting { self.promise() } else { Ok(()) }
+        if self.is_compacting { self.raise_watermark() } else { Ok(()) }
     }
 
     /// When a full disk needs the next commit and [`Disk::compact`], although nothing is written.
@@ -213,6 +233,7 @@ impl Disk {
         self.is_compacting.then(Instant::now).or(self.room.next_look())
     }
 
+    /// Whether `folder` holds a store.
     pub fn exists(folder: &Path) -> bool {
         folder.join(STORE).exists()
     }
@@ -226,7 +247,7 @@ impl Disk {
     }
 
     /// The number of the last commit.
-    pub(super) fn last_commit(&self) -> u64 {
+    pub fn last_commit(&self) -> u64 {
         self.log.last().number
     }
 
@@ -241,7 +262,7 @@ impl Disk {
     }
 
     /// Whether a crash of the machine could still undo a commit.
-    pub(super) fn is_buffered(&self) -> bool {
+    pub fn is_buffered(&self) -> bool {
         self.log.is_buffered()
     }
 
@@ -271,7 +292,7 @@ impl Disk {
             (std::mem::take(&mut self.written), std::mem::take(&mut self.is_durable));
         self.log.commit(is_durable).map_err(|error| self.failed(error))?;
         if is_durable {
-            self.promise()?;
+            self.raise_watermark()?;
         }
         #[cfg(feature = "museum")]
         self.forget_one();
@@ -280,20 +301,20 @@ impl Disk {
 
     /// Records in `promised` that all commits are on disk. Must happen before the node sends anything that
     /// depends on them.
-    fn promise(&mut self) -> Result<(), DiskError> {
+    fn raise_watermark(&mut self) -> Result<(), DiskError> {
         let io = |error| DiskError::io(&self.folder, error);
-        if self.promise.is_deleted().map_err(io)? {
+        if self.watermark_file.is_deleted().map_err(io)? {
             return Err(DiskError::Deleted(self.folder.clone()));
         }
         let last = self.log.last();
-        self.promise.keep(last.life, last.number).map_err(io)
+        self.watermark_file.keep(last.life, last.number).map_err(io)
     }
 
     /// Waits until all commits are on disk.
     pub fn flush(&mut self) -> Result<(), DiskError> {
         if self.log.is_buffered() {
             self.log.flush().map_err(|error| self.failed(error))?;
-            self.promise()?;
+            self.raise_watermark()?;
         }
         Ok(())
     }
@@ -642,7 +663,7 @@ mod tests {
         assert!(!write(2));
         fs::write(last_log(folder.path()), backup).unwrap();
         assert!(write(3));
-        assert!(!write(4), "a new life has begun");
+        assert!(!write(4), "a new generation has begun");
     }
 
     #[test]

@@ -3,7 +3,7 @@
 
 use super::{DiskError, STORE, failed};
 use crate::files::{LogFiles, sync_folder};
-use crate::promise::Promise;
+use crate::watermark::WatermarkFile;
 use crate::{replace, room};
 use dynamo_shell::log::{Life, Log, Opened};
 use std::io::Result;
@@ -12,12 +12,12 @@ use std::path::Path;
 /// The room that a copy needs beyond its records.
 const SPARE_MIB: u64 = 2;
 
-/// Returns a log without a gap. `next` is the life that the store begins, and a commit that was on disk.
+/// Returns a log without a gap. `next` is the generation that the store begins, and a commit that was on disk.
 pub(super) fn repair(
     folder: &Path,
     log: Log<LogFiles>,
     next: (Life, u64),
-    promise: &mut Promise,
+    watermark_file: &mut WatermarkFile,
     reserve_mib: u64,
 ) -> std::result::Result<Log<LogFiles>, DiskError> {
     let needed_mib = (log.live_bytes() >> 20) + SPARE_MIB;
@@ -26,7 +26,7 @@ pub(super) fn repair(
         room::free_mib(folder).is_none_or(|free| free >= needed_mib.saturating_add(reserve_mib));
     let repaired = match has_room {
         true => copy(folder, next.0, &log),
-        false => patch(folder, log, next, promise),
+        false => patch(folder, log, next, watermark_file),
     };
     repaired.map_err(|error| match failed(folder, error) {
         DiskError::Full(folder, _) => DiskError::NoRoomToRepair(folder, needed_mib),
@@ -48,14 +48,14 @@ fn patch(
     folder: &Path,
     log: Log<LogFiles>,
     (life, number): (Life, u64),
-    promise: &mut Promise,
+    watermark_file: &mut WatermarkFile,
 ) -> Result<Log<LogFiles>> {
-    // No batch has this life yet. So until the node's first commit, each start takes the store for an older one.
-    promise.keep(life, number).and_then(|()| sync_folder(folder))?;
+    // No batch has this generation yet. So until the node's first commit, each start takes the store for an older one.
+    watermark_file.keep(life, number).and_then(|()| sync_folder(folder))?;
     log.patch()?;
     let opened = open(folder, Some((life, number)))?;
     if opened.has_gap {
-        // The copy must have another life than `promised`, for the same reason.
+        // The copy must have another generation than `promised`, for the same reason.
         return copy(folder, opened.log.last().life, &opened.log);
     }
     tracing::warn!(

@@ -148,7 +148,7 @@ pub enum Event {
 
 #[derive(Debug)]
 pub struct LocalCluster {
-    addresses: Vec<SocketAddr>,
+    pub(crate) addresses: Vec<SocketAddr>,
     /// The standard inputs of the nodes. Closing one stops its node.
     inputs: Vec<Option<ChildStdin>>,
     /// How many nodes run.

@@ -1,6 +1,10 @@
 //! Closed formulas of the PBS paper (PVLDB 2012). They apply to quorums chosen at random, or to reads that
 //! take no time.
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::{Monotonic, not_monotonic, stale_by_holders};
+
 use super::Quorum;
 
 /// p_s: the probability that a random read quorum misses a random write quorum, C(N-W, R) / C(N, R) (equation

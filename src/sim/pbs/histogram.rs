@@ -50,17 +50,20 @@ impl Default for Histogram {
 }
 
 impl Histogram {
+    /// Adds a sample, in milliseconds.
     pub fn record(&mut self, ms: f64) {
         let bin = (ms.max(0.0).to_bits() >> DROPPED).saturating_sub(FIRST - 1) as usize;
         self.counts[bin.min(BINS - 1)] += 1;
     }
 
+    /// Adds all samples of `other`.
     pub fn add(&mut self, other: &Histogram) {
         for (mine, theirs) in self.counts.iter_mut().zip(&other.counts) {
             *mine += theirs;
         }
     }
 
+    /// Number of samples.
     pub fn count(&self) -> u64 {
         self.counts.iter().sum()
     }

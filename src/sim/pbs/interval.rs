@@ -6,14 +6,19 @@ pub const CONFIDENCE: f64 = 0.95;
 /// The standard normal quantile at (1 + [`CONFIDENCE`]) / 2.
 const Z: f64 = 1.959_963_984_540_054;
 
+/// An estimated probability with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Proportion {
+    /// The estimate.
     pub p: f64,
+    /// The lower end of the interval.
     pub low: f64,
+    /// The upper end of the interval.
     pub high: f64,
 }
 
 impl Proportion {
+    /// Whether the interval contains `p`.
     pub fn encloses(&self, p: f64) -> bool {
         (self.low..=self.high).contains(&p)
     }
@@ -36,6 +41,7 @@ pub fn wilson(hits: u64, trials: u64) -> Proportion {
     Proportion { p, low, high }
 }
 
+/// An estimated quantile with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Quantile {
     /// The estimate, in milliseconds.

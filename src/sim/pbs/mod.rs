@@ -13,6 +13,10 @@ mod histogram;
 mod interval;
 mod trial;
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::BadStudy;
+
 pub use dynamo_shell::latency::{Delay, Legs};
 pub use histogram::{Histogram, RELATIVE_ERROR, SMALLEST_MS};
 pub use interval::{CONFIDENCE, Proportion, Quantile, wilson};
@@ -22,11 +26,13 @@ use anyhow::{Result, bail, ensure};
 use std::num::NonZeroUsize;
 use trial::Trials;
 
+/// The most replicas of a study.
 pub const MAX_N: usize = 100;
 
 /// The most trials of a study. This many take hours.
 pub const MAX_SAMPLES: u64 = 100_000_000_000;
 
+/// The most points in time at which a study reports consistency.
 pub const MAX_TIMES: usize = 1000;
 
 /// The number of trials in a block. Each block has its own random numbers, so it does not matter which thread
@@ -37,12 +43,16 @@ pub const BLOCK: u64 = 1 << 16;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Quorum {
+    /// Number of replicas.
     pub n: usize,
+    /// Size of a read quorum.
     pub r: usize,
+    /// Size of a write quorum.
     pub w: usize,
 }
 
 impl Quorum {
+    /// Fails unless R and W are between 1 and N, and N is at most [`MAX_N`].
     pub fn new(n: usize, r: usize, w: usize) -> Result<Quorum> {
         ensure!((1..=MAX_N).contains(&n), "N is {n}; use 1 to {MAX_N}");
         for (name, size) in [("R", r), ("W", w)] {
@@ -57,6 +67,7 @@ impl Quorum {
     }
 }
 
+/// A Monte Carlo study of staleness: delays, quorum, and number of trials.
 #[derive(Clone, Debug)]
 pub struct Study {
     legs: Legs,
@@ -106,6 +117,7 @@ impl Study {
     }
 }
 
+/// The results of a [`Study`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outcome {
     samples: u64,

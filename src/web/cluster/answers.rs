@@ -1,13 +1,13 @@
 //! The reader's own requests to a cluster, and the answers in words.
 
-use super::Told;
+use super::Reply;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use std::collections::BTreeMap;
 
 /// The most answers that are shown, and the most requests that wait for one.
-const MAX_ANSWERS: usize = 8;
+pub(crate) const MAX_ANSWERS: usize = 8;
 
 #[derive(Default)]
 pub(super) struct Answers {
@@ -21,19 +21,19 @@ pub(super) struct Answers {
 
 /// The answer to a request, in words.
 #[derive(Clone, Default)]
-pub(super) struct Answered {
+pub struct Answered {
     /// Empty if there is no answer yet, or if it is none to a request.
-    pub(super) key: String,
+    pub key: String,
     /// Such as `get cart at n2`.
-    pub(super) request: String,
-    pub(super) answer: String,
+    pub request: String,
+    pub answer: String,
     /// The values that a get has returned.
-    pub(super) values: Vec<String>,
+    pub values: Vec<String>,
 }
 
 impl Answers {
-    pub(super) fn take(&mut self, told: Vec<Told>) {
-        for (ticket, answer) in told {
+    pub(super) fn take(&mut self, replies: Vec<Reply>) {
+        for (ticket, answer) in replies {
             let (key, request) = match ticket.map(|ticket| self.waiting.remove(&ticket)) {
                 Some(Some(asked)) => asked,
                 Some(None) => continue,

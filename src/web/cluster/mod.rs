@@ -10,11 +10,15 @@
 //! The command `start` starts a cluster, and `act` does something to it: a request, a fault, a load (`act.rs`).
 
 mod act;
-mod answers;
+pub(crate) mod answers;
 mod numbers;
 mod setup;
 mod simulated;
 mod view;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::{Answered, MAX_ANSWERS, Sight, Told};
 
 pub use setup::Plan;
 
@@ -36,12 +40,12 @@ const MAX_CLUSTERS: usize = 3;
 pub trait Running: Send {
     /// Lets time pass: so many milliseconds of the reader's clock.
     fn advance(&mut self, ms: f64);
-    fn look(&mut self) -> Sight;
+    fn look(&mut self) -> Snapshot;
     fn change(&mut self, change: Change) -> Result<(), String>;
     /// Sends one request. The result is its number among the next [`Running::answers`].
     fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String>;
-    /// What the cluster has told since the last call.
-    fn answers(&mut self) -> Vec<Told>;
+    /// The replies since the last call.
+    fn answers(&mut self) -> Vec<Reply>;
     /// Starts clients that send `count` requests together.
     fn load(&mut self, load: &dynamo_sim::Load, count: u64) -> Result<(), String>;
     /// Every finished request of these clients.
@@ -49,7 +53,7 @@ pub trait Running: Send {
 }
 
 /// The answer to the request of this number, or why there is none. Without a number: why a change has failed.
-pub type Told = (Option<u64>, Result<Answer, String>);
+pub type Reply = (Option<u64>, Result<Answer, String>);
 
 /// What can be done to a cluster, or to one of its nodes.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -74,7 +78,7 @@ pub enum Change {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Sight {
+pub struct Snapshot {
     /// Milliseconds since the cluster was started, on its own clock.
     pub now_ms: f64,
     /// The multiple of real time at which its clock runs; `None` for real nodes.
@@ -120,7 +124,7 @@ struct Watched {
 }
 
 impl Watched {
-    fn look(&mut self) -> Sight {
+    fn look(&mut self) -> Snapshot {
         self.answers.take(self.cluster.answers());
         self.cluster.look()
     }

@@ -1,6 +1,6 @@
 //! The numbers of a load: latencies, stale reads beside the prediction, and files of all requests.
 
-use super::{Finished, Plan, Sight};
+use super::{Finished, Plan, Snapshot};
 use dynamo_shell::latency::{Latency, Legs};
 use dynamo_sim::AGES_MS;
 use dynamo_sim::pbs::{Histogram, Quorum, Study};
@@ -12,7 +12,7 @@ const SAMPLES: u64 = 1 << 15;
 const MIN_READS: u64 = 20;
 const BARS: usize = 40;
 
-pub(super) fn numbers(plan: &Plan, sight: &Sight) -> Markup {
+pub(super) fn numbers(plan: &Plan, sight: &Snapshot) -> Markup {
     let cells = |latency: &Histogram| {
         if latency.count() == 0 {
             return [(); 4].map(|()| "\u{2013}".into());
@@ -66,7 +66,7 @@ fn bars(name: &str, latency: &Histogram) -> Markup {
 }
 
 /// Stale reads by the time since the write, beside what PBS predicts for the same delays.
-fn stale(plan: &Plan, sight: &Sight) -> Markup {
+fn stale(plan: &Plan, sight: &Snapshot) -> Markup {
     let classes = AGES_MS.iter().zip(&sight.staleness.gets).zip(&sight.staleness.stale).enumerate();
     let shown: Vec<_> = classes.filter(|(_, ((_, gets), _))| **gets >= MIN_READS).collect();
     if shown.is_empty() {

@@ -46,7 +46,7 @@ pub struct Plan {
 
 impl Plan {
     /// The cluster that the form describes. Missing fields have the values of the original form.
-    pub(super) fn read(query: &Query) -> Result<Plan, Refusal> {
+    pub fn read(query: &Query) -> Result<Plan, Refusal> {
         let field = |name: &str| FIELDS.iter().find(|field| field.0 == name);
         let number = |name| field(name).expect("it is in the form").number(query);
         let (nodes, bits) = (number("nodes")?, number("bits")?);

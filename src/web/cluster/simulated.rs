@@ -1,6 +1,6 @@
 //! A simulated cluster as a [`Running`] one.
 
-use super::{Change, Finished, Plan, Running, Sight, Told};
+use super::{Change, Finished, Plan, Reply, Running, Snapshot};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::Operation;
 use dynamo_sim::live::Live;
@@ -24,10 +24,10 @@ impl Running for Simulated {
         self.live.advance(ms * self.speed, MAX_EVENTS);
     }
 
-    fn look(&mut self) -> Sight {
+    fn look(&mut self) -> Snapshot {
         let (ring, agree) = (Some(self.live.ring()), Some(self.live.agree()));
         let outcome = self.live.outcome();
-        Sight {
+        Snapshot {
             ring,
             agree,
             is_changing: self.live.is_changing(),
@@ -66,7 +66,7 @@ impl Running for Simulated {
         }
     }
 
-    fn answers(&mut self) -> Vec<Told> {
+    fn answers(&mut self) -> Vec<Reply> {
         let answers = self.live.answers().into_iter();
         answers.map(|(id, answer)| (Some(id.client.0), Ok(answer))).collect()
     }

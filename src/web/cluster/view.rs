@@ -3,7 +3,7 @@
 
 use super::act::{LOAD, MAX_CHARS};
 use super::answers::Answered;
-use super::{Flight, NodeState, Sight, Watched, numbers};
+use super::{Flight, NodeState, Snapshot, Watched, numbers};
 use crate::Query;
 use crate::form::Control::{Choice, Text};
 use crate::form::Field;
@@ -111,7 +111,7 @@ fn point(radius: f64, turn: f64) -> (f64, f64) {
 }
 
 /// The partitions of the ring, each in the colour of its first owner. Of a ring with many, only some are drawn.
-fn arcs(sight: &Sight) -> Markup {
+fn arcs(sight: &Snapshot) -> Markup {
     let all: Vec<_> = sight.ring.iter().flat_map(|ring| ring.ranges()).map(|(_, it)| it).collect();
     let count = all.len().min(MAX_ARCS);
     let arc = |place: usize| {
@@ -128,11 +128,11 @@ fn arcs(sight: &Sight) -> Markup {
     html! { g #arcs data-part { @for place in 0..count { (arc(place)) } } }
 }
 
-fn hue(node: usize, sight: &Sight) -> usize {
+fn hue(node: usize, sight: &Snapshot) -> usize {
     360 * node / sight.nodes.len().max(1)
 }
 
-fn place(node: usize, sight: &Sight) -> (f64, f64) {
+fn place(node: usize, sight: &Snapshot) -> (f64, f64) {
     point(RADIUS, node as f64 / sight.nodes.len() as f64)
 }
 
@@ -148,7 +148,7 @@ fn state(node: &NodeState) -> (&'static str, &'static str) {
     }
 }
 
-fn nodes(id: u64, watched: &Watched, sight: &Sight) -> Markup {
+fn nodes(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let radius = (640.0 / sight.nodes.len() as f64).clamp(8.5, 19.0);
     let owners = match (&watched.key, &sight.ring) {
         (Some(key), Some(ring)) => {
@@ -181,7 +181,7 @@ fn nodes(id: u64, watched: &Watched, sight: &Sight) -> Markup {
     }
 }
 
-fn flights(sight: &Sight) -> Markup {
+fn flights(sight: &Snapshot) -> Markup {
     let dot = |flight: &Flight| {
         let (from, to) = (place(flight.from as usize, sight), place(flight.to as usize, sight));
         let along = |a: f64, b: f64| format!("{:.1}", a + (b - a) * flight.progress);
@@ -196,7 +196,7 @@ fn flights(sight: &Sight) -> Markup {
     html! { g #flights data-part { @for flight in &sight.flights { (dot(flight)) } } }
 }
 
-fn summary(sight: &Sight) -> Markup {
+fn summary(sight: &Snapshot) -> Markup {
     let hints: usize = sight.nodes.iter().map(|node| node.hints).sum();
     let is_away = |node: &&NodeState| !node.is_up || node.is_paused || node.is_far;
     let away = sight.nodes.iter().filter(is_away).count();
@@ -216,7 +216,7 @@ fn summary(sight: &Sight) -> Markup {
 }
 
 /// The chosen node, and what can be done to it.
-fn details(id: u64, watched: &Watched, sight: &Sight) -> Markup {
+fn details(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let chosen = watched.chosen.and_then(|chosen| Some((chosen, sight.nodes.get(chosen)?)));
     let Some((number, node)) = chosen else {
         return html! { section #details.card data-part { p { "Choose a node in the ring to break it or to look into it." } } };
@@ -252,7 +252,7 @@ fn details(id: u64, watched: &Watched, sight: &Sight) -> Markup {
 }
 
 /// The nodes that can be asked. There are more when one has joined.
-fn contacts(sight: &Sight) -> Markup {
+fn contacts(sight: &Snapshot) -> Markup {
     html! {
         select #node name="node" data-part {
             @for number in 0..sight.nodes.len() { option value=(number) { "n" (number) } }
@@ -260,7 +260,7 @@ fn contacts(sight: &Sight) -> Markup {
     }
 }
 
-fn by_hand(id: u64, sight: &Sight) -> Markup {
+fn by_hand(id: u64, sight: &Snapshot) -> Markup {
     const OPERATIONS: &[(&str, &str)] = &[("get", ""), ("put", ""), ("delete", "")];
     const FIELDS: &[Field<'_>] = &[
         Field("operation", "Operation", Choice(OPERATIONS), "put"),
@@ -286,7 +286,7 @@ fn by_hand(id: u64, sight: &Sight) -> Markup {
 
 /// The latest answers. If the newest one about a key has siblings, they can be merged by hand, like the shopping cart of
 /// the paper.
-fn answers(id: u64, watched: &Watched, sight: &Sight) -> Markup {
+fn answers(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let shown = watched.answers.shown();
     let is_newest = |place: usize, answer: &Answered| {
         shown[..place].iter().all(|newer| newer.key != answer.key)
@@ -328,7 +328,7 @@ fn load(id: u64) -> Markup {
     }
 }
 
-fn loaded(id: u64, watched: &Watched, sight: &Sight) -> Markup {
+fn loaded(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let file = |format: &str| Query::new("requests").with("id", id).with("format", format);
     html! {
         p #load.small data-part data-finished=(sight.finished) data-loaded=(sight.is_loaded) {

@@ -11,8 +11,10 @@ use flate2::write::GzEncoder;
 use maud::{DOCTYPE, PreEscaped, html};
 use std::io::Write as _;
 
+/// Where the page's questions are answered.
 #[derive(Clone, Copy, Debug)]
 pub enum Engine<'a> {
+    /// On the server that sent the page.
     Server,
     /// A WebAssembly module inside the page: the bytes of `dynamo-wasm`.
     Module(&'a [u8]),

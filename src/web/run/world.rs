@@ -1,7 +1,7 @@
 //! The link to a run. It names a world: a scenario, and the promise that is at stake or the mechanisms to reach. And it has the steps of the run:
 //! `steps=0.3.1` takes the first of the possible actions, then the fourth, then the second.
 //!
-//! Another version of the protocol may have other actions there. So a link also has a *seal*, made of the digests
+//! Another version of the protocol may have other actions there. So a link also has a checksum (the field `seal`), made of the digests
 //! of all nodes at the end of the run.
 
 use crate::{Query, Refusal, Work, scenarios};
@@ -98,7 +98,7 @@ impl World {
 
     /// The link to a run of this world whose steps have these places.
     pub(super) fn link_to(&self, run: &Trace, places: &[usize]) -> Query {
-        self.link.clone().with("steps", written(places)).with("seal", seal(run))
+        self.link.clone().with("steps", written(places)).with("seal", checksum(run))
     }
 
     /// Runs the steps of a link. Refuses them if a step is not possible, or the run ends in another state than the
@@ -121,7 +121,7 @@ impl World {
             run.push(action);
         }
         match query.get("seal") {
-            Some(named) if named != seal(&run) => Err(other()),
+            Some(named) if named != checksum(&run) => Err(other()),
             _ => Ok(run.reaching(&self.reaches)),
         }
     }
@@ -176,7 +176,7 @@ pub(super) fn written(places: &[usize]) -> String {
 }
 
 /// Four hexadecimal digits that depend on the digest of each node at the end of a run.
-fn seal(run: &Trace) -> String {
+fn checksum(run: &Trace) -> String {
     let digests = run.steps.last().map(|step| step.digests.as_slice()).unwrap_or_default();
     let mixed = digests.iter().fold(0u16, |mixed, digest| {
         mixed.rotate_left(5) ^ u16::from_le_bytes([digest[0], digest[1]])

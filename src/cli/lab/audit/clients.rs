@@ -42,7 +42,7 @@ struct Latest {
     is_open: bool,
 }
 
-pub(super) struct Told {
+pub(super) struct ClientVerdicts {
     operations: u64,
     /// Why no more operations were judged.
     end: Option<String>,
@@ -53,7 +53,7 @@ pub(super) struct Told {
     faults: Vec<(Fault, u64)>,
 }
 
-impl Told {
+impl ClientVerdicts {
     pub(super) fn text(&self) -> String {
         let end = self.end.as_ref().map(|end| format!(" After them, {end}.")).unwrap_or_default();
         if self.operations == 0 {
@@ -130,7 +130,7 @@ impl Clients {
         }
     }
 
-    pub(super) fn told(self, cluster: (u32, Settings)) -> Told {
+    pub(super) fn verdicts(self, cluster: (u32, Settings)) -> ClientVerdicts {
         let Clients { judge, restarts, losses, end, .. } = self;
         // What the network did is in no journal.
         let faults = vec![
@@ -143,7 +143,7 @@ impl Clients {
         let mut findings = judge.findings();
         // No journal says that the cluster has come to rest, which it takes to judge lost writes.
         findings.retain(|finding| finding.verdict != Verdict::NotJudged);
-        Told { operations, end, findings, cluster, faults }
+        ClientVerdicts { operations, end, findings, cluster, faults }
     }
 
     fn step(&mut self, (node, name): (NodeId, &str), step: &Step) -> Result<(), String> {

@@ -1,7 +1,7 @@
 //! `dynamo audit JOURNAL...`: re-executes nodes from their journals, and judges what their clients were told.
 
 use super::AuditArgs;
-use super::clients::{Clients, Told};
+use super::clients::{ClientVerdicts, Clients};
 use super::coverage::Coverage;
 use crate::lab::{
     INCONCLUSIVE, check, columns, heed_interruptions, incident, is_interrupted, judged,
@@ -12,7 +12,7 @@ use comfy_table::presets;
 use dynamo_journal::files::ENDING;
 use dynamo_journal::format::Header;
 use dynamo_journal::join::Joined;
-use dynamo_journal::replay::{Difference, Step, What};
+use dynamo_journal::replay::{Difference, Mismatch, Step};
 use dynamo_journal::run::{Event, Run, Skipped};
 use dynamo_journal::segment::Segment;
 use dynamo_journal::words;
@@ -46,7 +46,7 @@ struct Journal {
 
 struct Audit {
     nodes: Vec<Verdict>,
-    clients: Told,
+    clients: ClientVerdicts,
     coverage: Option<Coverage>,
 }
 
@@ -195,7 +195,7 @@ fn judge(journals: &[Journal], steps: bool, mut coverage: Option<Coverage>) -> R
             break;
         }
     }
-    let clients = clients.told((nodes.len() as u32, journals[0].header.settings));
+    let clients = clients.verdicts((nodes.len() as u32, journals[0].header.settings));
     Ok(Audit { nodes: verdicts, clients, coverage })
 }
 
@@ -284,7 +284,7 @@ fn as_text(Audit { nodes: verdicts, clients, coverage }: &Audit) -> String {
     let wrong = verdicts.iter().filter_map(|it| {
         let difference = it.difference.as_ref()?;
         Some(match difference.what {
-            What::Store { .. } | What::OldStore { .. } => {
+            Mismatch::Store { .. } | Mismatch::OldStore { .. } => {
                 format!("the disk of {} has lost or changed a record", it.name)
             }
             _ => format!("{} did something else than the core", it.name),
@@ -343,15 +343,15 @@ fn facts(difference: &Difference) -> Vec<(&'static str, Vec<String>)> {
         many => format!("{many} requests"),
     };
     let wrong = match what {
-        What::Outcome => "the node sent, answered or wrote something else than the core".into(),
-        What::Questions => "the node asked its store something else than the core".into(),
-        What::Memory => "the node's memory after this step is not that of the core".into(),
-        What::Store { name, known, answer } => format!(
+        Mismatch::Outcome => "the node sent, answered or wrote something else than the core".into(),
+        Mismatch::Questions => "the node asked its store something else than the core".into(),
+        Mismatch::Memory => "the node's memory after this step is not that of the core".into(),
+        Mismatch::Store { name, known, answer } => format!(
             "the store answered {}, but last it held {}",
             short(words::of_record(name, answer)),
             short(words::of_record(name, known))
         ),
-        What::OldStore { durable, found } => format!(
+        Mismatch::OldStore { durable, found } => format!(
             "the store ends with commit {found}, but commit {durable} was on disk before the node answered"
         ),
     };

@@ -57,7 +57,7 @@ impl Cell {
 }
 
 /// A figure under measurement. Each setup is simulated once, however many cells ask about it.
-pub(super) struct Desk<'a> {
+pub(super) struct Measurement<'a> {
     pub(super) lab: &'a Lab<'a>,
     pub(super) figure: &'static Figure,
     heads: Vec<&'static str>,
@@ -68,19 +68,21 @@ pub(super) struct Desk<'a> {
     raced: Vec<(Setup, pbs::Outcome)>,
 }
 
-impl<'a> Desk<'a> {
-    pub(super) fn new(lab: &'a Lab<'a>, figure: &'static Figure) -> Result<Desk<'a>> {
+impl<'a> Measurement<'a> {
+    pub(super) fn new(lab: &'a Lab<'a>, figure: &'static Figure) -> Result<Measurement<'a>> {
         let mut lines = figure.table.lines().map(|line| line.split('|').map(str::trim).collect());
         let heads: Vec<&str> = lines.next().context("a table has headings")?;
         let questions = lines.next().unwrap_or_default();
         let rows = lines.collect();
         let (cells, simulated, raced) = (Vec::new(), Vec::new(), Vec::new());
-        let mut desk = Desk { lab, figure, heads, questions, rows, cells, simulated, raced };
-        if desk.rows.is_empty() && !figure.setups.is_empty() {
-            desk.rows = vec![Vec::new(); desk.setup(&[], 0)?.load.probes_ms.len()];
+        let mut measurement =
+            Measurement { lab, figure, heads, questions, rows, cells, simulated, raced };
+        if measurement.rows.is_empty() && !figure.setups.is_empty() {
+            measurement.rows = vec![Vec::new(); measurement.setup(&[], 0)?.load.probes_ms.len()];
         }
-        desk.cells = (0..desk.rows.len()).map(|row| desk.row(row)).collect::<Result<_>>()?;
-        Ok(desk)
+        measurement.cells =
+            (0..measurement.rows.len()).map(|row| measurement.row(row)).collect::<Result<_>>()?;
+        Ok(measurement)
     }
 
     fn row(&mut self, row: usize) -> Result<Vec<Cell>> {

@@ -1,16 +1,15 @@
-//! Detects that the store went back in time: because its log was damaged, or because an old copy of it
-//! was restored without the rest of the data folder.
+//! The commit watermark: the number of the last commit that the node has acknowledged. It shows that the store was rolled
+//! back, by damage to its log or by a restore of the store without the rest of the data folder.
 //!
-//! Every batch of the store carries a numbered [`Commit`]. After each durable commit, and before anything
-//! that depends on it leaves the node, the number is written to the file `promised` beside the store. If a
-//! store ends before that number, it lacks writes that the node has acknowledged, and the node must start as
-//! `Start::Restored`: it keeps its objects and hints, begins a new incarnation, and counts for reads only
-//! after refilling.
+//! Every batch of the store carries a numbered [`Commit`]. After each durable commit, and before any datagram
+//! that depends on it leaves, the node writes the number to the file `promised` beside the store. A store that
+//! ends before the watermark lacks acknowledged writes. The node then starts as `Start::Restored`: it keeps its
+//! objects and hints, begins a new incarnation, and counts for reads only after refilling.
 //!
-//! The file is written after each durable commit, but synced only when a new life begins. The end of the process
-//! cannot lose it, and after a power cut it can only be older, which raises no alarm.
+//! The file is synced only when a new generation of the log begins. A crash of the process cannot lose it. After a power
+//! cut it can only be older, which raises no alarm.
 //!
-//! If the whole folder was restored, the file went back as well. The other nodes notice that: `marks.rs` in the core.
+//! A restore of the whole folder rolls this file back too. The other nodes detect that by the node's rollback counter.
 
 use dynamo_shell::log::{Commit, Life};
 use std::fs::{self, File};
@@ -22,48 +21,48 @@ const FILE: &str = "promised";
 
 /// The content of the file `promised`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Promised {
+pub(super) enum Watermark {
     /// The file does not exist or is empty: the folder is new, its first start was interrupted, or an operator
     /// deleted the file.
     Nothing,
-    /// The file is damaged, so the store may be older than what the node answered for.
+    /// The file is damaged, so the store may be older than what the node acknowledged.
     Unknown,
-    /// The node has answered for this commit and all before it.
+    /// The node has acknowledged this commit and all before it.
     Until { life: Life, number: u64 },
 }
 
-impl Promised {
-    pub(super) fn read(folder: &Path) -> io::Result<Promised> {
+impl Watermark {
+    pub(super) fn read(folder: &Path) -> io::Result<Watermark> {
         let bytes = match fs::read(folder.join(FILE)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Promised::Nothing),
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Watermark::Nothing),
             bytes => bytes?,
         };
         if bytes.is_empty() {
-            return Ok(Promised::Nothing);
+            return Ok(Watermark::Nothing);
         }
-        Ok(decode(&bytes).map_or(Promised::Unknown, |[life, number]| Promised::Until {
+        Ok(decode(&bytes).map_or(Watermark::Unknown, |[life, number]| Watermark::Until {
             life: Life(life),
             number,
         }))
     }
 
-    /// Whether the node has answered for more than a store holds that ends with `last`.
+    /// Whether the node has acknowledged more than a store holds that ends with `last`.
     pub(super) fn exceeds(self, last: Option<Commit>) -> bool {
         match (self, last) {
             // A new store.
-            (Promised::Nothing, None) => false,
-            (Promised::Nothing | Promised::Unknown, _) => true,
-            (Promised::Until { number, .. }, None) => number > 0,
-            (Promised::Until { life, number }, Some(last)) => {
+            (Watermark::Nothing, None) => false,
+            (Watermark::Nothing | Watermark::Unknown, _) => true,
+            (Watermark::Until { number, .. }, None) => number > 0,
+            (Watermark::Until { life, number }, Some(last)) => {
                 last.life != life || last.number < number
             }
         }
     }
 
-    /// Life and number of the last commit that the node has answered for.
+    /// Generation and number of the last commit that the node has acknowledged.
     pub(super) fn answered(self) -> Option<(Life, u64)> {
         match self {
-            Promised::Until { life, number } => Some((life, number)),
+            Watermark::Until { life, number } => Some((life, number)),
             _ => None,
         }
     }
@@ -71,18 +70,18 @@ impl Promised {
 
 /// The file `promised`, open while the store is.
 #[derive(Debug)]
-pub(super) struct Promise {
+pub(super) struct WatermarkFile {
     file: File,
-    /// The life that the file on disk names.
+    /// The generation that the file on disk names.
     life: Option<Life>,
 }
 
-impl Promise {
-    pub(super) fn open(folder: &Path) -> io::Result<Promise> {
-        let life = Promised::read(folder)?.answered().map(|(life, _)| life);
+impl WatermarkFile {
+    pub(super) fn open(folder: &Path) -> io::Result<WatermarkFile> {
+        let life = Watermark::read(folder)?.answered().map(|(life, _)| life);
         let mut options = File::options();
         let file = options.create(true).truncate(false).write(true).open(folder.join(FILE))?;
-        Ok(Promise { file, life })
+        Ok(WatermarkFile { file, life })
     }
 
     /// Whether the file, and probably the whole data folder, was deleted.
@@ -105,7 +104,7 @@ impl Promise {
         let mut bytes = [life.0, number, 0, 0, 0, 0].map(u64::to_le_bytes).concat();
         bytes.extend(checksum(&bytes));
         self.file.write_all_at(&bytes, 0)?;
-        // After a power cut the store would look restored if the file named an earlier life.
+        // After a power cut the store would look restored if the file named an earlier generation.
         match self.life.replace(life) == Some(life) {
             true => Ok(()),
             false => self.sync(),
@@ -117,17 +116,12 @@ impl Promise {
     }
 }
 
-/// Forgets what the node has answered for. Its next start then takes the store for an older one.
+/// Forgets what the node has acknowledged. Its next start then takes the store for an older one.
 pub(super) fn forget(folder: &Path) -> io::Result<()> {
     fs::remove_file(folder.join(FILE))
 }
 
-/// Does nothing: a copied data folder counts as the original until another node knows better.
-pub fn adopt(_folder: &Path) -> io::Result<()> {
-    Ok(())
-}
-
-/// Life and number; `None` if the checksum is wrong. The four numbers after them have no meaning: earlier versions
+/// Generation and number; `None` if the checksum is wrong. The four numbers after them have no meaning: earlier versions
 /// kept times there.
 fn decode(bytes: &[u8]) -> Option<[u64; 2]> {
     let (content, sum) = bytes.split_last_chunk()?;
