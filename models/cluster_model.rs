@@ -68,11 +68,11 @@ pub enum ModelError {
     #[error(transparent)]
     Config(#[from] Problem),
     /// A step of the setup is impossible, or does not lead to the state that it names.
-    #[error("step `{0}` of the setup cannot happen where it stands, or leads nowhere")]
+    #[error("step `{0}` of the setup cannot happen at that point, or leads to no state")]
     Setup(String),
     /// A past write is placed on a node where the protocol would never store it.
     #[error(
-        "`{write}` of the past cannot be on node {node}: that node does not own the key, or is no fallback"
+        "`{write}` of the past cannot be on node {node}: that node does not own the key, or is not a fallback"
     )]
     Past {
         /// The node that cannot hold the write.

@@ -130,7 +130,7 @@ fn other_engines_give_a_second_opinion() {
         let flags = ["--engine", engine, "--property", "converges", "--property", "unique-dots"];
         let (code, stdout, _) = run(&[QUESTION, &flags].concat());
         assert_eq!(code, Some(0));
-        let unjudged = format!("Engine {engine} does not judge: converges");
+        let unjudged = format!("Engine {engine} does not check: converges");
         assert!(stdout.contains(&unjudged), "{stdout}");
         assert!(!stdout.contains("the shortest"), "{stdout}");
     }
@@ -248,7 +248,10 @@ fn a_check_continues_from_its_checkpoint() {
     }
     let (code, _, stderr) = run(&flags);
     assert_eq!(code, Some(64), "{stderr}");
-    assert!(stderr.contains("is no checkpoint, or damaged: remove it to begin anew"), "{stderr}");
+    assert!(
+        stderr.contains("is not a checkpoint, or is damaged: remove it to start again"),
+        "{stderr}"
+    );
     let (code, _, stderr) = run(&[&flags[..], &["--engine", "stateright-bfs"]].concat());
     assert_eq!(code, Some(64), "{stderr}");
     assert!(stderr.contains("use --checkpoint with --engine dynamo"), "{stderr}");
@@ -282,7 +285,7 @@ fn a_smaller_question_is_suggested_after_a_limit() {
     let again: Value = serde_json::from_str(&stdout).expect("one JSON object");
     assert_eq!(again["unique"], smaller["unique"], "{command}");
     let (_, stdout, _) = run(&[&large[..], &["--max-states", "3000"]].concat());
-    assert!(stdout.contains("What can be explored to the end:\n  without "), "{stdout}");
+    assert!(stdout.contains("What can be explored completely:\n  without "), "{stdout}");
     let (code, _, stderr) = run(&[&large[..], &["--without", "partition"]].concat());
     assert_eq!(code, Some(64));
     assert!(stderr.contains("the scenario has no `partition` that could be left out"), "{stderr}");
@@ -298,7 +301,7 @@ fn many_scenarios_are_summed_up() {
     let (code, stdout, stderr) = suite(&["hint-handoff-off", "available-313"]);
     assert_eq!(code, Some(0), "{stderr}");
     assert!(
-        stdout.starts_with("As expected: 6 promises hold, 2 are refuted on purpose."),
+        stdout.starts_with("As expected: 6 properties hold, 2 are refuted on purpose."),
         "{stdout}"
     );
     assert!(stdout.contains("\nNext:\n  dynamo trace hint-handoff-off --property"), "{stdout}");

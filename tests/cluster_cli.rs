@@ -157,7 +157,7 @@ fn a_node_outlives_the_reader_of_its_log() {
 fn an_invalid_address_is_explained() {
     let (code, said) = User::new().run(&["get", "--node", "cart"]);
     assert_eq!(code, Some(64));
-    assert!(said.contains("\"cart\" is no address ("), "{said}");
+    assert!(said.contains("\"cart\" is not an address ("), "{said}");
     assert!(said.contains("a key or value goes before --node"), "{said}");
 }
 

@@ -103,7 +103,7 @@ fn an_export_goes_on_where_it_was_cut_and_an_import_notices_the_cut() {
     let (whole, file) = (export(&cluster), cluster.folder().join("out"));
     assert!(cluster.exits(64, "export out").contains("exists"));
     assert!(cluster.exits(64, "export out --resume --prefix k").contains("was begun with"));
-    assert!(cluster.exits(64, "export in --resume").contains("no export"));
+    assert!(cluster.exits(64, "export in --resume").contains("not an export"));
     let last = whole.rfind("{\"end").unwrap();
     assert!(cluster.exits(64, "export out --resume").contains("whole already"));
     fs::write(&file, whole[..last].replacen("[\"v", "[\"w", 1)).unwrap();

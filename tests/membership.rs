@@ -201,7 +201,7 @@ fn a_cluster_grows_and_shrinks_under_load_and_loses_nothing() {
     assert_nothing_lost(&cluster, &[1, 2, 4, 5], &all);
     assert!(all.iter().all(|done| done.unanswered.is_empty()));
     // A node that has left refuses requests, and says why.
-    assert!(cluster.log(0).contains("n0 is no member any more"), "{}", cluster.log(0));
+    assert!(cluster.log(0).contains("n0 is no longer a member"), "{}", cluster.log(0));
     let refused = cluster.client(0).get(&key(0));
     assert!(matches!(refused, Err(ClientError::Refused(Refusal::NotAMember))), "{refused:?}");
 }
@@ -228,7 +228,7 @@ fn a_node_removed_while_down_does_not_rejoin() {
         matches!(client.get(&key(0)), Err(ClientError::Refused(Refusal::NotAMember)))
     });
     println!("told {:.1?} after the command", started.elapsed());
-    assert!(cluster.obeyed(3, &["status"]).contains("n3 is no member of it"));
+    assert!(cluster.obeyed(3, &["status"]).contains("n3 is not a member of it"));
     let (code, said) = cluster.admin(3, &["leave", "n0"]);
     assert_eq!(code, Some(1));
     assert!(said.contains("this node is no member of the cluster; ask one that is"), "{said}");

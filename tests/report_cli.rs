@@ -66,7 +66,7 @@ fn the_suite_and_its_coverage_are_tables() {
     assert_eq!(report.status.code(), Some(0), "{report:?}");
     let (suite, coverage) = (desk.written("suite.md"), desk.written("coverage.md"));
     assert!(suite.contains("2 scenarios, 3,638 states."), "{suite}");
-    assert!(suite.contains("reads onward (10 actions)"), "{suite}");
+    assert!(suite.contains("monotonic-reads (10 actions)"), "{suite}");
     assert!(suite.contains("3 nodes, 1 key, "), "{suite}");
     assert!(coverage.contains("| deliver"), "{coverage}");
     assert!(coverage.contains("never taken in any of them: give-up, "), "{coverage}");

@@ -220,7 +220,7 @@ fn bad_input_is_refused_in_one_sentence() {
         ("--balance --members 2", "N is 3, which needs 3 members, not 2"),
         ("--balance --partitions 8", "8 partitions are too few for 30 members"),
         ("--balance --members 4 --rings 1 --svg no/such/x.svg", "cannot write the plot to no/such"),
-        ("--node A --n 1 --down Z", "--down names \"Z\", which is no node; use one of A"),
+        ("--node A --n 1 --down Z", "--down names \"Z\", which is not a node; use one of A"),
     ] {
         let message = refusal(arguments);
         assert!(message.contains(complaint), "{arguments}: {message}");

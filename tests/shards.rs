@@ -61,7 +61,7 @@ fn merged_shards_are_the_whole() {
         "{text}"
     );
     let (code, text) = run(folder, &format!("merge {} {}", checks[0], promises[1]));
-    assert!(code == Some(64) && text.contains("other questions"), "{text}");
+    assert!(code == Some(64) && text.contains("other scenarios"), "{text}");
     let whole = fs::read_to_string(folder.join(&checks[0])).unwrap();
     fs::write(folder.join("cut.json"), &whole[..whole.len() - 20]).unwrap();
     let (code, text) = run(folder, "merge cut.json");

@@ -64,7 +64,7 @@ fn shards_are_merged_to_the_whole_sweep() {
     let twice = refusal(folder.path(), "merge 0.json 1.json 0.json");
     assert!(twice.contains("0.json: shard 0/3 is there twice"), "{twice}");
     let none = refusal(folder.path(), "merge s.toml");
-    assert!(none.contains("s.toml is no output of `dynamo simulate --json`"), "{none}");
+    assert!(none.contains("s.toml is not the output of `dynamo simulate --json`"), "{none}");
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn without_a_property_the_first_refuted_one_is_shown() {
     let output = trace("first.toml", &[]);
     assert_eq!(output.status.code(), Some(0));
     assert!(
-        text(&output.stdout).contains("\npromise   monotonic-reads: "),
+        text(&output.stdout).contains("\nproperty  monotonic-reads: "),
         "{}",
         text(&output.stdout)
     );

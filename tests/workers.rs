@@ -132,7 +132,7 @@ fn a_stranger_is_ignored_and_another_question_is_refused() {
     let both = [first, second].map(end);
     assert!(both.iter().all(|(code, ..)| *code != Some(0)), "{both:?}");
     let says_why =
-        |(_, out, err): &(_, String, String)| format!("{out}{err}").contains("another question");
+        |(_, out, err): &(_, String, String)| format!("{out}{err}").contains("another scenario");
     assert!(both.iter().any(says_why), "{both:?}");
 }
 
@@ -145,7 +145,7 @@ fn a_bad_list_of_workers_is_one_sentence() {
         ("", "--worker 0", "0 workers"),
         (&too_many, "--worker 0", "1025 workers"),
         ("localhost:http", "--worker 0", "line 1 has no valid port"),
-        ("localhost slots=4", "--worker 0", "line 1 is no address"),
+        ("localhost slots=4", "--worker 0", "line 1 is not an address"),
         ("localhost\nlocalhost:7500", "--worker 0", "line 2 repeats localhost:7500"),
         ("localhost\nlocalhost", "--worker 2", "the workers are 0 to 1"),
         ("localhost\nlocalhost", "--table", "cannot be used"),

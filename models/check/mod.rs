@@ -130,7 +130,7 @@ pub enum CheckError {
     Spill(#[from] SpillError),
     /// [`Limits::memory_bytes`] was set for a Stateright checker, which does not report its memory
     /// use.
-    #[error("Stateright does not tell how much memory it takes: limit that of the process")]
+    #[error("Stateright does not report its memory use: limit the memory of the process instead")]
     Memory,
     /// Two settings of a [`Check`] conflict.
     #[error("{0}")]

@@ -36,7 +36,7 @@ pub enum CheckpointError {
         error: io::Error,
     },
     /// The checksum, the format or the key is wrong.
-    #[error("{} is no checkpoint, or damaged: remove it to begin anew", .0.display())]
+    #[error("{} is not a checkpoint, or is damaged: remove it to start again", .0.display())]
     Damaged(PathBuf),
 }
 
@@ -177,7 +177,7 @@ impl CheckpointWriter {
     }
 
     pub(crate) fn why_not(self) -> Option<String> {
-        let nothing = || "its first state could not be judged within the limits".into();
+        let nothing = || "its first state could not be checked within the limits".into();
         self.failed.or_else(|| self.kept.is_none().then(nothing))
     }
 }

@@ -328,7 +328,7 @@ impl FromStr for Configuration {
     fn from_str(text: &str) -> Result<Self, String> {
         let bad = || {
             format!(
-                "{text:?} is no configuration; write NRW-QUORUM-REPAIR, as in 322-sloppy-async (strict or sloppy; \
+                "{text:?} is not a configuration; write NRW-QUORUM-REPAIR, as in 322-sloppy-async (strict or sloppy; \
                  off, async or blocking)"
             )
         };

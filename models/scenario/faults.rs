@@ -294,7 +294,7 @@ impl FromStr for Faults {
             let example = "write KIND=COUNT, as in crashes=1";
             let (key, count) = part
                 .split_once('=')
-                .ok_or_else(|| Problem::new(format!("`{part}` is no budget"), example))?;
+                .ok_or_else(|| Problem::new(format!("`{part}` is not a fault budget"), example))?;
             let budgeted = Fault::ALL.iter().find(|fault| fault.is_called(key));
             let budget = match (budgeted, key) {
                 (Some(&fault), _) => &mut faults.budgets[fault],

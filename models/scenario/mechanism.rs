@@ -127,7 +127,7 @@ impl Mechanism {
             | M::DeclaredDown
             | M::Withdrawn => unless(
                 scenario.membership.is_some(),
-                "nobody orders a change of the layout",
+                "no layout change is requested",
                 "add a `[membership]` table",
             ),
             M::OldDisk => unless(

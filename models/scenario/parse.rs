@@ -213,7 +213,7 @@ fn script(client: &Table<'_>, nodes: u8) -> Result<Vec<Step>, ScenarioError> {
         }
         _ if before.len() == MAX_STEPS => {
             let message = format!("a client has more than {MAX_STEPS} steps");
-            Err(Problem::new(message, "explore a smaller question"))
+            Err(Problem::new(message, "explore a smaller scenario"))
         }
         _ => Ok(()),
     };
@@ -250,7 +250,7 @@ fn membership(root: &Table<'_>, cluster: &Cluster) -> Result<Option<Membership>,
     }
     if operators.len() > MAX_OPERATORS || operators.iter().any(|list| list.len() > MAX_OPERATORS) {
         let message = format!("there are more than {MAX_OPERATORS} operators, or orders of one");
-        let problem = Problem::new(message, "ask a smaller question");
+        let problem = Problem::new(message, "check a smaller scenario");
         return Err(table.problem_with("operators", problem));
     }
     let two_nodes = |pair: &Gossip, _: &[Gossip]| {

@@ -148,7 +148,7 @@ fn what_is_not_as_it_was_written_is_refused() {
     };
     let is_refused = |checkpoint: &Checkpoint| {
         let refused = goes_on(&model, checkpoint).expect_err("refused").to_string();
-        assert!(refused.contains("damaged: remove it to begin anew"), "{refused}");
+        assert!(refused.contains("damaged: remove it to start again"), "{refused}");
     };
     for length in [0, 1, 8, 100, written.len() / 2, written.len() - 1] {
         fs::write(&file, &written[..length]).expect("a file");

@@ -172,7 +172,7 @@ fn reason(why: Ignored) -> &'static str {
         Ignored::Stale => "the request is finished or never was its own",
         Ignored::ForeignObject => "the object is of another versioning scheme",
         Ignored::KeyTooLong => "the key is too long",
-        Ignored::Stranger => "the sender is no member",
+        Ignored::Stranger => "the sender is not a member",
         Ignored::NotAReplica => "it keeps no copy of the key",
         Ignored::OtherView => "the sender acts on other layouts",
         Ignored::OtherCluster => "the sender's layout cannot follow from its own",

@@ -141,7 +141,7 @@ fn arrival(from: NodeId, to: NodeId, message: &Message) -> String {
                 format!("{from}'s write of {} reaches {to}.", values(object))
             }
             SameLayout::Read { .. } => {
-                format!("{from}'s question reaches {to}, which answers with what it has.")
+                format!("{from}'s read request reaches {to}, which answers with what it has.")
             }
             SameLayout::Handoff { .. } => format!("{from} hands {to} a write that it kept for it."),
             _ => other(),

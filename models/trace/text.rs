@@ -16,7 +16,7 @@ pub fn text(trace: &Trace) -> String {
         let _ = writeln!(text, "key       {placement}");
     }
     if let Some(property) = trace.property {
-        let _ = writeln!(text, "promise   {property}: {}", property.meaning());
+        let _ = writeln!(text, "property  {property}: {}", property.meaning());
     }
     for (place, (mechanism, step)) in trace.reaches().iter().enumerate() {
         let head = if place == 0 { "reaches" } else { "" };

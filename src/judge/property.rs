@@ -64,35 +64,32 @@ impl Property {
         Property::NAMES[self as usize].1
     }
 
-    /// The heading of its column in tables: two words.
+    /// The heading of its column in tables, which is its name.
+    #[deprecated(note = "use `Property::name`")]
     pub const fn heading(self) -> &'static str {
-        self.about().0
+        Property::NAMES[self as usize].0
     }
 
     /// What the property depends on.
     pub const fn subject(self) -> Subject {
-        self.about().1
-    }
-
-    const fn about(self) -> (&'static str, Subject) {
         match self {
-            Property::NoLostWrite => ("writes stay", Subject::Stores),
-            Property::UniqueDots => ("dots unique", Subject::Stores),
-            Property::NoFalseConcurrency => ("siblings real", Subject::Stores),
-            Property::BoundedSiblings => ("siblings few", Subject::Stores),
-            Property::ReadYourWrites => ("reads own", Subject::Answer),
-            Property::MonotonicReads => ("reads onward", Subject::Answer),
-            Property::Regular => ("reads latest", Subject::Answer),
-            Property::Linearizable => ("one order", Subject::Answer),
-            Property::DurableF => ("spare copies", Subject::Stores),
-            Property::NoResurrection => ("deletes last", Subject::Step),
-            Property::Converges => ("copies agree", Subject::Continuations),
-            Property::AvailableWrites => ("puts answered", Subject::Continuations),
-            Property::AvailableReads => ("gets answered", Subject::Continuations),
-            Property::NoFalseFailure => ("no failures", Subject::Answer),
-            Property::CanConverge => ("can agree", Subject::Continuations),
-            Property::OnlyMerges => ("copies grow", Subject::Step),
-            Property::Refines => ("follows proof", Subject::Step),
+            Property::NoLostWrite => Subject::Stores,
+            Property::UniqueDots => Subject::Stores,
+            Property::NoFalseConcurrency => Subject::Stores,
+            Property::BoundedSiblings => Subject::Stores,
+            Property::ReadYourWrites => Subject::Answer,
+            Property::MonotonicReads => Subject::Answer,
+            Property::Regular => Subject::Answer,
+            Property::Linearizable => Subject::Answer,
+            Property::DurableF => Subject::Stores,
+            Property::NoResurrection => Subject::Step,
+            Property::Converges => Subject::Continuations,
+            Property::AvailableWrites => Subject::Continuations,
+            Property::AvailableReads => Subject::Continuations,
+            Property::NoFalseFailure => Subject::Answer,
+            Property::CanConverge => Subject::Continuations,
+            Property::OnlyMerges => Subject::Step,
+            Property::Refines => Subject::Step,
         }
     }
 

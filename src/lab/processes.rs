@@ -182,7 +182,7 @@ impl Processes {
     fn begin(&mut self, node: usize, bootstrap: bool) -> Result<()> {
         self.spawn(node, bootstrap)?;
         let answers = self.await_answer(node, &AtomicBool::new(false))?;
-        ensure!(answers, "its process has ended; see {}", self.log(node).display());
+        ensure!(answers, "its process has exited; see {}", self.log(node).display());
         Ok(())
     }
 
@@ -198,7 +198,7 @@ impl Processes {
         Ok(())
     }
 
-    /// Waits until a node answers. Returns false if its process has ended.
+    /// Waits until a node answers. Returns false if its process has exited.
     fn await_answer(&mut self, node: usize, stop: &AtomicBool) -> Result<bool> {
         let address = self.address(node);
         let Some(process) = &mut self.nodes[node].process else { return Ok(true) };

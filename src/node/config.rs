@@ -299,7 +299,7 @@ impl NodeConfig {
         for (name, host) in &self.hosts {
             ensure!(
                 hosts::has_port(host),
-                "{host:?} in [hosts] is no address; write {name} = \"HOST:PORT\""
+                "{host:?} in [hosts] is not an address; write {name} = \"HOST:PORT\""
             );
         }
         // A name that does not resolve is no mistake in the file: the next start may find it.
@@ -447,9 +447,9 @@ address = "127.0.0.1:7401"
             ("127.0.0.1:7401", "localhost:7401", "fine"),
             ("127.0.0.1:7400", "not..there:7400", "fine"),
             ("127.0.0.1:7400", "0.0.0.0:0", "a cannot be reached at 0.0.0.0:0"),
-            ("w = 2", "w = 2\n[hosts]\nj = \"db\"", "\"db\" in [hosts] is no address"),
+            ("w = 2", "w = 2\n[hosts]\nj = \"db\"", "\"db\" in [hosts] is not an address"),
             ("data", "listen = \"localhost:7402\"\ndata", "fine"),
-            ("127.0.0.1:7401", "localhost", "node.toml:15: \"localhost\" is no address"),
+            ("127.0.0.1:7401", "localhost", "node.toml:15: \"localhost\" is not an address"),
             ("data", "request-timeout-ms = 0\ndata", "request-timeout-ms is 0"),
             ("data", "reap-ms = 4999\ndata", "reap-ms is 4999; use 5000 to"),
             ("data", "flush-ms = 3600001\ndata", "flush-ms is 3600001"),

@@ -30,13 +30,13 @@ pub fn decode(bytes: Vec<u8>) -> Result<String> {
     let wide = |unit: fn([u8; 2]) -> u16| {
         let units = bytes[2..].chunks(2).map(|two| unit([two[0], *two.get(1).unwrap_or(&0)]));
         let text: Result<String, _> = char::decode_utf16(units).collect();
-        text.context("it is no UTF-16 text")
+        text.context("it is not UTF-16 text")
     };
     match bytes[..] {
         [0xFF, 0xFE, ..] => wide(u16::from_le_bytes),
         [0xFE, 0xFF, ..] => wide(u16::from_be_bytes),
         _ => {
-            let text = String::from_utf8(bytes).context("it is no UTF-8 text")?;
+            let text = String::from_utf8(bytes).context("it is not UTF-8 text")?;
             Ok(text.strip_prefix('\u{feff}').map(Into::into).unwrap_or(text))
         }
     }

@@ -233,7 +233,7 @@ impl Live {
 
     fn must_be_settled(&self) -> Result<(), String> {
         match self.is_changing() {
-            true => Err("the members are changing; wait until this has come to its end".into()),
+            true => Err("the members are changing; wait until the change is complete".into()),
             false => Ok(()),
         }
     }

@@ -86,7 +86,7 @@ pub(crate) fn list() -> Markup {
         }
         ol.lessons { (items(1, &COURSE.lesson)) }
         h2 { "Exercises" }
-        p { "Keep a promise at the least cost. The cost is the number of copies that a read and a write wait for, and one more if a read \
+        p { "Keep a guarantee at the least cost. The cost is the number of copies that a read and a write wait for, and one more if a read \
             waits until other copies are repaired." }
         ul.lessons { (items(1 + COURSE.lesson.len(), &COURSE.exercise)) }
     }
@@ -165,7 +165,7 @@ pub(crate) fn judge(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
                     @if let Some((link, name)) = next { a.go href={ "#" (link) } { (name) } }
                     @else { a.go href="#lessons" { "That was the last one. All lessons" } }
                 }
-            } @else if is_too_dear { p { "The promise holds, but there are cheaper settings." } }
+            } @else if is_too_dear { p { "The guarantee holds, but there are cheaper settings." } }
             @else { p { "Not yet. Change the settings." } }
         }
     })

@@ -66,7 +66,7 @@ pub(crate) fn consequence(property: Property) -> &'static str {
         Property::NoLostWrite => "a client was told that its write is stored, and it is lost.",
         Property::UniqueDots => "two writes have the same name, so one can hide the other.",
         Property::NoFalseConcurrency => {
-            "an old value stands beside the new one that has replaced it."
+            "an old value remains beside the new one that has replaced it."
         }
         Property::BoundedSiblings => {
             "a key has more values than clients have written at the same time."
@@ -82,8 +82,8 @@ pub(crate) fn consequence(property: Property) -> &'static str {
         Property::Converges | Property::CanConverge => "the copies can stay different for ever.",
         Property::OnlyMerges => "a copy loses a version.",
         Property::Refines => "a node takes a step that the proved model does not allow.",
-        Property::AvailableWrites => "with a few nodes down, nobody can write.",
-        Property::AvailableReads => "with a few nodes down, nobody can read.",
+        Property::AvailableWrites => "with a few nodes down, no client can write.",
+        Property::AvailableReads => "with a few nodes down, no client can read.",
         Property::NoFalseFailure => "a request fails although nothing has gone wrong.",
     }
 }

@@ -34,10 +34,10 @@ pub(crate) fn page() -> Markup {
         |text: &'static str| text.lines().next().unwrap_or_default().trim_start_matches("# ");
     html! {
         header {
-            h1 { "What three copies can promise" }
+            h1 { "What three copies can guarantee" }
             p {
-                "Each row is a cluster, each column a promise. Every single fault was tried, in every order of events. "
-                "Open a cell to watch the run that breaks the promise."
+                "Each row is a cluster, each column a guarantee. Every single fault was tried, in every order of events. "
+                "Open a cell to watch the run that breaks the guarantee."
             }
         }
         (theorems())

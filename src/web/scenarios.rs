@@ -60,7 +60,7 @@ pub(crate) fn find(name: &str) -> Result<&'static Scenario, Refusal> {
 pub(crate) fn page() -> Markup {
     html! {
         header {
-            h1 { "Every question of the suite" }
+            h1 { "Every scenario of the suite" }
             p {
                 "Each is a small cluster with a few clients and faults. Open one, and the checker explores it while you \
                 wait."
@@ -84,7 +84,7 @@ pub(crate) fn scenario(query: &Query) -> Result<Markup, Refusal> {
     let scenario = find(query.get("scenario").unwrap_or_default())?;
     Ok(html! {
         header {
-            p.eyebrow { "A question of the suite" }
+            p.eyebrow { "A scenario of the suite" }
             h1 { (scenario.title) }
             @if let Some(note) = &scenario.note { p { (note) } }
         }

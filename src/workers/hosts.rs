@@ -46,7 +46,7 @@ impl Hosts {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || ".-_:[]%".contains(c);
             ensure!(
                 line.chars().all(is_plain),
-                "line {number} is no address: write HOST or HOST:PORT"
+                "line {number} is not an address: write HOST or HOST:PORT"
             );
             let address = match line.rsplit_once(':').filter(|_| !line.ends_with(']')) {
                 Some((_, port)) if port.parse::<u16>().is_ok_and(|port| port > 0) => line.into(),

@@ -37,7 +37,7 @@ fn run(page: &mut Page, address: &str) {
     page.press("End");
     page.wait("document.querySelector('.player.ended')");
     let ending = "document.querySelector('.end').innerText";
-    assert!(page.text(ending).contains("This breaks the promise"));
+    assert!(page.text(ending).contains("This breaks the guarantee"));
     page.picture("run");
     page.press("ArrowLeft");
     page.wait("document.querySelectorAll('#here .choices li').length > 1");
@@ -138,7 +138,7 @@ pub(crate) fn cluster(page: &mut Page, address: &str, nodes_are: &str) {
     change(page, 0, "Remove it from the cluster", "outside");
     page.fill("node", "8");
     siblings(page);
-    page.click("button", "End this cluster");
+    page.click("button", "Stop this cluster");
     page.wait("document.querySelector('[data-live=cluster]')");
 }
 

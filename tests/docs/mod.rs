@@ -129,8 +129,10 @@ fn the_manual_counts_the_suite() {
         all = [all[0] + counts[0], all[1] + counts[1]];
         wanted.push(format!("{} {} {} {}", topic.title, counts[0], counts[1], topic.lesson));
     }
-    wanted
-        .push(format!("As expected: {} promises hold, {} are refuted on purpose.", all[0], all[1]));
+    wanted.push(format!(
+        "As expected: {} properties hold, {} are refuted on purpose.",
+        all[0], all[1]
+    ));
     wanted.retain(|line| !lines.contains(line));
     assert!(wanted.is_empty(), "docs/check.md lacks these lines:\n{}", wanted.join("\n"));
 }

@@ -58,7 +58,7 @@ pub enum SpillError {
         error: io::Error,
     },
     /// This file is missing, or its checksum is wrong.
-    #[error("{} is damaged or missing: remove the folders of all workers to begin anew", .0.display())]
+    #[error("{} is damaged or missing: remove the folders of all workers to start again", .0.display())]
     Damaged(PathBuf),
     /// Another search has locked this folder.
     #[error("another search uses {}: wait for it, or name another folder", .0.display())]
@@ -69,10 +69,10 @@ pub enum SpillError {
     )]
     Missing(usize),
     /// A worker has exited, or its connection broke. The search can be resumed.
-    #[error("a worker has ended, or its connection is lost")]
+    #[error("a worker has exited, or its connection is lost")]
     Lost,
     /// This worker runs a different search, or a different version.
-    #[error("worker {0} has another question or another version: give all the same command")]
+    #[error("worker {0} has another scenario or another version: give all the same command")]
     Stranger(usize),
     /// A state has more than 1,024 actions.
     #[error("a state has more than {} actions, too many for a search on disk", paths::MOST_ACTIONS)]

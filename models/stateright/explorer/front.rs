@@ -71,7 +71,7 @@ where
         ended.join().and_then(|served| served)
     });
     ExplorerError::Stopped(match ended {
-        Ok(()) => "the server has ended".to_string(),
+        Ok(()) => "the server has stopped".to_string(),
         Err(panic) => match (panic.downcast_ref::<&str>(), panic.downcast_ref::<String>()) {
             (Some(text), _) => text.to_string(),
             (_, Some(text)) => text.clone(),

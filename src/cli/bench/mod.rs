@@ -35,10 +35,10 @@ const MIN_GRACE: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug, clap::Args, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Load {
-    /// The mix of operations: those of YCSB, or inserts
+    /// The mix of operations: a YCSB workload, or inserts only
     #[arg(long, default_value = "a", ignore_case = true)]
     pub workload: Workload,
-    /// How popular the keys are
+    /// The distribution of requests over keys
     #[arg(long, default_value = "zipfian")]
     pub distribution: Distribution,
     /// Keys that are written before the measurement
@@ -50,7 +50,8 @@ pub struct Load {
     /// Clients, each with one request at a time
     #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=4096))]
     pub clients: u16,
-    /// Operations a second, in an open loop [default: a closed loop, as fast as the store answers]
+    /// Operations per second, in an open loop [default: a closed loop, as fast as the store
+    /// answers]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     pub rate: Option<u32>,
     /// How long to measure

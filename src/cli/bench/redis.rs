@@ -38,7 +38,8 @@ impl Protocol for Redis {
 
     fn hear(&mut self, input: &mut Vec<u8>, _: &mut Vec<u8>) -> Result<bool> {
         while self.awaited > 0
-            && let Some((frame, length)) = decode(input).map_err(|_| anyhow!("this is no Redis"))?
+            && let Some((frame, length)) =
+                decode(input).map_err(|_| anyhow!("this is not a Redis server"))?
         {
             if let OwnedFrame::Error(why) = frame {
                 bail!(why);

@@ -80,7 +80,7 @@ impl Line {
             !text.starts_with(&[0x1f, 0x8b]),
             "it is compressed; use `zcat FILE | dynamo import -`"
         );
-        ensure!(str::from_utf8(text).is_ok() && !text.contains(&0), "it is no UTF-8 text");
+        ensure!(str::from_utf8(text).is_ok() && !text.contains(&0), "it is not UTF-8 text");
         let is_object = text.starts_with(b"{") && text.ends_with(b"}");
         ensure!(is_object, "it is cut short, or is not one JSON object as `jq -c` writes them");
         let fields = serde_json::from_slice(text);

@@ -44,7 +44,7 @@ impl Export {
                     ensure!(prefix == asked.prefix, "it was begun with --prefix {prefix:?}");
                     self.head = None;
                 }
-                (_, Some(_)) => bail!("it is no export"),
+                (_, Some(_)) => bail!("it is not an export"),
                 (Some(Line::Entry(entry)), None)
                     if entry.key >= span.from && entry.exported().is_ok() =>
                 {
@@ -64,7 +64,7 @@ impl Export {
         if let Some((key, object)) = last {
             let now = cluster.scan(&Span { count: 1, ..Span::of(key.clone()) })?;
             let is_held = now.objects.get(&key).is_some_and(|now| now.includes(&object));
-            ensure!(is_held, "this cluster lacks {key} as it stands there; name a new file");
+            ensure!(is_held, "this cluster lacks {key} as it is written there; name a new file");
         }
         Ok(length)
     }

@@ -29,7 +29,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// verdict with a link to its run, and opens at the shortest counterexample. Only this machine can reach the page.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 ended by Ctrl-C, 64 bad usage or input, 101 the server has stopped by itself.
+Exit codes: 0 stopped by Ctrl-C, 64 bad usage or input, 101 the server has stopped by itself.
 
 Examples:
   dynamo explore lecture-322-concurrent --encoding actor
@@ -46,8 +46,8 @@ pub(crate) struct ExploreArgs {
     #[command(flatten)]
     search: Search,
 
-    /// End the check after this time; undecided properties are inconclusive. The search for examples of the
-    /// scenario's mechanisms gets the same time again
+    /// Stop the check after this time; undecided properties are inconclusive. The search for
+    /// examples of the scenario's mechanisms gets the same time again
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20s")]
     timeout: Duration,
 
@@ -159,7 +159,7 @@ fn serve<M: Encodes>(explorer: Explorer<M>, listener: TcpListener) -> anyhow::Re
     let empty = tempfile::tempdir().context("cannot make a folder")?;
     std::env::set_current_dir(empty.path())?;
     let (summary, address, path) = (explorer.summary(), listener.local_addr()?, explorer.path());
-    say(format_args!("{summary}:\nhttp://{address}{path}\nCtrl-C ends.\n"))?;
+    say(format_args!("{summary}:\nhttp://{address}{path}\nCtrl-C stops the server.\n"))?;
     let server = spawn(move || eprintln!("error: {}", explorer.serve(listener)));
     while !is_interrupted() {
         if server.is_finished() {

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 /// The options for the results.
 #[derive(Args)]
 pub(super) struct Findings {
-    /// Save results in this file, and use those that are there
+    /// Save results in this file, and reuse those that it already has
     #[arg(long, value_name = "FILE")]
     pub(super) resume: Option<PathBuf>,
     /// Print one JSON object per result, each on its own line

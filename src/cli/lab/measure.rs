@@ -24,12 +24,12 @@ const STATISTICS: [Statistic; 3] = [
     ("p99", |all| all.quantile(0.99).ms),
 ];
 
-/// Measure how stale reads are on real nodes, beside the estimate of `dynamo pbs`.
+/// Measure how stale reads are on real nodes, and compare with `dynamo pbs`.
 ///
-/// The command runs N nodes on this machine, each with a socket and a disk of its own, and delays their
-/// messages. Clients put new keys, wait t ms after the acknowledgement, and get them. There is no read repair,
-/// no anti-entropy and no fault. Messages that would take more than 2 s are lost, requests that take more than
-/// 1 s fail and do not count.
+/// The command runs N nodes on this machine, each with a socket and a disk of its own, and delays
+/// their messages. Clients put new keys, wait t ms after the acknowledgement, and get them. There
+/// is no read repair, no anti-entropy and no fault. Messages that would take more than 2 s are
+/// lost, requests that take more than 1 s fail and do not count.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 the nodes fail, 2 Ctrl-C came first (what was measured until then is printed), 64 \

@@ -20,8 +20,8 @@ const FOLDER: &str = "models/museum";
 
 /// Show known bugs of stores like Dynamo, and that this protocol does not have them.
 ///
-/// Each exhibit is a small scenario and one wrong decision. With the decision a promise breaks; without it the
-/// promise holds.
+/// Each exhibit is a small scenario and one wrong decision. With the decision a property is
+/// violated; without it the property holds.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every bug shows and the protocol does not have it, 1 one differs, 2 inconclusive (a limit \
@@ -35,13 +35,13 @@ pub(crate) struct MuseumArgs {
     /// Bugs by their ids [default: all]
     #[arg(value_name = "BUG")]
     bugs: Vec<String>,
-    /// Show the runs that break the promises, step by step
+    /// Show the counterexamples step by step
     #[arg(long, conflicts_with_all = ["json", "markdown", "resume"])]
     trace: bool,
     /// Print the scenario of one bug as a file, and check nothing
     #[arg(long, conflicts_with_all = ["json", "markdown", "resume", "trace"])]
     print: bool,
-    /// End the search of an exhibit after this time, as in 30s, 5m or 1h
+    /// Stop the search of an exhibit after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
     #[command(flatten)]
@@ -53,7 +53,7 @@ pub(crate) fn run(args: MuseumArgs) -> anyhow::Result<ExitCode> {
     if args.print {
         anyhow::ensure!(
             asked.worlds.len() == 1 && asked.cases.is_empty(),
-            "--print needs one bug that a world shows, as in `dynamo museum D1 --print`"
+            "--print needs one bug that has a scenario, as in `dynamo museum D1 --print`"
         );
         say(asked.worlds[0].broken.to_toml())?;
         return Ok(ExitCode::SUCCESS);

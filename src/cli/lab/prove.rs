@@ -115,7 +115,7 @@ fn text(proof: &Proof, is_built_in: bool) -> String {
     let result = match (count(proof, Outcome::Failed), count(proof, Outcome::Inconclusive)) {
         (0, 0) => format!("Proved: all {obligations} obligations"),
         (0, open) => {
-            format!("INCONCLUSIVE: a limit or Ctrl-C ended {open} of {obligations} obligations")
+            format!("INCONCLUSIVE: a limit or Ctrl-C stopped {open} of {obligations} obligations")
         }
         (failed, _) => format!("NOT PROVED: {failed} of {obligations} obligations failed"),
     };

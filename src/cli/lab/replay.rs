@@ -19,9 +19,9 @@ use std::time::{Duration, Instant};
 
 /// Repeat runs of the model in the simulator and on real node processes, and compare every node.
 ///
-/// A trace says in which order messages arrive, timers fire, and nodes crash. After each step the state of every
-/// node must be the one that the model had: memory and disk, compared by their digests. On `udp` the nodes are
-/// processes with real sockets and disks; a crash is `kill -9`.
+/// A trace says in which order messages arrive, timers fire, and nodes crash. After each step the
+/// state of every node must be the one that the model had: memory and disk, compared by their
+/// digests. On `udp` the nodes are processes with real sockets and disks; a crash is `kill -9`.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 everything is equal, 1 a step differs, 2 Ctrl-C came first, 64 bad usage or input.
@@ -134,12 +134,12 @@ fn read(path: &Path) -> anyhow::Result<Vec<TraceFile>> {
     let text = super::read(path)?;
     let mut found = Vec::new();
     for value in serde_json::Deserializer::from_str(&text).into_iter::<Value>() {
-        let value = value.with_context(|| format!("{} is no JSON", path.display()))?;
+        let value = value.with_context(|| format!("{} is not JSON", path.display()))?;
         collect(value, &mut found).with_context(|| format!("a trace in {}", path.display()))?;
     }
     if let Some(other) = found.iter().find(|trace: &&TraceFile| trace.format != FORMAT) {
         bail!(
-            "{} has a trace of format {}, and this version reads format {FORMAT}: make it anew with `dynamo trace --save`",
+            "{} has a trace of format {}, and this version reads format {FORMAT}: create it again with `dynamo trace --save`",
             path.display(),
             other.format
         );

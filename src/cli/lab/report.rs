@@ -33,16 +33,16 @@ pub(crate) struct ReportArgs {
     /// The folder to write to
     #[arg(long, value_name = "FOLDER")]
     out: PathBuf,
-    /// Save the museum's results in this folder, and use those that are there
+    /// Save the museum's results in this folder, and reuse those that it already has
     #[arg(long, value_name = "FOLDER")]
     resume: Option<PathBuf>,
     /// The scenarios of the suite: a folder, or one file
     #[arg(long, value_name = "FOLDER|FILE", default_value = FOLDER)]
     scenarios: PathBuf,
-    /// End the search of a scenario after about so many states
+    /// Stop the search of a scenario after about this many states
     #[arg(long, value_name = "N")]
     max_states: Option<u64>,
-    /// End the search of a scenario after this time, as in 30s, 5m or 1h
+    /// Stop the search of a scenario after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
 }
@@ -55,7 +55,7 @@ enum PartName {
     Suite,
     /// The kinds of action that the suite takes
     Coverage,
-    /// The scenarios as Stateright actors, beside the cluster model
+    /// The scenarios as Stateright actors, compared with the cluster model
     Actors,
     /// The figures of earlier work, simulated again
     Seeds,

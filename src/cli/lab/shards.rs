@@ -14,10 +14,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Combine the shards of a simulation, a check or a table of promises that ran on several machines.
+/// Combine the shards of a simulation, a check or a table of guarantees that ran on several
+/// machines.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 all is as expected, 1 a promise was broken or a verdict is not as expected, 2 a shard is missing \
+Exit codes: 0 all is as expected, 1 a property was violated or a verdict is not as expected, 2 a shard is missing \
 or inconclusive, 64 bad usage or input.
 
 Examples:
@@ -95,7 +96,7 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
             })?;
             ensure!(
                 whole.get_or_insert_with(|| part.clone()).of == part.of,
-                "{file} answers other questions than the files before it, or is of another version"
+                "{file} has other scenarios or configurations than the files before it, or is of another version"
             );
             // A shard may have run twice. A conclusive answer stays, and of two such the worse one.
             let weight = |outcome| (outcome != Outcome::Inconclusive, outcome);

@@ -13,10 +13,11 @@ use dynamo_models::trace::text;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Show the smallest sets of faults that break each promise, for many configurations.
+/// Show the smallest sets of faults that break each property, for many configurations.
 ///
-/// Each promise is checked in the smallest clusters that can break it: a client puts a key, another one gets it twice, from
-/// any nodes. The whole table takes minutes; with --resume the same command continues it.
+/// Each property is checked in the smallest clusters that can break it: a client puts a key,
+/// another one gets it twice, from any nodes. The whole table takes minutes; with --resume the same
+/// command continues it.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 the table is complete, 2 a limit or Ctrl-C came first, 64 bad usage or input.
@@ -33,20 +34,21 @@ pub(crate) struct TheoremsArgs {
     /// Highest number of faults, of all kinds together
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: u8,
-    /// End one search after this time, as in 30s, 5m or 1h; results with fewer faults are kept
+    /// Stop one search after this time, as in 30s, 5m or 1h; results with fewer faults are kept
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
-    /// Gets that run together. 3 takes ten times as long, and finds every fault that breaks a sloppy read
+    /// Number of gets in a scenario. 3 takes ten times as long, and finds every fault that breaks a
+    /// sloppy read
     #[arg(long, value_name = "2|3", default_value_t = Gets::Two)]
     gets: Gets,
-    /// Search large worlds in an abstraction. `off` takes longer, and always finds the shortest
+    /// Search large scenarios in an abstraction. `off` takes longer, and always finds the shortest
     /// counterexamples
     #[arg(long, value_name = "on|off", default_value_t = Switch::On)]
     reductions: Switch,
     #[command(flatten)]
     findings: Findings,
     /// Show the counterexamples to one property step by step, one for each minimal set of faults
-    #[arg(long, value_name = "PROMISE", conflicts_with_all = ["json", "markdown"])]
+    #[arg(long, value_name = "PROPERTY", conflicts_with_all = ["json", "markdown"])]
     trace: Option<Property>,
     /// Print the scenarios as files, and check nothing
     #[arg(long, conflicts_with = "trace")]

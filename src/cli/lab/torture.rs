@@ -51,7 +51,7 @@ pub(crate) struct TortureArgs {
     /// Length of load and faults, in seconds
     #[arg(long, value_name = "S", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: u64,
-    /// The same in minutes
+    /// Length of load and faults, in minutes
     #[arg(long, value_name = "M", conflicts_with = "seconds", value_parser = clap::value_parser!(u64).range(1..=1_440))]
     minutes: Option<u64>,
     /// Time for the replicas to become equal afterwards, in seconds
@@ -78,7 +78,7 @@ pub(crate) struct TortureArgs {
     /// Probability that a message is delayed
     #[arg(long, value_name = "P", default_value_t = 0.1)]
     reorder: f64,
-    /// Kill, pause, cut off and add no node. Messages are still lost, repeated and delayed
+    /// Do not kill, pause, cut off or add nodes. Messages are still lost, duplicated and delayed
     #[arg(long)]
     no_kills: bool,
     #[command(flatten)]
@@ -89,10 +89,10 @@ pub(crate) struct TortureArgs {
     /// Empty folder for data and logs [default: a new one that is removed at the end]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Record what the clients ask and are told, for `dynamo audit --history`
+    /// Record the requests and answers of all clients, for `dynamo audit --history`
     #[arg(long, value_name = "FILE", conflicts_with = "disks")]
     history: Option<PathBuf>,
-    /// If a promise is broken, write the shortest run of the model that breaks it to this file
+    /// If a property is violated, write the shortest run of the model that violates it to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["disks", "json"])]
     minimise: Option<PathBuf>,
     /// Print one JSON object
@@ -120,7 +120,7 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
         report => report?,
     };
     let (conforms, journals) = match report.interrupted {
-        true => (true, "the journals are not judged".into()),
+        true => (true, "the journals are not checked".into()),
         false => journals::conform(&folder.join(JOURNALS), args.json)?,
     };
     if args.json {

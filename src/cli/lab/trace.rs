@@ -16,16 +16,17 @@ use dynamo_models::world::ModelError;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Show the shortest run that breaks a promise or reaches a mechanism.
+/// Show the shortest run that violates a property or reaches a mechanism.
 ///
-/// Each action says what a client, a node or a fault does, what changes on disk, and which promise is false
-/// from then on. In a large scenario a shorter run may exist, and the command says so.
+/// Each action says what a client, a node or a fault does, what changes on disk, and which property
+/// is false from then on. In a large scenario a shorter run may exist, and the command says so.
 ///
-/// If no promise is refuted, the command says so, and shows a run that succeeds: the shortest that reaches the
-/// mechanisms under `reaches` in the scenario. With --property it shows counterexamples only.
+/// If no property is refuted, the command says so, and shows a run that succeeds: the shortest that
+/// reaches the mechanisms under `reaches` in the scenario. With --property it shows counterexamples
+/// only.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 a run was printed, 1 there is none within the scenario's bounds (the promise holds, or no run \
+Exit codes: 0 a run was printed, 1 there is none within the scenario's bounds (the property holds, or no run \
 reaches the mechanisms), 2 inconclusive (a limit or Ctrl-C came first), 64 bad usage or input.
 
 For a cluster without a file: dynamo check --n 3 --r 1 --w 1 --property regular
@@ -38,15 +39,16 @@ pub(crate) struct TraceArgs {
     /// A scenario of the default suite by its name, a scenario file, or a trace file
     #[arg(value_name = "SCENARIO")]
     scenario: PathBuf,
-    /// Take the trace file up to this step, and show the shortest way on that breaks a promise
+    /// Replay the trace file up to this step, and show the shortest continuation that violates a
+    /// property
     #[arg(long, value_name = "STEP")]
     from: Option<usize>,
     #[arg(help = faults_help())]
     #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: Option<u8>,
-    /// The promise to break [default: the first that the scenario expects to be refuted, else the first
-    /// that is]
-    #[arg(long, value_name = "PROMISE")]
+    /// The property to refute [default: the first that the scenario expects to be refuted, else the
+    /// first that is]
+    #[arg(long, value_name = "PROPERTY")]
     property: Option<Property>,
     /// Show the shortest run that reaches these mechanisms, such as hint-delivered, and look for no counterexample
     #[arg(long, value_name = "MECHANISM,...", value_delimiter = ',', conflicts_with_all = ["property", "from"])]
@@ -63,7 +65,7 @@ pub(crate) struct TraceArgs {
     /// Write to this file instead of standard output
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// End the search after about so many states
+    /// Stop the search after about this many states
     #[arg(long, value_name = "N")]
     max_states: Option<u64>,
 }
@@ -217,7 +219,7 @@ impl TraceArgs {
     }
 }
 
-const ENDED_EARLY: &str = "inconclusive, the search ended before the bounds were exhausted";
+const ENDED_EARLY: &str = "inconclusive, the search stopped before the bounds were exhausted";
 
 /// Mechanisms as in `hint-kept, hint-delivered and hint-released`.
 fn listed(mechanisms: &[Mechanism]) -> String {
@@ -230,5 +232,5 @@ fn listed(mechanisms: &[Mechanism]) -> String {
 
 pub(super) fn read(path: &Path) -> anyhow::Result<TraceFile> {
     let file = TraceFile::from_json(&super::read(path)?);
-    file.with_context(|| format!("{} is no trace; write one with --save", path.display()))
+    file.with_context(|| format!("{} is not a trace; write one with --save", path.display()))
 }

@@ -32,7 +32,8 @@ Examples:
 pub(crate) struct BenchArgs {
     #[command(flatten)]
     load: Load,
-    /// The keys are there from an earlier run: do not write them first. A read that finds nothing counts as succeeded
+    /// The keys exist from an earlier run: do not write them first. A read that finds nothing
+    /// counts as succeeded
     #[arg(long)]
     no_fill: bool,
     /// Send each request to an owner of its key, and follow changes of the layout. Otherwise each client keeps to one node

@@ -36,10 +36,10 @@ pub(crate) struct KeysArgs {
     contact: Contact,
 }
 
-/// Write all keys to a file while clients go on: a backup, as JSON lines.
+/// Write all keys to a file while clients are served: a backup, as JSON lines.
 ///
-/// The file has every write that was acknowledged before the export began, with siblings, contexts and tombstones. It is
-/// no snapshot: of later writes it has some.
+/// The file has every write that was acknowledged before the export began, with siblings, contexts
+/// and tombstones. It is not a snapshot: it may have some later writes too.
 #[derive(clap::Args)]
 #[command(
     alias = "backup",
@@ -57,7 +57,7 @@ pub(crate) struct ExportArgs {
     /// Only keys that begin with this
     #[arg(long, default_value = "", hide_default_value = true)]
     prefix: String,
-    /// Go on with a file that is not whole
+    /// Continue an interrupted export in the same file
     #[arg(long)]
     resume: bool,
     /// Print the result as one JSON object
@@ -69,9 +69,9 @@ pub(crate) struct ExportArgs {
 
 /// Merge the keys of an export into a cluster: restore a backup, or move data.
 ///
-/// An import undoes no later write, nor a delete whose tombstone is still there, and can be repeated. It needs all nodes, and the members' secrets if there are any.
-/// Other programs can write the file:
-/// one line {"key":"k","values":["v"]} for each key.
+/// An import merges and can be repeated. It does not undo a later write, or a delete whose
+/// tombstone still exists. It needs all nodes, and the members' secrets if there are any. Other
+/// programs can write the file: one line {"key":"k","values":["v"]} for each key.
 #[derive(clap::Args)]
 #[command(
     alias = "restore",

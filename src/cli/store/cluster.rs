@@ -18,12 +18,12 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Start a cluster on this machine, one process per node.
 ///
-/// Ctrl-C ends it. With --data the same cluster continues the next time, and its nodes, quorums and versions stay as
-/// they were. Start nodes that joined it later yourself, with `dynamo node`. Without --data the data is removed at the
-/// end.
+/// Ctrl-C stops it. With --data the same cluster continues the next time, and its nodes, quorums
+/// and versions stay as they were. Start nodes that joined it later yourself, with `dynamo node`.
+/// Without --data the data is removed on exit.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 ended by Ctrl-C, 1 the nodes do not start or all have ended, 64 bad usage or input.
+Exit codes: 0 stopped by Ctrl-C, 1 the nodes do not start or all have exited, 64 bad usage or input.
 
 Examples:
   dynamo cluster
@@ -165,7 +165,7 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
            dynamo put cart apples --node {first}\n  \
            dynamo get cart --node {first}\n  \
            dynamo status --node {commas}\n\
-         to end the cluster: Ctrl-C, or `kill {process}` if it runs in the background\n",
+         to stop the cluster: Ctrl-C, or `kill {process}` if it runs in the background\n",
         count = addresses.len(),
         all = addresses.join(" "),
         commas = addresses.join(","),
@@ -186,7 +186,7 @@ fn serve(cluster: &mut LocalCluster, inbox: &Receiver<Event>, folder: &Path) -> 
             Event::Ended(name, status) => {
                 if !cluster.is_dismissed(&name) {
                     let file = folder.join(format!("{name}.toml"));
-                    tell(format_args!("{name} has ended ({}); to start it again:", how(status)));
+                    tell(format_args!("{name} has exited ({}); to start it again:", how(status)));
                     tell(format_args!("  dynamo node --config {}", file.display()));
                 }
                 if cluster.ended() == 0 {
@@ -209,7 +209,7 @@ fn await_end(cluster: &mut LocalCluster, inbox: &Receiver<Event>) {
             Ok(Event::Ended(..)) => drop(cluster.ended()),
             Ok(Event::Stop) => {}
             Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
-                tell(format_args!("error: {} nodes do not end", cluster.running));
+                tell(format_args!("error: {} nodes do not exit", cluster.running));
                 return;
             }
         }

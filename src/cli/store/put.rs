@@ -24,7 +24,7 @@ use std::process::ExitCode;
 /// blind: it replaces nothing, and its value becomes a sibling of the current ones.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 stored, 1 refused, or nobody knows whether it was applied, 64 bad usage or input.
+Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
 
 Examples:
   dynamo put cart apples --replace
@@ -52,7 +52,7 @@ pub(crate) struct PutArgs {
 /// or script. Without a read the delete is blind: it removes nothing, prints a warning, and exits with 0.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 stored, 1 refused, or nobody knows whether it was applied, 64 bad usage or input.
+Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
 
 Examples:
   dynamo delete cart --replace

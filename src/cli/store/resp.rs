@@ -18,7 +18,7 @@ use std::time::Duration;
 /// contexts and siblings. It keeps no data, so run one beside each program. docs/clients.md says what differs from Redis.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 ended by Ctrl-C, 1 it cannot listen, 64 bad usage or input.
+Exit codes: 0 stopped by Ctrl-C, 1 it cannot listen, 64 bad usage or input.
 
 Examples:
   dynamo resp
@@ -39,7 +39,7 @@ pub(crate) struct RespArgs {
     /// Listen beyond loopback without a password or TLS
     #[arg(long)]
     insecure: bool,
-    /// Further connections are refused
+    /// The maximum number of connections; further ones are refused
     #[arg(long, value_name = "COUNT", default_value = "1024")]
     max_connections: NonZeroUsize,
     /// Time for a client to log in, to finish a command, and to take a reply, in milliseconds

@@ -8,11 +8,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Make the secrets with which nodes and clients seal their datagrams.
+/// Make the secrets that seal (encrypt and authenticate) all datagrams.
 ///
-/// FOLDER/member.secrets is for nodes (`secrets` in their files) and operators. FOLDER/client.secrets lets a program read
-/// and write, and nothing else. To rotate them: --add, give both files out and restart all that use them, one after the
-/// other; then the same with --retire.
+/// FOLDER/member.secrets is for nodes (`secrets` in their files) and operators.
+/// FOLDER/client.secrets lets a program read and write, and nothing else. To rotate them: --add,
+/// give both files out and restart all that use them, one after the other; then the same with
+/// --retire.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -38,7 +38,7 @@ pub fn resolve(text: &str) -> Result<SocketAddr, String> {
         return Ok(address);
     }
     let wrong = |why: String| {
-        format!("{text:?} is no address ({why}); write one and a port, as in 127.0.0.1:7400")
+        format!("{text:?} is not an address ({why}); write one and a port, as in 127.0.0.1:7400")
     };
     let all = text.to_socket_addrs().map_err(|error| wrong(error.to_string()))?;
     let all: Vec<SocketAddr> = all.collect();
@@ -65,7 +65,7 @@ mod tests {
         ] {
             let said = resolve(text);
             assert_eq!(said.as_ref().ok(), expected.as_ref(), "{text}: {said:?}");
-            let explains = |why: &String| why.starts_with(&format!("{text:?} is no address ("));
+            let explains = |why: &String| why.starts_with(&format!("{text:?} is not an address ("));
             assert!(said.as_ref().err().is_none_or(explains), "{said:?}");
         }
     }

@@ -172,7 +172,7 @@ impl<'a> Measurement<'a> {
             "read" => &self.race(setup)?.read,
             "write" => &self.race(setup)?.write,
             "visibility" => &self.race(setup)?.visibility,
-            _ => bail!("{}: nobody measures {of:?}", self.figure.name),
+            _ => bail!("{}: there is no measurement of {of:?}", self.figure.name),
         })
     }
 

@@ -82,7 +82,7 @@ impl Records {
                 self.go_on(end);
                 if is_rounded(&value) {
                     let why =
-                        "a number is too large to be told from its neighbours; write it as a text";
+                        "a number is too large to be represented exactly; write it as a string";
                     return Err(at(self.line, why));
                 }
                 Ok(Some(value.into()))
@@ -169,7 +169,7 @@ fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
         }
         place += 1;
     }
-    if depth == 0 { Err("this is no EDN map".into()) } else { Ok(None) }
+    if depth == 0 { Err("this is not an EDN map".into()) } else { Ok(None) }
 }
 
 /// Whether the last word of these bytes is a number.

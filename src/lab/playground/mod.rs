@@ -230,7 +230,7 @@ impl Shared {
     /// Refuses a second change of the members while one is under way.
     fn must_be_settled(&self) -> Result<()> {
         let is_changing = is_changing(&locked(&self.nodes));
-        ensure!(!is_changing, "the members are changing; wait until this has come to its end");
+        ensure!(!is_changing, "the members are changing; wait until the change is complete");
         Ok(())
     }
 
@@ -310,8 +310,8 @@ impl Running for Real {
     }
 
     fn change(&mut self, change: Change) -> Result<(), String> {
-        let changes = self.changes.as_ref().ok_or("the cluster has ended")?;
-        changes.send(change).map_err(|_| "the cluster has ended".into())
+        let changes = self.changes.as_ref().ok_or("the cluster has stopped")?;
+        changes.send(change).map_err(|_| "the cluster has stopped".into())
     }
 
     fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String> {

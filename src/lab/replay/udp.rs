@@ -134,7 +134,7 @@ impl Cluster {
         let process = self.machine(node).process.as_mut();
         let (process, _) = process.with_context(|| format!("{node} is down"))?;
         let orders = process.child.stdin.as_mut().context("its input is a pipe")?;
-        orders.write_all(line.as_bytes()).context("its process has ended")?;
+        orders.write_all(line.as_bytes()).context("its process has exited")?;
         while let Some((_, told)) = &self.machine(node).process {
             match told.recv_timeout(LOOK_EVERY) {
                 Ok(told) => {
@@ -144,7 +144,7 @@ impl Cluster {
                         told.map_err(|why| anyhow!("{node}: {why}"))?;
                     break;
                 }
-                Err(RecvTimeoutError::Disconnected) => bail!("the process of {node} has ended"),
+                Err(RecvTimeoutError::Disconnected) => bail!("the process of {node} has exited"),
                 Err(RecvTimeoutError::Timeout) if Instant::now() > deadline => {
                     bail!("{node} does not answer within {} s", PATIENCE.as_secs())
                 }
@@ -159,14 +159,14 @@ impl Cluster {
         for (to, machine) in (0..).map(NodeId).zip(&mut self.machines) {
             while let Some((_, frame)) = machine.mailbox.receive(Instant::now())? {
                 let Frame::Peer { from, view, message } = frame else {
-                    bail!("{to} gets something that is no message of a node");
+                    bail!("{to} gets something that is not a node's message");
                 };
                 self.outputs.push_back(Output::Message { from, to, view, message });
             }
         }
         while let Some((_, frame)) = self.clients.receive(deadline)? {
             let Frame::Reply { id, answer, .. } = frame else {
-                bail!("a client gets something that is no answer");
+                bail!("a client gets something that is not an answer");
             };
             self.outputs.push_back(Output::Answer(id, answer));
         }

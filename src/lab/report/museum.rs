@@ -101,7 +101,7 @@ impl Record {
             ),
             (None, length) => format!(
                 "With {changes}, {} breaks after {} operations, faults and background exchanges. Without it, \
-                 the promise holds in the same world.",
+                 the property holds in the same scenario.",
                 self.property, length?
             ),
         })
@@ -177,7 +177,7 @@ pub fn legend(records: &[Record]) -> String {
     format!(
         "{} exhibits, {shown} as catalogued. length: client operations, faults and background \
          exchanges of the counterexample, and within how many the catalogue wants it; safe: the same \
-         world without what re-creates the bug, within its bounds. case N: the old rule was tried on all small \
+         scenario without what re-creates the bug, within its bounds. case N: the old rule was tried on all small \
          cases, and gets this one wrong first. !: not as catalogued; ?: a limit came first.",
         records.len(),
     )
@@ -189,7 +189,7 @@ pub fn page(records: &[Record]) -> String {
     let all = records.len();
     let lesson = match free == all {
         true => format!(
-            "{all} bugs that stores of this family had or could have. Within the bounds of these small worlds this \
+            "{all} bugs that stores of this family had or could have. Within the bounds of these small scenarios this \
              protocol shows none of them, unless a setting such as `quorum = sloppy` allows it."
         ),
         false => {

@@ -22,7 +22,16 @@ impl Sheet {
         if text.lines().all(|line| line.chars().count() <= MAX_WIDTH) {
             return text;
         }
-        self.plain(&self.head.iter().map(|name| name.replace(' ', "\n")).collect::<Vec<_>>())
+        self.plain(&self.head.iter().map(|name| Sheet::stacked(name)).collect::<Vec<_>>())
+    }
+
+    /// A heading on several lines, for a narrow column. It is split at its spaces, or else at its
+    /// hyphens if it has more than 9 characters.
+    pub fn stacked(heading: &str) -> String {
+        match heading.contains(' ') || heading.len() <= 9 {
+            true => heading.replace(' ', "\n"),
+            false => heading.replace('-', "-\n"),
+        }
     }
 
     fn plain<T: ToString>(&self, head: &[T]) -> String {
@@ -30,7 +39,7 @@ impl Sheet {
         table.set_header(head.iter().map(ToString::to_string));
         // The terminal table has no lines between columns, so numbers need a gap on one side only.
         for column in self.numbers.clone() {
-            table.column_mut(column).expect("it has so many columns").set_padding((0, 1));
+            table.column_mut(column).expect("the column exists").set_padding((0, 1));
         }
         table.trim_fmt()
     }
@@ -46,7 +55,7 @@ impl Sheet {
         let mut table = Table::new();
         table.load_style(style).set_header(&self.head).add_rows(rows);
         for column in self.numbers.clone() {
-            let column = table.column_mut(column).expect("it has so many columns");
+            let column = table.column_mut(column).expect("the column exists");
             column.set_cell_alignment(CellAlignment::Right);
         }
         table
@@ -84,6 +93,13 @@ mod tests {
         assert_eq!(sheet().text(), " name steps\n a<b      7\n c    holds");
         let markdown = sheet().markdown();
         assert!(markdown.starts_with("| name | steps |\n|------|-------|\n"), "{markdown}");
+    }
+
+    #[test]
+    fn a_long_heading_is_stacked() {
+        assert_eq!(Sheet::stacked("monotonic-reads"), "monotonic-\nreads");
+        assert_eq!(Sheet::stacked("re-created by"), "re-created\nby");
+        assert_eq!(Sheet::stacked("durable-f"), "durable-f");
     }
 
     #[test]

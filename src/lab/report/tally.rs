@@ -48,7 +48,7 @@ impl Tally {
         holding + on_purpose + refuted + different + inconclusive
     }
 
-    /// A sentence about all conclusive verdicts, such as `6 promises hold, 2 are refuted on purpose`.
+    /// A sentence about all conclusive verdicts, such as `6 properties hold, 2 are refuted on purpose`.
     pub fn sentence(&self) -> String {
         let counts = [
             (self.holding, ["holds", "hold"]),
@@ -59,14 +59,14 @@ impl Tally {
         let mut parts: Vec<String> = Vec::new();
         for (count, [one, many]) in counts.into_iter().filter(|(count, _)| *count > 0) {
             let noun = match (parts.is_empty(), count) {
-                (true, 1) => " promise",
-                (true, _) => " promises",
+                (true, 1) => " property",
+                (true, _) => " properties",
                 (false, _) => "",
             };
             parts.push(format!("{count}{noun} {}", if count == 1 { one } else { many }));
         }
         match parts.is_empty() {
-            true => "no promise is decided".into(),
+            true => "no property is decided".into(),
             false => parts.join(", "),
         }
     }

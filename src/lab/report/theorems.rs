@@ -12,7 +12,7 @@ impl kept::Finding for Row {
 
 /// The table, with one row for each configuration.
 pub fn sheet(rows: &[Row], faults: u8) -> Sheet {
-    let columns = PROPERTIES.iter().map(|property| property.heading());
+    let columns = PROPERTIES.iter().map(|property| property.name());
     let head = ["configuration"].into_iter().chain(columns).chain(["states", "seconds"]);
     let row = |row: &Row| {
         let cells = row.theorems.iter().map(|theorem| theorem.cell(faults));
@@ -33,7 +33,6 @@ pub fn legend(rows: &[Row], question: &Effort) -> String {
         Switch::On => "a counterexample that is a shortest one, or has no step to spare",
         Switch::Off => "a shortest counterexample",
     };
-    let names = PROPERTIES.map(Property::name).join(", ");
     const LINEARIZABLE: Property = Property::Linearizable;
     let letters =
         Fault::USUAL.iter().map(|fault| format!("{} {}", fault.words().letter, fault.words().one));
@@ -47,7 +46,6 @@ pub fn legend(rows: &[Row], question: &Effort) -> String {
          Bounds: one key, one put, or two for {LINEARIZABLE}; {gets} at any nodes, one final read; N nodes, or where \
          quorums are sloppy R + W, and at least one more than N. Not covered: anti-entropy, deletes, buffered writes, changes of \
          the layout, several keys, clocks that disagree.\n\
-         For --trace the columns are called {names}. The odds that a hash collision hid a state: \
-         {odds:.0e}."
+         The odds that a hash collision hid a state: {odds:.0e}."
     )
 }

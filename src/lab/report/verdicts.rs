@@ -23,14 +23,14 @@ fn sheet(reports: &[Checked]) -> Sheet {
             report.bounds(),
         ]
     };
-    let head = vec!["scenario", "question", "kept", "broken", "open", "states", "bounds"];
+    let head = vec!["scenario", "title", "kept", "broken", "open", "states", "bounds"];
     Sheet { head, rows: reports.iter().map(row).collect(), numbers: 5..6 }
 }
 
-/// A promise in its cell, such as `reads onward (10 actions)`.
+/// A promise in its cell, such as `monotonic-reads (10 actions)`.
 fn entry(judgement: &Judgement) -> String {
     let surprise = if judgement.outcome() == Outcome::Different { "UNEXPECTED: " } else { "" };
-    let name = judgement.property.heading();
+    let name = judgement.property.name();
     match &judgement.verdict {
         Verdict::Holds => format!("{surprise}{name}"),
         Verdict::Refuted(steps) if steps.len() == 1 => format!("{surprise}{name} (1 action)"),
@@ -42,9 +42,8 @@ fn entry(judgement: &Judgement) -> String {
 /// The page of the report about the scenarios of `path`. `{made}` is still open.
 pub fn page(path: &Path, reports: &[Checked]) -> String {
     let tally = Tally::of(reports).sentence();
-    let promises = Property::ALL.iter().map(|property| {
-        format!("- **{}**: {} (`{property}`)", property.heading(), property.meaning())
-    });
+    let promises =
+        Property::ALL.iter().map(|property| format!("- **{property}**: {}", property.meaning()));
     let summary = [format!("{tally}."), effort(reports, None)];
     let notes = summary.into_iter().chain(reservations(reports)).collect::<Vec<_>>();
     let values = [

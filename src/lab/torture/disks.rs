@@ -281,7 +281,7 @@ impl Cluster {
         let request = self.request(&name(dice.random_range(0..KEYS)), put);
         let ambient = Ambient { stamp: Stamp(clients.writes), epoch: Epoch(rand::random()) };
         self.commit(node, |shell| shell.step(Input::Client { request, ambient }));
-        ensure!(self.node(node).is_some(), "n{node} has ended: {:?}", self.failures);
+        ensure!(self.node(node).is_some(), "n{node} has exited: {:?}", self.failures);
         Ok(())
     }
 }

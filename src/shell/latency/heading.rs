@@ -53,7 +53,7 @@ impl<'a> Layout<'a> {
         let mut above = first.iter().take_while(|row| row.line < heading.line);
         if let Some(row) = above.find(|row| is_sample(row, heading, column)) {
             bail!(
-                ", line {}: a delay stands above the heading of line {}; move the heading to the top",
+                ", line {}: a delay is written above the heading of line {}; move the heading to the top",
                 row.line,
                 heading.line
             );

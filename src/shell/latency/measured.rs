@@ -215,7 +215,10 @@ mod tests {
             ("Report,\na,b\n1,2\n", " has the columns a, b; name the one with delays"),
             ("1;2\n3;4\n", " has several columns and no heading"),
             ("a,delay\n1,2,5\n2,3\n", ", line 2: there are more cells than headings"),
-            ("1,2,3\na,delay,b\n4,5,6\n", ", line 1: a delay stands above the heading of line 2"),
+            (
+                "1,2,3\na,delay,b\n4,5,6\n",
+                ", line 1: a delay is written above the heading of line 2",
+            ),
             ("7\n3,750\n", ", line 2: \"3,750\" is ambiguous, it may be 3.75 or 3750;"),
             ("delay\n3,000 ms\n2.5\n", ", line 2: \"3,000 ms\" is ambiguous, it may be 3 or 3000;"),
             ("a,delay\nx,\"3,750\"\n", ", line 2: \"3,750\" is ambiguous"),

@@ -210,7 +210,7 @@ impl<S: Store> Shell<S> {
         shell.follow_membership();
         if !shell.node.is_member() {
             tracing::info!(
-                "{} is no member: it refuses requests until `dynamo admin join` adds it",
+                "{} is not a member: it refuses requests until `dynamo admin join` adds it",
                 shell.me.name
             );
         }
@@ -408,7 +408,7 @@ impl Shell {
                 named(&membership.to_string(), Some(membership))
             );
             if was_inside && !self.book.is_inside() {
-                tracing::warn!("{} is no member any more: it refuses requests", self.me.name);
+                tracing::warn!("{} is no longer a member: it refuses requests", self.me.name);
             }
             self.gossip.stir(self.now.at);
         }

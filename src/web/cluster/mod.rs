@@ -148,7 +148,7 @@ impl Clusters {
     fn find(&self, query: &Query) -> Result<(u64, Arc<Mutex<Watched>>), Refusal> {
         let id: u64 = query.parsed("id")?.unwrap_or(0);
         let found = locked(&self.running).get(&id).cloned();
-        let ended = "This cluster has ended. Choose Cluster above to start another one.";
+        let ended = "This cluster has stopped. Choose Cluster above to start another one.";
         found.map(|found| (id, found)).ok_or_else(|| Refusal::new(ended))
     }
 }

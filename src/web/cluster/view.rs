@@ -45,7 +45,7 @@ pub(super) fn page(id: u64, watched: &mut Watched) -> Markup {
                 (summary(&sight))
                 p.buttons {
                     button type="button" data-do=(act(id, "join")) { "Add a node" }
-                    button type="button" data-do=(Query::new("!end").with("id", id)) { "End this cluster" }
+                    button type="button" data-do=(Query::new("!end").with("id", id)) { "Stop this cluster" }
                 }
                 details.small {
                     summary { "How to read the ring" }

@@ -42,7 +42,7 @@ pub fn page(engine: Engine<'_>) -> String {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                title { "Dynamo: what is promised, and what breaks it" }
+                title { "Dynamo: what is guaranteed, and what breaks it" }
                 link rel="icon" href="data:,";
                 style { (PreEscaped(include_str!("lab.css"))) }
             }
@@ -64,7 +64,7 @@ pub fn page(engine: Engine<'_>) -> String {
                 main tabindex="-1" { (first) }
                 footer.small {
                     "The code that answers here is the code that runs on the nodes. An answer covers small clusters \
-                    within the stated bounds; it is no proof for larger ones."
+                    within the stated bounds; it is not a proof for larger ones."
                 }
                 @match engine {
                     Engine::Server => script { (PreEscaped(include_str!("server.js"))) },

@@ -79,7 +79,7 @@ pub(crate) fn no_return(query: &Query) -> Result<Markup, Refusal> {
     Ok(match run.point_of_no_return() {
         Some(step) if step < run.steps.len() => html! {
             p.no-return data-mark=(step) {
-                "Point of no return: after step " (step) " every run without further faults breaks the promise."
+                "Point of no return: after step " (step) " every run without further faults breaks the guarantee."
             }
         },
         _ => html! {},
@@ -97,7 +97,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
         |property: &Property| run.steps.iter().any(|step| step.after.violated.has(*property));
     let (broken, open): (Vec<Property>, Vec<Property>) = asked.into_iter().partition(is_broken);
     if open.is_empty() {
-        return Ok(html! { p { "Every promise of this world is broken already." } });
+        return Ok(html! { p { "Every guarantee of this scenario is broken already." } });
     }
     let model = run.model.clone().continued(run.last());
     let done = model.search(&open, work.limits, work.report);
@@ -173,7 +173,7 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
     }
     let file = TraceFile::from_json(text).map_err(|error| {
         Refusal::new(format!(
-            "This is no trace file, or it is damaged: {error}. `dynamo trace NAME --save FILE` writes one."
+            "This is not a trace file, or it is damaged: {error}. `dynamo trace NAME --save FILE` writes one."
         ))
     })?;
     let run = replay_on_core(&file).map_err(|mismatch| Refusal::new(difference(&mismatch)))?;

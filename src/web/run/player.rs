@@ -41,7 +41,7 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                         }
                     }
                     @if refutes {
-                        p.broken.end { b { "This breaks the promise" } @if let Some(why) = run.why() { ": " (why) } "." }
+                        p.broken.end { b { "This breaks the guarantee" } @if let Some(why) = run.why() { ": " (why) } "." }
                         div data-ask=(link.ask("no-return")) {}
                     }
                 }
@@ -63,9 +63,9 @@ fn headings(world: &World, run: &Trace) -> (&'static str, String) {
     let is_example = !world.reaches.is_empty() && world.reaches.iter().all(is_reached);
     let is_sound = run.steps.iter().all(|step| step.after.violated == Violated::default());
     match (run.refutes(), is_example) {
-        (true, _) => ("A run that breaks a promise", world.heading()),
+        (true, _) => ("A run that breaks a guarantee", world.heading()),
         (false, true) if is_sound => ("A run that succeeds", world.heading()),
-        (false, true) => ("A run that reaches its goal, and breaks a promise", world.heading()),
+        (false, true) => ("A run that reaches its goal, and breaks a guarantee", world.heading()),
         (false, false) => ("Your own run", "Nothing is broken so far".into()),
     }
 }
@@ -75,7 +75,7 @@ fn about(world: &World) -> Markup {
     html! {
         @match &world.from {
             Origin::Promise { asked, .. } => {
-                p { a href={ "#" (asked) } { "Back to what this cluster promises" } }
+                p { a href={ "#" (asked) } { "Back to what this cluster guarantees" } }
             }
             Origin::Text | Origin::Suite => {
                 @if let Some(note) = &world.scenario.note { p { (note) } }

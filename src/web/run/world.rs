@@ -81,14 +81,15 @@ impl World {
             return Ok(World { scenario, property, reaches: Vec::new(), link, from });
         }
         let promise: Option<Promise> = query.parsed("promise")?;
-        let promise =
-            promise.ok_or_else(|| Refusal::new("This link names no scenario, bug or promise."))?;
+        let promise = promise
+            .ok_or_else(|| Refusal::new("This link names no scenario, bug or guarantee."))?;
         let cluster = query.cluster()?;
         let faults = faults(query.get("faults").unwrap_or(""))?;
         let worlds = promise.scenarios(&smallest(cluster), Faults::at_most(faults));
         let place: usize = query.parsed("world")?.unwrap_or(0);
         let scenario = worlds.into_iter().nth(place);
-        let scenario = scenario.ok_or_else(|| Refusal::new("This promise has no such world."))?;
+        let scenario =
+            scenario.ok_or_else(|| Refusal::new("This guarantee has no such scenario."))?;
         let link = run.of_cluster(&cluster).with("promise", promise);
         let link = link.with("faults", fault_names(&faults)).with("world", place);
         let asked = Query::new("promises").of_cluster(&cluster);
@@ -107,7 +108,7 @@ impl World {
         let other = || {
             Refusal::new(
                 "This link was made by another version of the protocol: the run is different now. Search it \
-                 again from the page of promises or scenarios.",
+                 again from the page of guarantees or scenarios.",
             )
         };
         let model = model_for(&self.scenario, self.property)?;

@@ -102,7 +102,7 @@ fn what_is_impossible_is_refused() {
     let real = ask_with(&town.clusters, "!start?on=real");
     assert!(real.contains("real nodes need `dynamo web`"), "{real}");
     let gone = ask_with(&town.clusters, "tick?id=77");
-    assert!(gone.contains("This cluster has ended"), "{gone}");
+    assert!(gone.contains("This cluster has stopped"), "{gone}");
 }
 
 #[test]
@@ -111,5 +111,5 @@ fn old_clusters_make_room() {
     for _ in 0..3 {
         ask_with(&town.clusters, "!start?nodes=4&n=3&r=1&w=1");
     }
-    assert!(ask_with(&town.clusters, &town.tick).contains("has ended"));
+    assert!(ask_with(&town.clusters, &town.tick).contains("has stopped"));
 }

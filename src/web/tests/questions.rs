@@ -130,7 +130,7 @@ fn two_faults_break_more_than_one() {
     };
     assert_eq!([0, 1, 2].map(verdict), [Some("kept"), Some("kept"), Some("broken")]);
     let run = run_in(&ask("promise?n=2&r=1&w=2&quorum=strict&promise=no-lost-write&faults=2"));
-    assert!(ask(&run).contains("This breaks the promise"));
+    assert!(ask(&run).contains("This breaks the guarantee"));
 }
 
 /// Each task can be done, and is not done by every choice.

@@ -14,7 +14,7 @@ fn whole(answer: &str) -> String {
 #[test]
 fn the_link_of_a_run_shows_the_same_run() {
     let answer = ask(GOES_BACK);
-    assert!(answer.contains("This breaks the promise"), "{answer}");
+    assert!(answer.contains("This breaks the guarantee"), "{answer}");
     assert_eq!(ask(&whole(&answer)), answer);
     let other = whole(&answer).replace("seal=", "seal=0");
     assert!(ask(&other).contains("another version"));
@@ -41,7 +41,7 @@ fn what_can_still_go_wrong_is_found_and_shown() {
     let begin = link.clone().with("steps", "").ask("ahead");
     let ahead = ask(&begin.to_string());
     assert!(ahead.contains("Can still break"), "{ahead}");
-    assert!(ask(&run_in(&ahead)).contains("This breaks the promise"));
+    assert!(ask(&run_in(&ahead)).contains("This breaks the guarantee"));
     // With read repair before the answer no run does.
     let safe = link.with("read-repair", "blocking").with("steps", "").ask("ahead");
     let ahead = ask(&safe.to_string());
@@ -80,7 +80,7 @@ fn a_trace_file_opens_in_the_player() {
     let link = asked(&open(&json), "data-go").remove(0);
     assert!(link.len() < 2_000, "{} characters", link.len());
     let answer = ask(&link);
-    assert!(answer.contains("This breaks the promise"), "{answer}");
+    assert!(answer.contains("This breaks the guarantee"), "{answer}");
     // The same run gives the same file, whoever asks.
     assert_eq!(saved(&Query::parse(&whole(&answer)).ask("export"), "json"), json);
     let steps = links(&ask(&Query::parse(&link)
@@ -111,7 +111,7 @@ writes = ["v1 on 0 1"]
 regular = "holds"
 "#;
     let answer = ask(&asked(&open(scenario), "data-go").remove(0));
-    assert!(answer.contains("This breaks the promise"), "{answer}");
+    assert!(answer.contains("This breaks the guarantee"), "{answer}");
     assert!(open("dynamo journal 1\n\u{0}").contains("This is the journal of a node"));
 }
 
@@ -133,7 +133,7 @@ fn a_damaged_trace_file_is_refused_with_the_step() {
 
 #[test]
 fn a_bug_of_the_museum_goes_with_its_decision() {
-    assert!(ask("run?bug=A9").contains("This breaks the promise"));
+    assert!(ask("run?bug=A9").contains("This breaks the guarantee"));
     let safe = ask("run?bug=A9&decision=right");
     assert!(safe.contains("No run breaks it"), "{safe}");
     let walk = run_in(&safe);

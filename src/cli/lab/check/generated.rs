@@ -99,8 +99,8 @@ impl Tried {
 
     pub(super) fn sentence(&self) -> String {
         let result = match (self.is_refuted(), self.is_whole) {
-            (true, _) => "the last one refutes a promise",
-            (false, true) => "none refutes a promise that its settings guarantee",
+            (true, _) => "the last one refutes a property",
+            (false, true) => "none refutes a property that its settings guarantee",
             (false, false) => "then came an interruption",
         };
         let [scenarios, runs, steps] = [self.scenarios, self.runs, self.steps].map(grouped);

@@ -16,7 +16,7 @@ use std::process::ExitCode;
 #[derive(Args, Default)]
 #[group(id = "Large", multiple = true, conflicts_with_all = ["checkpoint", "encoding", "engine", "jobs"])]
 pub(super) struct Large {
-    /// Keep the visited states in this folder, from the start of a search. The same command continues it
+    /// Keep the visited states on disk, in this folder. Run the same command again to resume
     #[arg(long, visible_alias = "resume", value_name = "FOLDER")]
     pub(super) spill: Option<PathBuf>,
     /// Share each search among N processes on this machine, or among the machines of a file with a line `HOST[:PORT]` for

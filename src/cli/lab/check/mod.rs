@@ -39,13 +39,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// Check in every possible run whether a cluster keeps its promises.
+/// Check whether a cluster's properties hold in every possible run.
 ///
-/// Without arguments it checks the suite: small scenarios, one question each, explored to the end. Then it tries
-/// larger, generated scenarios in random runs; the name `generated` asks for these alone. With --n,
-/// or with --config and a node's file, it checks a cluster of your own, in which one client writes a key and reads
-/// it, and another one reads it twice, each time at another node. A promise either holds in every run within the bounds that are printed,
-/// or is refuted by a run that you can look at.
+/// Without arguments it checks the suite: small scenarios, each explored exhaustively. Then it
+/// tests larger, generated scenarios with random runs; the name `generated` selects only these.
+/// With --n, or with --config and a node's file, it checks a cluster of your own, in which one
+/// client writes a key and reads it, and another one reads it twice, each time at another node. A
+/// property either holds in every run within the printed bounds, or is refuted by a counterexample.
 #[derive(Args, Default)]
 #[command(after_help = "\
 Exit codes: 0 every verdict is as expected, 1 one is not, 2 inconclusive (a limit or Ctrl-C came \
@@ -64,13 +64,13 @@ pub(crate) struct CheckArgs {
     list: bool,
     #[command(flatten)]
     question: Question,
-    /// Leave out parts of the scenario: a client (c1), its second step (c1.2), a fault (crash), and so on.
-    /// If a limit ends the search, the output names parts that make it large
+    /// Leave out parts of the scenario: a client (c1), its second step (c1.2), a fault (crash), and
+    /// so on. If a limit stops the search, the output names parts that make it large
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     without: Vec<Part>,
     #[command(flatten)]
     search: Search,
-    /// Leave out what no verdict depends on, and search large scenarios in an abstraction. `off` explores
+    /// Use state-space reductions, and search large scenarios in an abstraction. `off` explores
     /// every run, and gives the same verdicts after many more states [default: on]
     #[arg(long, value_name = "on|off")]
     reductions: Option<Switch>,
@@ -89,18 +89,19 @@ pub(crate) struct CheckArgs {
     /// Print one JSON object per scenario, each on its own line
     #[arg(long)]
     json: bool,
-    /// End the search of a scenario after about so many states
+    /// Stop the search of a scenario after about this many states
     #[arg(long, value_name = "N")]
     max_states: Option<u64>,
-    /// When the process takes this much memory, as in 512MiB or 4GiB, go on in a folder of $TMPDIR; end if that
-    /// needs more, too [default: three quarters of what is available]
+    /// At this memory use, as in 512MiB or 4GiB, continue on disk in $TMPDIR; stop if that is not
+    /// enough [default: three quarters of the available memory]
     #[arg(long, value_name = "SIZE", value_parser = question::bytes)]
     max_memory: Option<u64>,
-    /// End the check of a scenario after this time, as in 30s, 5m or 1h. If a single one is not decided, a part of
-    /// the time goes to smaller questions
+    /// Stop the check of a scenario after this time, as in 30s, 5m or 1h. If a single scenario is
+    /// not decided, part of the time goes to smaller variants of it
     #[arg(long, value_name = "TIME", value_parser = question::duration)]
     timeout: Option<Duration>,
-    /// Save a search in memory in this folder, once a minute and when it ends early. The same command continues it
+    /// Save checkpoints of an in-memory search in this folder, once a minute and when it stops
+    /// early. Run the same command again to resume
     #[arg(long, value_name = "FOLDER")]
     checkpoint: Option<PathBuf>,
     #[command(flatten)]
@@ -287,7 +288,7 @@ impl CheckArgs {
         );
         anyhow::ensure!(
             !self.search.is_stateright() || !self.coverage,
-            "Stateright does not tell which steps found a new state: use --coverage with --engine \
+            "Stateright does not report which steps found a new state: use --coverage with --engine \
              dynamo"
         );
         Ok(())

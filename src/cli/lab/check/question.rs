@@ -24,7 +24,7 @@ pub(in crate::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
 #[derive(Args, Default)]
 #[group(id = "Question", multiple = true)]
 pub(crate) struct Question {
-    /// Check what the node with this configuration file runs. Other flags change its settings
+    /// Check the settings of this node configuration file. Other flags override them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -34,8 +34,9 @@ pub(crate) struct Question {
     nodes: Option<u8>,
     #[arg(long, value_name = "KIND=COUNT,...", help = faults_help())]
     faults: Option<Faults>,
-    /// Ask only this promise; may be repeated. A single one that is refuted is shown step by step
-    #[arg(long, value_name = "PROMISE")]
+    /// Check only this property; may be repeated. If a single one is refuted, its counterexample is
+    /// shown
+    #[arg(long, value_name = "PROPERTY")]
     property: Vec<Property>,
     /// Print the scenario as a file to start from, and check nothing
     #[arg(long)]

@@ -101,7 +101,7 @@ impl Answerable<'_> {
     /// The result as text; empty if there was no search.
     pub(super) fn text(&self) -> String {
         if self.found.is_empty() && self.was_searched {
-            let text = "No smaller question was answered in the time that was left. Ask with fewer clients, steps, \
+            let text = "No smaller scenario was decided in the time that was left. Try fewer clients, steps, \
                         nodes or faults, or give more time with --timeout.";
             return format!("\n{}\n", paragraph("", text));
         }
@@ -109,7 +109,7 @@ impl Answerable<'_> {
             return String::new();
         }
         let mut text =
-            String::from("\nWhat multiplies the states, measured on smaller questions:\n");
+            String::from("\nWhat multiplies the states, measured on smaller scenarios:\n");
         for costly in self.costly().iter().take(TOLD) {
             let (before, after) = costly.grew.unwrap_or_default();
             let [before, after] = [before, after].map(grouped);
@@ -124,7 +124,7 @@ impl Answerable<'_> {
                 }
             );
         }
-        text += "What can be explored to the end:\n";
+        text += "What can be explored completely:\n";
         for smaller in &self.found {
             let report = &smaller.report;
             let (states, seconds) = (grouped(report.unique()), report.elapsed().as_secs_f64());

@@ -13,8 +13,8 @@ use dynamo_models::check::{Outcome, Verdict};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-const GOOD_NEWS: &str = "A promise that is refuted on purpose is good news. Its scenario leaves out a \
-    technique or has too few replicas, so the promise must break, and the check finds the run that \
+const GOOD_NEWS: &str = "A property that is refuted on purpose is good news. Its scenario leaves out a \
+    technique or has too few replicas, so the property must break, and the check finds the run that \
     breaks it. A check that finds nothing there would find nothing anywhere.";
 
 const FAIRNESS: &str = "converges is about fair runs: faults end, scripts finish, messages arrive, and \
@@ -63,7 +63,9 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     let all = reports.len();
     let result = match (count(Outcome::Different), count(Outcome::Inconclusive)) {
         (0, 0) => format!("As expected: {}.", tally.sentence()),
-        (0, open) => format!("INCONCLUSIVE in {open} of {all} scenarios: the search ended early."),
+        (0, open) => {
+            format!("INCONCLUSIVE in {open} of {all} scenarios: the search stopped early.")
+        }
         (different, _) => format!("NOT AS EXPECTED in {different} of {all} scenarios."),
     };
     match asked - all {
@@ -122,7 +124,7 @@ fn topics(reports: &[Checked]) -> String {
         let cells = [title, &tally.holding.to_string(), &refuted.to_string(), lesson];
         (tally.all() > 0).then(|| cells.map(String::from).to_vec())
     });
-    let head = ["topic", "hold", "refuted", "what a refuted promise shows, for example"];
+    let head = ["topic", "hold", "refuted", "what a refuted property shows, for example"];
     columns::print(presets::NOTHING, &head, 1..3, rows)
 }
 
@@ -144,8 +146,8 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
         Some(commands::steps(args, named, one.property))
     };
     let lines = [
-        (example.or_else(|| reports.iter().find_map(refuted)), "why a promise breaks"),
-        (Some("dynamo promises --n 3 --r 2 --w 2".into()), "what a configuration promises"),
+        (example.or_else(|| reports.iter().find_map(refuted)), "why a property breaks"),
+        (Some("dynamo promises --n 3 --r 2 --w 2".into()), "what a configuration guarantees"),
         ((!args.table).then(|| commands::this_and("--table")), "every verdict"),
     ];
     let lines: Vec<(String, &str)> =

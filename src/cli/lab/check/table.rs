@@ -2,11 +2,12 @@
 
 use crate::lab::columns::WIDTH;
 use comfy_table::{CellAlignment, Table, presets};
+use dynamo_lab::report::Sheet;
 use dynamo_lab::report::suite::{Checked, cell};
 use dynamo_models::scenario::Property;
 use std::iter::once;
 
-const ABOUT: &str = "holds: in every run within the bounds. A number: refuted, after so many actions. \
+const ABOUT: &str = "holds: in every run within the bounds. A number: refuted, after this many actions. \
     -: not asked.\n?: inconclusive, a limit came first. !: not as expected.";
 
 /// A column: the lines of its heading, and one cell for each row.
@@ -28,7 +29,7 @@ pub(super) fn text(reports: &[Checked]) -> String {
 
 fn tables(reports: &[Checked]) -> Vec<String> {
     let column = |heading: &str, cell: &dyn Fn(&Checked) -> String| Column {
-        heading: heading.split(' ').map(String::from).collect(),
+        heading: Sheet::stacked(heading).lines().map(String::from).collect(),
         cells: reports.iter().map(cell).collect(),
     };
     let names = column("scenario", &|(named, _)| named.name.clone());
@@ -38,7 +39,7 @@ fn tables(reports: &[Checked]) -> Vec<String> {
     ];
     let verdicts = Property::ALL
         .iter()
-        .map(|&property| column(property.heading(), &|(_, report)| cell(report, property)));
+        .map(|&property| column(property.name(), &|(_, report)| cell(report, property)));
     let asked = verdicts.filter(|column| column.cells.iter().any(|cell| cell != "-"));
     let mut parts: Vec<Vec<Column>> = vec![Vec::new()];
     let mut width = names.width();

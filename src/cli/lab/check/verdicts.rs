@@ -92,8 +92,8 @@ fn headline(report: &Report) -> String {
     let tally = report.judgements.iter().fold(Tally::default(), Tally::with);
     let mut sentence = match (tally.different, tally.inconclusive) {
         (0, 0) => format!("{}.", tally.sentence()),
-        (0, open) => format!("{open} of {} promises are inconclusive.", tally.all()),
-        (different, _) => format!("{different} of {} promises are NOT as expected.", tally.all()),
+        (0, open) => format!("{open} of {} properties are inconclusive.", tally.all()),
+        (different, _) => format!("{different} of {} properties are NOT as expected.", tally.all()),
     };
     if let Some(limit) = report.limited_by() {
         sentence += &format!(" The search is inconclusive, {limit} came first.");
@@ -180,7 +180,7 @@ pub(super) fn unjudged(args: &CheckArgs, scenario: &Scenario) -> Option<String> 
     let beyond = asked.filter(|&&property| !args.search.can_judge(property));
     let beyond: Vec<&str> = beyond.map(|property| property.name()).collect();
     let engine = name(args.search.engine());
-    (!beyond.is_empty()).then(|| format!("Engine {engine} does not judge: {}", beyond.join(", ")))
+    (!beyond.is_empty()).then(|| format!("Engine {engine} does not check: {}", beyond.join(", ")))
 }
 
 fn question(args: &CheckArgs, report: &Report) -> String {

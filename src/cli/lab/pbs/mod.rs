@@ -38,7 +38,7 @@ added to both ways of all replicas but one:
   s = { empirical = \"answers.txt\" }
   remote = 75
 
-Measured delays stand one a line, or in a table with a heading: \"bench.csv#Latency\" names its column. \
+Write measured delays one per line, or in a table with a heading: \"bench.csv#Latency\" names its column. \
 Values may have a unit, as in 2.5s.
 
 Exit codes: 0 done, 2 Ctrl-C came first, 64 bad usage or input.
@@ -83,7 +83,7 @@ pub(crate) struct PbsArgs {
     /// Also write a plot of P(consistent) over t to this file
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
-    /// Repeat the paper's Table 4, and print it as Markdown
+    /// Reproduce the paper's Table 4, and print it as Markdown
     #[arg(long, conflicts_with_all = ["distribution", "n", "r", "w", "t", "local", "json", "svg"])]
     table: bool,
 }

@@ -3,6 +3,7 @@
 use crate::lab::columns::{self, paragraph};
 use clap::ValueEnum;
 use comfy_table::presets;
+use dynamo_lab::report::Sheet;
 use dynamo_models::promises::Promise;
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use serde_json::Value;
@@ -45,10 +46,7 @@ const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Let
 
 /// The table of answers as `--json` prints them.
 pub(in crate::lab) fn table(answers: &[Value]) -> String {
-    let headings = Promise::ALL.iter().map(|promise| match promise {
-        Promise::ConcurrentWrites => "two\nwrites".into(),
-        _ => promise.property().heading().replace(' ', "\n"),
-    });
+    let headings = Promise::ALL.iter().map(|promise| Sheet::stacked(promise.name()));
     let mut headings: Vec<String> = ["configuration".into()].into_iter().chain(headings).collect();
     if answers.iter().any(|answer| answer["zones"].is_array()) {
         headings.extend(["zone\nlost", "zone:\nwrites", "zone:\nreads"].map(String::from));

@@ -19,7 +19,7 @@ use std::process::ExitCode;
 /// has setups to start from.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 every promise was kept, 1 one was broken, 2 Ctrl-C came first, 64 bad usage or input.
+Exit codes: 0 every property holds, 1 one is violated, 2 Ctrl-C came first, 64 bad usage or input.
 
 Examples:
   dynamo simulate --runs 1000
@@ -41,10 +41,11 @@ pub(crate) struct SimulateArgs {
     /// Threads [default: one per core]
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroUsize>,
-    /// Write the smallest setup found that breaks the same promise to this file
+    /// Write the smallest setup found that violates the same property to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json"])]
     shrink: Option<PathBuf>,
-    /// Search the shortest run of the model that breaks the same promise, and write it to this file
+    /// Search for the shortest run of the model that violates the same property, and write it to
+    /// this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json", "shrink"])]
     minimise: Option<PathBuf>,
     /// Print one JSON object, as `dynamo merge` reads it
@@ -89,7 +90,7 @@ pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::
     for (file, text) in files.iter().zip(texts) {
         let name = || file.display().to_string();
         let sum: Sum = serde_json::from_str(text)
-            .with_context(|| format!("{} is no output of `dynamo simulate --json`", name()))?;
+            .with_context(|| format!("{} is not the output of `dynamo simulate --json`", name()))?;
         sum.check().with_context(name)?;
         match &mut whole {
             Some(whole) => whole.merge(&sum).with_context(name)?,

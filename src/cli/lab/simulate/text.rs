@@ -60,7 +60,7 @@ fn properties(sum: &Sum) -> String {
         let interval = format!("{} to {}", percent(low), percent(high));
         vec![property.to_string(), verdict.into(), runs.to_string(), percent(p), interval]
     });
-    let head = ["promise", "", "runs that violate it", "share", "95 % interval"];
+    let head = ["property", "", "runs that violate it", "share", "95 % interval"];
     let table = columns::print(presets::NOTHING, &head, 2..5, rows);
     let first =
         sum.outcome.violations.iter().map(|(property, Violation { seed, at_ms, what, .. })| {
@@ -148,7 +148,7 @@ fn counts(outcome: &Outcome) -> String {
             None => lines.push(format!(" {count}")),
         }
     }
-    format!("What clients were told, nodes did and went wrong:\n {}", lines.join("\n "))
+    format!("Counts of answers, node actions and faults:\n {}", lines.join("\n "))
 }
 
 /// The commands that repeat the first violation.

@@ -26,13 +26,13 @@ const PATIENCE: Duration = Duration::from_secs(30);
 const MAX_QUESTION: usize = 16 << 20;
 const MAX_PAGES: usize = 100;
 
-/// Ask, watch and try in a web browser.
+/// Explore guarantees, counterexamples and a live cluster in a web browser.
 ///
-/// The page shows what a cluster promises while you change its settings, plays the run behind each broken promise,
-/// and explores what can still go wrong. Only this machine can reach it.
+/// The page shows what a cluster guarantees while you change its settings, plays the counterexample
+/// of each broken guarantee, and explores what can still go wrong. Only this machine can reach it.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 ended by Ctrl-C, 64 bad usage, or the port is taken.
+Exit codes: 0 stopped by Ctrl-C, 64 bad usage, or the port is taken.
 
 Examples:
   dynamo web
@@ -45,8 +45,8 @@ pub(crate) struct WebArgs {
     /// Print the address, but do not open a browser
     #[arg(long)]
     no_browser: bool,
-    /// Write the page to this file instead: it needs no server and no network. This takes a program that was installed
-    /// with `--features page`, or a clone of the repository and minutes
+    /// Write the page to this file instead: it needs no server and no network. Needs a build with
+    /// `--features page`, or a clone of the repository and a few minutes
     #[arg(long, value_name = "FILE", conflicts_with_all = ["port", "no_browser"])]
     output: Option<PathBuf>,
 }
@@ -65,7 +65,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
         // The server looks at the next connection.
         drop(TcpStream::connect(address));
     })?;
-    say(format_args!("http://{address}/ shows the page. Ctrl-C ends it.\n"))?;
+    say(format_args!("http://{address}/ shows the page. Ctrl-C stops the server.\n"))?;
     if !args.no_browser {
         open(&format!("http://{address}/"));
     }
@@ -139,7 +139,7 @@ impl Site {
                 };
                 match str::from_utf8(&request.body) {
                     Ok(question) => Response::html(self.answer(question, turn)),
-                    Err(_) => Response::plain(400, "This question is not UTF-8."),
+                    Err(_) => Response::plain(400, "This request is not UTF-8."),
                 }
             }
             _ => Response::plain(404, "There is nothing here."),

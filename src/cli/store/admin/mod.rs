@@ -18,9 +18,10 @@ use std::time::Duration;
 
 /// Let nodes join and leave a cluster, and watch the change.
 ///
-/// Changes are staged at one node, which keeps the plan until it is committed or cleared. A commit proposes the new
-/// layout to all members, and data moves while clients go on. The change waits for every member. If one stays down,
-/// declare it with `dynamo admin down NAME`. As long as no data moves, `dynamo admin abort` withdraws the change.
+/// Changes are staged at one node, which keeps the plan until it is committed or cleared. A commit
+/// proposes the new layout to all members, and data moves while clients are served. The change
+/// waits for every member. If one stays down, declare it with `dynamo admin down NAME`. As long as
+/// no data moves, `dynamo admin abort` withdraws the change.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
@@ -225,8 +226,8 @@ impl Admin {
             Some(Ok(())) => Ok(()),
             Some(Err(why)) => Err(anyhow!("refused: {why}")),
             None => Err(anyhow!(
-                "{} does not answer; whether it has obeyed, `dynamo admin status` and \
-                 `dynamo admin plan` tell",
+                "{} does not answer; `dynamo admin status` and `dynamo admin plan` show \
+                 whether it applied the command",
                 self.node
             )),
         }

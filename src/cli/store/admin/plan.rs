@@ -24,7 +24,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 pub(super) struct CommitArgs {
     /// The hash that `dynamo admin plan` has shown: a plan that has changed since is not committed
     plan: Option<String>,
-    /// Wait for the end of the change, at most so many seconds [default: 600]
+    /// Wait until the change is complete, at most this many seconds [default: 600]
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "600")]
     wait: Option<u64>,
 }

@@ -45,7 +45,7 @@ impl Admin {
             None => text += "no change is under way\n",
         }
         if !membership.has(members.me.id) {
-            text += &format!("{} is no member of it\n", members.me.name);
+            text += &format!("{} is not a member of it\n", members.me.name);
         }
         if !members.staged.is_empty() {
             let steps = members.staged.len();

@@ -16,8 +16,9 @@ use std::sync::{Arc, OnceLock};
 
 /// Run one node.
 ///
-/// Ctrl-C ends it, and it prints its counters. DYNAMO_LOG=debug makes its log longer. Without --bootstrap an empty data
-/// folder is a lost disk: the node takes writes at once, and counts for reads once it has fetched what the others hold.
+/// Ctrl-C stops it, and it prints its counters. DYNAMO_LOG=debug makes its log longer. Without
+/// --bootstrap an empty data folder is a lost disk: the node takes writes at once, and counts for
+/// reads once it has fetched what the others hold.
 #[derive(clap::Args)]
 #[command(
     after_help = r#"The configuration file is the same on every node, except for `node` and `data`:
@@ -50,7 +51,7 @@ exchange-ms, reap-ms, flush-ms, reserve-mib, journal, journal-mib, gossip-ms, go
 weight and zone in [[nodes]] and [joiner]; [hosts]; for tests latency, and in [faults] loss,
 duplicate, reorder, reorder-ms, seed, until-ms.
 
-Exit codes: 0 ended by Ctrl-C, 1 the node cannot start or go on, 64 bad usage or input.
+Exit codes: 0 stopped by Ctrl-C, 1 the node cannot start or go on, 64 bad usage or input.
 
 Examples:
   dynamo node --config n0.toml --bootstrap
@@ -64,20 +65,21 @@ pub(crate) struct NodeArgs {
     /// Start with an empty data folder: the node is new and has lost nothing
     #[arg(long)]
     bootstrap: bool,
-    /// The data folder is a copy from a backup. Say this once on every node if all were restored: otherwise the others
-    /// tell the node
+    /// The data folder was restored from a backup. Needed once on every node if all were restored;
+    /// otherwise the other nodes detect it
     #[arg(long, conflicts_with = "bootstrap")]
     restored: bool,
     /// Folder for a journal, which `dynamo audit` compares with the core
     #[arg(long, value_name = "DIR")]
     journal: Option<PathBuf>,
-    /// Listen beyond loopback without `secrets`: whoever reaches the port can read and write everything
+    /// Listen beyond loopback without `secrets`: anyone who reaches the port can read and write
+    /// everything
     #[arg(long)]
     insecure: bool,
-    /// Write the log as one JSON object a line
+    /// Write the log as one JSON object per line
     #[arg(long)]
     json: bool,
-    /// End with standard input, so that a child does not outlive its parent
+    /// Exit when standard input closes, so that a child process does not outlive its parent
     #[arg(long, hide = true)]
     until_stdin_ends: bool,
 }

@@ -143,7 +143,7 @@ fn down(layout: &Layout, name: &str) -> Result<NodeId> {
     let node = layout.members().iter().find(|member| member.name == name);
     let node = node.with_context(|| {
         let names: Vec<&str> = layout.members().iter().map(|it| it.name.as_str()).collect();
-        format!("--down names {name:?}, which is no node; use one of {}", names.join(", "))
+        format!("--down names {name:?}, which is not a node; use one of {}", names.join(", "))
     })?;
     Ok(node.id)
 }

@@ -64,7 +64,7 @@ impl Secrets {
 
     pub fn read(file: &Path) -> Result<Secrets> {
         let secrets = Secrets::parse(&text::read(file, text::MAX_BYTES)?);
-        secrets.with_context(|| format!("{} is no file of `dynamo secrets`", file.display()))
+        secrets.with_context(|| format!("{} is not a file of `dynamo secrets`", file.display()))
     }
 
     /// Errors never quote the text.
