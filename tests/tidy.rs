@@ -102,7 +102,8 @@ fn blank_at(text: &str) -> Option<usize> {
 }
 
 fn banned_words(source: &Source) -> Vec<String> {
-    if !source.is_in("src/protocol") {
+    // The build script is not compiled into the core.
+    if !source.is_in("src/protocol") || source.path == "src/protocol/build.rs" {
         return Vec::new();
     }
     let at = |word: &&str| -> Vec<String> {
