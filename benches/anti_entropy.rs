@@ -1,5 +1,6 @@
-//! The cost of Merkle trees (paper §4.7) in partitions of 100 to 1,000,000 keys, with a disk in memory: bytes
-//! sent to find one differing key, and time to update the tree. Run `cargo bench --bench anti_entropy`.
+//! The cost of Merkle trees (paper §4.7) in partitions of 100 to 1,000,000 keys, with a disk in
+//! memory: bytes sent to find one differing key, and time to update the tree. Run
+//! `cargo bench --bench anti_entropy`.
 
 #[path = "../src/protocol/tests/common/mod.rs"]
 #[allow(dead_code)]
@@ -41,7 +42,8 @@ fn one_differing_key(size: u64, mine: &mut Replica) {
     let mut theirs = mine.clone();
     let mut all: Vec<Traffic> = Vec::new();
     for (sample, i) in (1..=SAMPLES).zip(sampled(size)) {
-        // A bit that this key does not have yet. Small partitions meet the same key several times.
+        // Set a bit that this key does not have yet. In small partitions the same key is sampled
+        // several times.
         mine.merge(&key(i), 2 << (sample / size.min(SAMPLES)));
         all.push(exchange(mine, &mut theirs));
         assert_eq!(differences(mine, &theirs), 0);

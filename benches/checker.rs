@@ -1,13 +1,14 @@
-//! Compares the engines on the same scenarios: ours depth-first and breadth-first, Stateright's depth-first
-//! checker on the same model, and Stateright's on its plain `ActorModel` of the same nodes and clients.
+//! Compares the engines on the same scenarios: ours depth-first and breadth-first, Stateright's
+//! depth-first checker on the same model, and Stateright's on its plain `ActorModel` of the same
+//! nodes and clients.
 //!
 //! `cargo bench --bench checker [-- [NAME ...] [--rounds N] [--states N] [--seconds N]]`
 //!
-//! Every run has its own process with one thread. So no run profits from an earlier one, peak memory belongs
-//! to one run, and processor time does not include other processes. First each engine explores as much of
-//! each scenario as the limits allow, which gives the sizes. Then the actor model is checked, which takes
-//! longest. Finally the engines take turns for several rounds of speed measurements, in which Stateright
-//! judges nothing.
+//! Every run has its own process with one thread. So no run profits from an earlier one, peak
+//! memory belongs to one run, and processor time does not include other processes. First each
+//! engine explores as much of each scenario as the limits allow, which gives the sizes. Then the
+//! actor model is checked, which takes longest. Finally the engines take turns for several rounds
+//! of speed measurements, in which Stateright checks no property.
 
 mod shared;
 
@@ -24,7 +25,7 @@ use std::time::Duration;
 /// The engines, in the order of their turns.
 const ENGINES: [&str; 4] = ["dynamo-dfs", "dynamo", "stateright-cluster", "stateright-actors"];
 
-/// Their indexes.
+/// Indexes into [`ENGINES`].
 const VOLUME: usize = 0;
 const TRACES: usize = 1;
 const SAME: usize = 2;
@@ -259,13 +260,13 @@ fn sizes(compared: &[String], settings: &Settings) -> Vec<[Run; 4]> {
     all
 }
 
-/// A number, with a sign that it is a lower bound if the run was not complete.
+/// Formats a number, marked as a lower bound if the run was not complete.
 fn at_least(is_whole: bool, value: f64) -> String {
     let digits = if value < 100.0 && value.fract() > 0.0 { 1 } else { 0 };
     format!("{}{value:.digits$}", if is_whole { "" } else { "> " })
 }
 
-/// The properties for which both have a verdict, and those on which they differ.
+/// Counts the properties for which both runs have a verdict, and names those on which they differ.
 fn alike(ours: &Run, actors: &Run) -> String {
     let both = |(property, verdict): (&String, &Option<bool>)| {
         let theirs = (*actors.verdicts.get(property)?)?;

@@ -1,5 +1,5 @@
-//! Measures the clients' failures and latencies when one of five nodes dies, and the gateway's rate with pipelines:
-//! `cargo bench --bench clients [-- death|pipelines]`. It takes about a minute.
+//! Measures the clients' failures and latencies when one of five nodes dies, and the gateway's rate
+//! with pipelines: `cargo bench --bench clients [-- death|pipelines]`. It takes about a minute.
 //!
 //! `DYNAMO` names another program for the nodes, and `CLIENT` for the gateway and the commands.
 //! The library is always that of this build.
@@ -24,7 +24,7 @@ const VALUE: &str = match str::from_utf8(&[b'v'; 100]) {
     Err(_) => unreachable!(),
 };
 
-/// From this time after the death on, no request may fail.
+/// No request may fail later than this after the node has died.
 const WINDOW: Duration = Duration::from_secs(2);
 
 /// Puts or gets a key, and returns whether that succeeded.
@@ -127,7 +127,8 @@ fn client(through: &str, cluster: &Cluster, gateway: SocketAddr, number: usize) 
 /// A request: whether it is a put, when it began, how long it took, and whether it succeeded.
 type Sample = (bool, Instant, Duration, bool);
 
-/// Ten clients put and get keys of their own. Five of them are idle from before the death until [`WINDOW`] after it.
+/// Kills a node while ten clients put and get their own keys. Five of the clients are idle from
+/// before the kill until [`WINDOW`] after it.
 fn death(through: &str) {
     let mut cluster = start(5);
     let (_gateway, address) = gateway(&cluster);
@@ -180,7 +181,8 @@ fn death(through: &str) {
     }
 }
 
-/// Each connection sends so many commands on different keys, and then reads their replies.
+/// Measures pipelining: each connection sends a batch of commands on different keys, and then reads
+/// the replies.
 fn pipelines() {
     let cluster = start(3);
     let (_gateway, address) = gateway(&cluster);

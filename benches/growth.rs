@@ -1,9 +1,10 @@
-//! How the time of one turn of a node grows with the amount of data that it keeps. A turn is `handle` of a
-//! few inputs and the commit, with the real store on a real disk. `cargo bench --bench growth [MOST]`
-//! measures up to MOST keys, hints and sessions (default 100,000).
+//! How the time of one event-loop iteration of a node grows with the amount of stored data. An
+//! iteration is `handle` of a few inputs and the commit, with the real store on a real disk.
+//! `cargo bench --bench growth [MOST]` measures up to MOST keys, hints and sessions (default
+//! 100,000).
 //!
-//! A turn that waits for the disk takes at least as long as the disk, whatever the store contains. So look at
-//! how a column grows, not at its first line.
+//! An iteration that syncs takes at least as long as the disk, whatever the store contains. So look
+//! at how a column grows, not at its first line.
 
 mod shared;
 
@@ -27,7 +28,7 @@ use std::time::{Duration, Instant};
 
 const SIZES: [u64; 4] = [1_000, 10_000, 100_000, 1_000_000];
 
-/// Number of measured turns, where it can be chosen.
+/// Number of measured iterations, where it can be chosen.
 const TURNS: u64 = 1_000;
 
 /// Number of inputs that share a commit while a store is filled.
@@ -75,7 +76,7 @@ impl Host {
         (config, host)
     }
 
-    /// Runs one turn, and returns its effects.
+    /// Runs one event-loop iteration, and returns its effects.
     fn turn(&mut self, inputs: impl IntoIterator<Item = Input>) -> Vec<Effect> {
         let start = Instant::now();
         let effects = inputs.into_iter().flat_map(|input| self.node.handle(input)).collect();
@@ -118,7 +119,7 @@ fn name(key: u64) -> Key {
     Key::from(&*format!("key-{key:012}"))
 }
 
-/// The previous process ended after buffered writes, so the node rebuilds its indexes.
+/// The previous process exited after buffered writes, so the node rebuilds its indexes.
 fn start_after_buffered_writes(size: u64) {
     let folder = tempfile::tempdir().expect("a folder");
     let (config, mut host) = Host::new(1, Mode::Buffered, folder.path());
@@ -160,7 +161,7 @@ fn new_sessions(size: u64) {
     host.print("put of a new session beyond the limit", size);
 }
 
-/// The home is back, and takes all hints.
+/// Measures hinted handoff: the owner is back, and receives all hints.
 fn hand_off(size: u64) {
     let folder = tempfile::tempdir().expect("a folder");
     let (_, mut host) = Host::new(2, Mode::Durable, folder.path());

@@ -1,5 +1,5 @@
-//! The time of one step of a node for each kind of input: keys of 16 bytes, values of 100 bytes, N=3, R=W=2,
-//! a disk in memory. Run `cargo bench --bench handle`.
+//! The time of one step of a node for each kind of input: keys of 16 bytes, values of 100 bytes,
+//! N=3, R=W=2, a disk in memory. Run `cargo bench --bench handle`.
 
 #[path = "../src/protocol/tests/common/mod.rs"]
 #[allow(dead_code)]

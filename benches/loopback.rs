@@ -1,11 +1,12 @@
-//! Throughput and latency of three nodes on this machine, with N=3, R=W=2 and durable puts on a real disk.
-//! Run `cargo bench --bench loopback [-- SECONDS]`.
+//! Throughput and latency of three nodes on this machine, with N=3, R=W=2 and durable puts on a
+//! real disk. Run `cargo bench --bench loopback [-- SECONDS]`.
 //!
-//! Prints one line for each operation and number of concurrent requests. Latency is measured from sending a
-//! request to its answer, in microseconds. Each session has one request at a time.
+//! Prints one line for each operation and number of concurrent requests. Latency is measured from
+//! sending a request to its answer, in microseconds. Each session has one request at a time.
 //!
-//! With `journal` in place of SECONDS, two clusters take turns under the same load, one of them with journals. Prints the
-//! ratio of their throughputs. Then re-executes the journals, and prints how fast that is.
+//! With `journal` in place of SECONDS, two clusters take turns under the same load, one of them
+//! with journals. Prints the ratio of their throughputs. Then re-executes the journals, and prints
+//! how fast that is.
 
 mod shared;
 
@@ -94,8 +95,8 @@ fn compare() {
     re_execute(&folder.path().join("journals"));
 }
 
-/// The processor time of all threads but this one, which makes the load. Other programs on the machine do not
-/// change it much.
+/// The processor time of all threads but this one, which makes the load. Other programs on the
+/// machine do not change it much.
 fn processor_seconds() -> f64 {
     let me = std::process::id().to_string();
     let threads = std::fs::read_dir("/proc/self/task").expect("Linux").flatten();
@@ -169,7 +170,8 @@ impl Load {
         Load { caller, nodes, keys: 0, sessions: 0, sent_at: HashMap::new() }
     }
 
-    /// Keeps `outstanding` sessions busy for `time`, prints a line, and returns the operations per second.
+    /// Keeps `outstanding` sessions busy for `time`, prints a line, and returns the operations per
+    /// second.
     fn run(&mut self, is_put: bool, outstanding: u64, time: Duration) -> f64 {
         let mut latency = Histogram::<u64>::new_with_max(60_000_000, 3).expect("a histogram");
         let (mut failed, start) = (0, Instant::now());

@@ -1,8 +1,8 @@
-//! Compares partition-aware clients with others (paper §6.4), and measures how fast a change of the layout
-//! spreads: `cargo bench --bench membership [-- routing|gossip] [-- ROUNDS]`.
+//! Compares partition-aware clients with others (paper §6.4), and measures how fast a change of the
+//! layout spreads: `cargo bench --bench membership [-- routing|gossip] [-- ROUNDS]`.
 //!
-//! Runs real processes on this machine with N=3 and R=W=2. Both sides of each comparison take turns within a
-//! round, so that other load on the machine affects both.
+//! Runs real processes on this machine with N=3 and R=W=2. Both sides of each comparison take turns
+//! within a round, so that other load on the machine affects both.
 
 mod shared;
 #[path = "../tests/support/mod.rs"]

@@ -35,7 +35,7 @@ pub fn add(client: &mut Client, cart: &str, item: &str) -> Result<String, Box<dy
     // With the context of the get, the put replaces the siblings that the get has returned, and no others.
     match client.put(&key, Value::from(items.as_str()), Some(context)) {
         Ok(_) => Ok(items),
-        // Nobody knows whether the put was applied. To add an item twice does no harm: try again.
+        // The outcome of the put is unknown. Adding an item twice is harmless, so try again.
         Err(PutError::MaybeApplied(_)) => add(client, cart, item),
         Err(error) => Err(error.into()),
     }

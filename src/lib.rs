@@ -46,11 +46,14 @@ pub use {
     dynamo_sim as sim,
 };
 
+#[doc(hidden)]
 pub use dynamo_cli::{self as cli, bench, contexts, export, hex};
 #[cfg(feature = "lab")]
+#[doc(hidden)]
 pub use dynamo_lab::{
     experiments, histories, measure, playground, processes, replay, report, torture,
 };
+#[doc(hidden)]
 pub use dynamo_plot::{self as plot, balance};
 
 /// A node for production contains none of the wrong decisions that re-create known bugs. If this fails, some

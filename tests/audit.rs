@@ -96,7 +96,7 @@ fn found(mistake: Sabotage) -> Json {
     for key in ["other", "cart"] {
         let _ = cluster.client(0).get(&Key::from(key)).unwrap();
     }
-    // `kill -9` could lose the last gets.
+    // Stop gracefully: `kill -9` could lose the last gets from the journal.
     cluster.stop(0);
     let (code, said) = audit(&folder);
     assert_eq!(code, Some(1), "{mistake}: {said:#}");
@@ -125,7 +125,7 @@ fn an_answer_that_breaks_a_promise_is_named_and_its_shortest_run_is_found() {
     let folder = cluster.folder().join("journals");
     let broken = |folder: &Path| {
         let (code, said) = audit(folder);
-        // The nodes do what the settings allow.
+        // The audit passes: the settings allow this behaviour.
         assert_eq!(code, Some(0), "{said:#}");
         let properties = said["clients"]["properties"].as_array().unwrap().iter();
         let broken = properties.filter(|it| it["verdict"] == "refuted");
@@ -211,7 +211,8 @@ fn the_checker_goes_on_from_a_step_of_real_nodes() {
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };
-    // All three have it. A get that asks one of them finds it, even if another one loses its disk.
+    // All three nodes have the value. A get that asks one of them finds it, even if another one
+    // loses its disk.
     let (code, text) = go_on(&last, "cart", "1");
     assert_eq!(code, Some(0), "{text}");
     assert!(text.contains("v1 on 0 1 2") && text.contains("v1 is apples"), "{text}");
@@ -223,7 +224,7 @@ fn the_checker_goes_on_from_a_step_of_real_nodes() {
     let (code, text) = go_on("3", "bag", "0");
     assert_eq!(code, Some(64), "{text}");
     assert!(text.contains("no node holds bag at this step"), "{text}");
-    // Without the journals of its owners nobody knows who holds a key.
+    // Without the journals of a key's owners, the audit cannot know who holds the key.
     let of_n0 = said["nodes"][0]["inputs"].to_string();
     let flags = ["--from", &of_n0, "--key", "cart", "--save", file.to_str().unwrap()];
     let output = run(&segments(&folder)[0], &flags);
@@ -244,7 +245,7 @@ fn what_a_run_has_never_met_of_a_scenario_is_named() {
     let never: Vec<&str> =
         coverage["never-met"].as_array().unwrap().iter().filter_map(Json::as_str).collect();
     let met = coverage["met"].as_object().unwrap();
-    // In this run no node stands in for another one, and nobody reads.
+    // This run has no fallback and no read.
     assert!(never.iter().any(|situation| situation.contains("hint-kept")), "{coverage:#}");
     assert!(met.contains_key("replicate: sends replicated"), "{coverage:#}");
     assert!(never.contains(&"read: sends copy"), "{coverage:#}");

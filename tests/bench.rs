@@ -1,4 +1,4 @@
-//! `dynamo bench` does what it counts.
+//! Tests that `dynamo bench` really performs the operations that it reports.
 
 use crate::resp::gateway;
 use crate::support::{Cluster, DYNAMO, Running, free_tcp_address, patient, wait_until};

@@ -102,8 +102,8 @@ fn a_file_and_flags_together_are_refused() {
     assert!(stderr.contains("--n <NUMBER>") && !stderr.contains("--versioning"), "{stderr}");
 }
 
-/// Every engine finds the same verdicts. The others say that their counterexamples may not be the shortest,
-/// and which properties they do not check.
+/// Every engine finds the same verdicts. The others say that their counterexamples may not be the
+/// shortest, and which properties they do not check.
 #[test]
 fn other_engines_give_a_second_opinion() {
     let flags = ["--property", "read-your-writes", "--property", "regular", "--json", "--engine"];
@@ -199,8 +199,8 @@ fn coverage_is_printed() {
     assert!(stdout.contains(&format!("never taken: {never}\n")), "{stdout}");
 }
 
-/// Every engine explores the same number of states, with and without reductions, and says which of the two it
-/// did.
+/// Every engine explores the same number of states, with and without reductions, and says which of
+/// the two it did.
 #[test]
 fn clients_that_are_alike_begin_in_their_order() {
     let unique = |flags: &[&str]| {
@@ -269,7 +269,7 @@ fn memory_is_limited() {
     }
 }
 
-/// After a limit, the output suggests a smaller question as a command that works.
+/// After a limit, the output suggests a smaller scenario as a command that works.
 #[test]
 fn a_smaller_question_is_suggested_after_a_limit() {
     let large = ["--n", "2", "--r", "1", "--w", "1", "--faults", "crashes=3,drops=3,timeouts=3"];

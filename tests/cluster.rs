@@ -72,7 +72,8 @@ fn work(me: usize, mut nodes: Vec<SocketAddr>) -> Vec<(Key, String)> {
     acknowledged
 }
 
-/// Waits until `count` more puts have ended. The timeout applies to each put, because the disk may be slow.
+/// Waits until `count` more puts have ended. The timeout applies to each put, because the disk may
+/// be slow.
 fn wait_for_puts(count: usize) {
     for count in 1..=count {
         wait_until("another put", || DONE.load(Ordering::SeqCst) >= count);
@@ -169,7 +170,8 @@ fn a_folder_has_one_process_and_one_node() {
     assert!(text.contains("holds Dotted versions"), "{text}");
 }
 
-/// If one node had other partitions or quorums than the rest, its clients would not find their keys.
+/// If one node had other partitions or quorums than the rest, its clients would not find their
+/// keys.
 #[test]
 fn a_node_starts_only_with_its_founding_settings() {
     let mut cluster = Cluster::start(3, 2, 1, 2);
@@ -229,7 +231,7 @@ fn a_failed_read_ends_the_node_and_nothing_is_sent() {
     let key = Key::from("k");
     client.put(&key, Value::from("a value like no other"), None).unwrap();
     cluster.stop(0);
-    // After a start, the node has nothing in memory.
+    // After a restart the node has nothing in memory, so it must read from its disk.
     cluster.restart(0);
     let store = cluster.configs[0].data.join("store");
     let log = std::fs::read_dir(store).unwrap().map(|file| file.unwrap().path()).max().unwrap();

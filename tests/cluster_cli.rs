@@ -24,8 +24,8 @@ struct User {
 impl User {
     fn new() -> User {
         let folder = tempfile::tempdir().unwrap();
-        // Three free ports in a row. They differ between processes and users, and lie below the range from
-        // which the system assigns ports.
+        // Three free ports in a row. They differ between processes and users, and lie below the
+        // range from which the system assigns ports.
         static USERS: AtomicU16 = AtomicU16::new(0);
         let user = USERS.fetch_add(1, Ordering::Relaxed);
         let start = 20_000 + (std::process::id() as u16 % 1_200) * 8 + user * 100;
@@ -303,8 +303,8 @@ fn a_value_comes_back_byte_for_byte() {
     assert_eq!(user.command(&["get", "photo"]).output().unwrap().stdout, bytes[1..]);
 }
 
-/// Two scripts run in one shell, one after the other. The second must not replace what only the first has
-/// read.
+/// Two scripts run in one shell, one after the other. The second must not replace what only the
+/// first has read.
 #[test]
 fn a_script_does_not_replace_what_another_one_has_read() {
     let mut user = User::new();

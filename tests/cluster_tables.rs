@@ -1,5 +1,5 @@
-//! Tests that the table `[cluster]` means the same in scenarios and in the files of nodes, so that a node
-//! runs what was checked.
+//! Tests that the table `[cluster]` means the same in scenarios and in the files of nodes, so that
+//! a node runs what was checked.
 #![cfg(feature = "lab")]
 
 use dynamo_models::scenario::Scenario;

@@ -115,7 +115,7 @@ fn a_backup_of_a_moment_ago_is_noticed() {
         cluster.client(0).put(&key, Value::from(value), None).unwrap();
     };
     put(&cluster, "a");
-    // Marks rise every 150 ms while three nodes are busy.
+    // Rollback counters rise every 150 ms while three nodes are busy.
     std::thread::sleep(Duration::from_millis(200));
     cluster.signal(0, Signal::STOP);
     copy(&cluster.configs[0].data, &backup);
@@ -132,7 +132,7 @@ fn a_backup_of_a_moment_ago_is_noticed() {
     }
 }
 
-/// Only the clients remember the writes after the backup if all nodes go back.
+/// If all nodes are restored from a backup, only clients' contexts remember the later writes.
 #[test]
 fn a_context_from_after_the_backup_of_all_nodes_replaces_no_later_write() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -193,7 +193,7 @@ fn a_full_disk_refuses_puts_and_serves_gets() {
     cluster.client(0).put(&key, Value::from("a"), None).unwrap();
     for node in 0..3 {
         cluster.stop(node);
-        // More than any disk has.
+        // Reserve more space than any disk has, so that the disk counts as full.
         let config = NodeConfig { reserve_mib: 1 << 40, ..cluster.configs[node].clone() };
         cluster.write_config(&config);
         cluster.restart(node);
@@ -218,7 +218,7 @@ enum Fate {
     /// It is copied, and the copy takes its place.
     Copied,
     HardLinked,
-    /// Its files get the owner that they have already, as at each start of some containers.
+    /// Its files are `chown`ed to their current owner, as some containers do at each start.
     Chowned,
     /// The backup of an earlier stop takes its place.
     Restored,
@@ -232,12 +232,12 @@ fn run(program: &str, arguments: &[&str], paths: &[&Path]) {
 }
 
 impl Fate {
-    /// Whether the disk is old after that.
+    /// Whether the disk is rolled back afterwards.
     fn is_old(self) -> bool {
         matches!(self, Fate::Restored | Fate::Returned)
     }
 
-    /// Lets it happen. The node is down before and after it.
+    /// Applies this fate to the node's folder. The node is down before and after.
     fn befall(self, cluster: &mut Cluster, node: usize, backup: &Path) {
         let data = cluster.configs[node].data.clone();
         let aside = data.with_extension("aside");
@@ -296,7 +296,8 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
         for (turn, fate) in fates.into_iter().enumerate() {
             let node = turn % 3;
             let (data, backup) = (cluster.configs[node].data.clone(), cluster.folder().join("old"));
-            // The clock is wrong while the backup is made, and right when it comes back, or the reverse.
+            // The clock is wrong while the backup is made, and right when it comes back, or the
+            // reverse.
             let ahead = [HOUR_MS, -HOUR_MS, 0][turn % 3];
             set_clock(&mut cluster, node, ahead);
             cluster.stop(node);

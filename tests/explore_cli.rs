@@ -109,7 +109,8 @@ impl Page {
         (text(&line[3]["summary"]).into(), view)
     }
 
-    /// Asserts that a property is refuted, and that its link leads to a diagram that says so. Returns the diagram.
+    /// Asserts that a property is refuted, and that its link leads to a diagram that says so.
+    /// Returns the diagram.
     fn counterexample(&self, name: &str) -> String {
         let (verdict, view) = self.verdict(name);
         assert!(verdict.starts_with("⚠ Refuted after"), "{name}: {verdict}");
@@ -155,7 +156,8 @@ fn the_page_opens_at_the_bad_step() {
     page.interrupt();
 }
 
-/// In the whole space, a state has a warning beside a property exactly if its text says that the property is false.
+/// In the whole space, a state has a warning beside a property exactly if its text says that the
+/// property is false.
 #[test]
 fn the_icons_are_true_at_every_state() {
     let page = Page::open(&file("stale-icons.toml", STALE), "");
@@ -248,7 +250,8 @@ fn a_mechanism_links_to_its_example_or_is_never_reached() {
     assert!(text(&view.expect("a link")["svg"]).contains("reached: fresh-epoch"));
 }
 
-/// The first placement of the key has two copies in each zone. Only another one has three in zone a.
+/// The first placement of the key has two copies in each zone. Only another one has three in zone
+/// a.
 #[test]
 fn a_counterexample_may_need_another_placement_of_the_key() {
     let zoned = r#"
@@ -308,7 +311,8 @@ fn a_saved_run_opens_at_its_end_and_decides_its_property() {
     assert!(page.counterexample("converges").contains("class=\"cycle\""));
 }
 
-/// A page of another site can make a browser ask, under a name of its own (DNS rebinding) or from its own origin.
+/// A page of another site can make a browser ask, under a name of its own (DNS rebinding) or from
+/// its own origin.
 #[test]
 fn other_sites_get_nothing() {
     let page = Page::open(&file("guarded.toml", STALE), "");

@@ -10,7 +10,7 @@ use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Versioning;
 use std::fs;
 
-/// More than two pages.
+/// More keys than fit into two pages of an export.
 const KEYS: usize = 700;
 
 fn import(cluster: &Cluster, code: i32, text: &str) -> String {
@@ -73,7 +73,7 @@ fn data_moves_to_a_cluster_with_other_quorums_and_catches_up() {
     // The first line names the cluster.
     assert_eq!(export(&new).split_once('\n').unwrap().1, first.split_once('\n').unwrap().1);
     assert_eq!(new.values(0, "k001"), old.values(0, "k001"));
-    // Both go on. No import brings back what either has replaced.
+    // Both clusters take further writes. No import brings back a value that either has replaced.
     replace(&old, "k003", Some("later"));
     replace(&old, "k004", None);
     replace(&new, "k005", Some("here"));
@@ -172,7 +172,7 @@ fn a_scan_does_without_one_node_and_not_without_w() {
     let said = cluster.succeeds("keys --timeout-ms 1500");
     assert!(said.lines().count() == KEYS + 1 && said.contains("read without n3"), "{said}");
     assert!(cluster.exits(1, "import in --timeout-ms 1500").contains("go on with --from-line 1"));
-    // It cannot end its refill without the other one.
+    // The node cannot finish its refill while the other one is down.
     cluster.kill(2);
     fs::remove_dir_all(&cluster.configs[2].data).unwrap();
     cluster.restart(2);

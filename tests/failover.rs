@@ -1,4 +1,5 @@
-//! Clients and the gateway in front of nodes that are silent or slow. The test plays the nodes, so it decides each order.
+//! Clients and the gateway in front of nodes that are silent or slow. The nodes are mocks, so the
+//! test controls the order of all messages.
 
 use crate::resp::{Line, gateway};
 use crate::support::{Cluster, PATIENCE, Running, wait_until};
@@ -17,7 +18,8 @@ use std::net::{Shutdown, SocketAddr};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Longer than a client trusts an answer, and than a write counts as fast.
+/// Longer than a client trusts a node after its last answer, and longer than a write that counts as
+/// fast.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A node that answers only while the test lets it.
@@ -161,7 +163,7 @@ fn a_set_replaces_nothing_after_its_client_has_closed_the_connection() {
     let mut line = node.line(address);
     line.0.write_all(b"SET k old\r\n").unwrap();
     let read = node.request();
-    // The end of the connection is behind a further command.
+    // The connection closes only after one more command.
     line.0.write_all(b"DEL k\r\n").unwrap();
     line.0.shutdown(Shutdown::Write).unwrap();
     assert_eq!(node.request_within(PAUSE), None);
@@ -196,7 +198,7 @@ fn send_and_half_close(line: &mut Line, commands: &str) {
 fn a_client_that_half_closes_at_once_is_served_by_slow_nodes_too() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
-    // A gateway that this machine has just paused refuses.
+    // Retry: the gateway refuses the writes if the machine has just stalled it.
     wait_until("both writes", || {
         let mut line = node.line(address);
         send_and_half_close(&mut line, "SET k v\r\nDEL k\r\n");
@@ -234,7 +236,8 @@ fn a_set_that_has_ended_during_a_pause_of_the_gateway_is_abandoned() {
     assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
 }
 
-/// The second `SET` waits for the first, or has overtaken it: that depends on the speed of this machine.
+/// The second `SET` waits for the first, or has overtaken it: that depends on the speed of this
+/// machine.
 #[test]
 fn a_half_closed_set_replaces_no_later_set() {
     let mut node = Mock::new();

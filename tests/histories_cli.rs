@@ -95,13 +95,13 @@ fn the_answers_decide_what_the_store_is() {
         assert!(said["judged-as"].as_str().unwrap().starts_with(kind), "{said}");
         assert_eq!((said["initial"].as_str(), violations), (initial, vec![]), "{said}");
     }
-    // The user knows better.
+    // An explicit `--initial` overrides the inferred initial value.
     assert!(!judged(&from_0, "--initial 1").1.is_empty());
     assert!(!judged(&overwritten, "--store siblings").1.is_empty());
 }
 
-/// An EDN history from events such as `0 invoke add 1`, with `;` between them. `do` is a call and its answer `ok`, and
-/// `final` is such a final read.
+/// An EDN history from events such as `0 invoke add 1`, with `;` between them. `do` is a call and
+/// its answer `ok`, and `final` is such a final read.
 fn events(short: &str) -> String {
     let event = |short: &str| {
         let [process, kind, f, value] = short.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
@@ -284,6 +284,6 @@ fn what_is_no_history_is_refused_with_the_cause() {
     ] {
         is_refused(history, cause);
     }
-    // Nothing was judged, which is no pass.
+    // An empty history is inconclusive, not a pass.
     assert_eq!(audit("", "").0, Some(2));
 }

@@ -126,7 +126,8 @@ fn garbage_is_counted_and_the_node_goes_on() {
     }
 }
 
-/// Sends first pieces of frames that never become complete, from more senders than there is room for.
+/// Sends first pieces of frames that never become complete, from more senders than there is room
+/// for.
 #[test]
 fn a_flood_of_first_pieces_fills_no_memory_and_is_answered_with_less() {
     let mut cluster = Cluster::start(1, 1, 1, 1);
@@ -172,8 +173,8 @@ fn a_replayed_put_is_not_applied_twice() {
         assert_eq!(values, [Value::from("new")]);
     };
 
-    // On loopback, datagrams of one sender stay in order. So the answer to the ping shows that the replayed
-    // datagram was handled.
+    // On loopback, datagrams of one sender stay in order. So the answer to the ping shows that the
+    // replayed datagram was handled.
     socket.send_to(&first, node).unwrap();
     socket.send_to(&one_datagram(&Frame::Ping { nonce: 1 }), node).unwrap();
     socket.recv(&mut [0; MAX_DATAGRAM_BYTES]).unwrap();
@@ -297,8 +298,8 @@ fn send(
     }
 }
 
-/// A member is only recognised by its address. From there a node accepts what members may send, but nothing
-/// that no member would send. From other addresses it accepts nothing.
+/// A member is only recognised by its address. From there a node accepts what members may send, but
+/// nothing that no member would send. From other addresses it accepts nothing.
 #[test]
 fn forged_background_messages_do_no_harm() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -324,8 +325,8 @@ fn forged_background_messages_do_no_harm() {
     });
     assert_eq!(cluster.status(0).ranges, before.ranges);
 
-    // From a member's address: objects of another versioning scheme, answers without a question, messages
-    // beyond the limits.
+    // From a member's address: objects of another versioning scheme, answers without a request,
+    // messages beyond the limits.
     cluster.kill(1);
     let member = UdpSocket::bind(cluster.address(1)).unwrap();
     let received = cluster.status(0).counters["received"];

@@ -1,6 +1,6 @@
-//! Compares two independent judges of what truly happened: the checker's ghost, which has a set of puts in
-//! each state, and the simulator's history. Both watch the same runs of the same scenarios and must reach the
-//! same verdicts.
+//! Compares two independent oracles: the checker's ghost state, which has a set of puts in each
+//! state, and the simulator's history. Both watch the same runs of the same scenarios and must
+//! reach the same verdicts.
 
 #![cfg(feature = "lab")]
 
@@ -16,7 +16,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 use std::collections::BTreeMap;
 
-/// The properties that both judge.
+/// The properties that both oracles check.
 const PROPERTIES: [Property; 6] = [
     Property::NoLostWrite,
     Property::NoFalseConcurrency,
@@ -30,10 +30,10 @@ const PROPERTIES: [Property; 6] = [
 const RUNS: u64 = 12;
 const MOST_ACTIONS: usize = 120;
 
-/// Leaves out one kind of information for the history. The comparison must then fail, which shows that it
-/// can.
+/// Withholds one kind of information from the history. The comparison must then fail, which shows
+/// that it can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Untold {
+enum Withheld {
     Nothing,
     Reads,
     Acknowledgements,
@@ -42,20 +42,21 @@ enum Untold {
     Begins,
 }
 
-/// A run that both judges watch.
+/// A run that both oracles watch.
 struct Watched {
     model: ClusterModel,
     /// The same model, which also records the phases of all operations.
     phases: ClusterModel,
-    untold: Untold,
+    withheld: Withheld,
 }
 
 /// The history, and what is needed to keep it informed.
-struct Told {
+struct HistoryFeed {
     history: History,
     /// The number that the history gave each put.
     writes: BTreeMap<usize, Write>,
-    /// For each client, when its request began, and for each key its own writes and its latest read.
+    /// For each client, when its request began, and for each key its own writes and its latest
+    /// read.
     clients: Vec<Session>,
 }
 
@@ -66,7 +67,7 @@ struct Session {
     read: BTreeMap<usize, Vec<Write>>,
 }
 
-/// Number of runs and actions, and how often both judges reported each property as violated.
+/// Number of runs and actions, and how often both oracles reported each property as violated.
 #[derive(Default, Debug)]
 struct Compared {
     runs: u64,
@@ -75,24 +76,24 @@ struct Compared {
 }
 
 impl Watched {
-    fn new(scenario: &Scenario, untold: Untold) -> Watched {
+    fn new(scenario: &Scenario, withheld: Withheld) -> Watched {
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let scenario = Scenario { expect, ..scenario.clone() };
         let model = ClusterModel::new(&scenario).expect("a cluster");
         let expect = vec![(Property::Linearizable, None)];
         let phases = ClusterModel::new(&Scenario { expect, ..scenario }).expect("a cluster");
-        Watched { model, phases: phases.with_history(), untold }
+        Watched { model, phases: phases.with_history(), withheld }
     }
 
-    /// Follows a run, with `next` choosing each action. Returns an error at the first action after which the
-    /// judges disagree.
+    /// Follows a run, with `next` choosing each action. Returns an error at the first action after
+    /// which the oracles disagree.
     fn follow(
         &self,
         next: &mut dyn FnMut(&[Action]) -> Option<Action>,
         compared: &mut Compared,
     ) -> Result<(), String> {
         let (mut state, mut phases) = (self.model.initial(), self.phases.initial());
-        let mut told = Told::new(&self.model);
+        let mut told = HistoryFeed::new(&self.model);
         let mut is_back = [false; 2];
         compared.runs += 1;
         while let Some(action) = next(&self.model.actions(&state)) {
@@ -103,14 +104,14 @@ impl Watched {
             for property in PROPERTIES {
                 let (model, history) = (after.violated.has(property), says.contains(&property));
                 let agree = match property {
-                    // The judges may report a returned value several times. They must agree on whether it has
-                    // returned by now.
+                    // The oracles may report a resurrected value several times. They must agree on
+                    // whether it has been resurrected so far.
                     Property::NoResurrection => {
                         is_back = [is_back[0] | model, is_back[1] | history];
                         is_back[0] == is_back[1]
                     }
-                    // The history counts the copies of writes; the model merges them. The results only agree
-                    // if no merge drops a write that is not covered.
+                    // The history counts the copies of writes; the model merges them. The results
+                    // only agree if no merge drops a write that is not covered.
                     Property::NoLostWrite if !self.merges_well() => model || !history,
                     _ => model == history,
                 };
@@ -144,10 +145,10 @@ impl Watched {
     }
 }
 
-impl Told {
-    fn new(model: &ClusterModel) -> Told {
+impl HistoryFeed {
+    fn new(model: &ClusterModel) -> HistoryFeed {
         let sessions = model.plan().clients() + 1;
-        Told {
+        HistoryFeed {
             history: History::new(model.plan().keys().len()),
             writes: BTreeMap::new(),
             clients: vec![Session::default(); sessions],
@@ -168,24 +169,24 @@ impl Told {
         let (plan, then, now) = (run.model.plan(), &before.run.ghost, &after.run.ghost);
         if let Some((client, key)) = asks(&run.model, before, action) {
             let begun = self.history.begin(key as u32);
-            if run.untold != Untold::Begins {
+            if run.withheld != Withheld::Begins {
                 self.clients[client].begun = begun;
             }
         }
         for put in now.called.without(then.called).iter() {
             let read =
-                if run.untold == Untold::Reads { Puts::default() } else { now.overwrote(put) };
+                if run.withheld == Withheld::Reads { Puts::default() } else { now.overwrote(put) };
             let key = (0..plan.keys().len()).find(|&key| plan.puts_of(key).has(put));
             let write = self.history.call(key.expect("a key") as u32, &self.names(read));
             self.writes.insert(put, write);
         }
         self.change_disks(run, before, after);
-        if run.untold != Untold::Reaps {
+        if run.withheld != Withheld::Reaps {
             self.names(now.reaped.without(then.reaped))
                 .iter()
                 .for_each(|it| self.history.reap(*it));
         }
-        if run.untold != Untold::Acknowledgements {
+        if run.withheld != Withheld::Acknowledgements {
             let acknowledged = self.names(now.acknowledged.without(then.acknowledged));
             acknowledged.iter().for_each(|write| self.history.acknowledge(*write));
         }
@@ -212,7 +213,7 @@ impl Told {
             for name in new.keys().chain(old.keys().filter(|name| !new.contains_key(name))) {
                 let (had, has) = (all(&old, name), all(&new, name));
                 self.names(has.without(had)).iter().for_each(|write| self.history.hold(*write));
-                if run.untold != Untold::Releases {
+                if run.withheld != Withheld::Releases {
                     let gone = self.names(had.without(has));
                     gone.iter().for_each(|write| self.history.release(*write));
                 }
@@ -321,7 +322,7 @@ fn is_outside(host: &Host) -> bool {
 fn worlds() -> Vec<(String, Scenario)> {
     let folder = |name: &str| format!("{}/models/{name}", env!("CARGO_MANIFEST_DIR"));
     let mut worlds = Scenario::load_all(folder("scenarios")).expect("scenarios");
-    // The history must hear of every write from the founding of the cluster on.
+    // The history must see every write since the cluster was founded.
     worlds.retain(|(_, scenario)| scenario.begins_empty());
     for exhibit in Museum::load(folder("museum")).expect("a museum").worlds {
         worlds.push((format!("{} safe", exhibit.bug), exhibit.safe));
@@ -330,9 +331,9 @@ fn worlds() -> Vec<(String, Scenario)> {
     worlds
 }
 
-/// Takes random runs of a scenario. Returns an error if the judges disagree.
-fn random(scenario: &Scenario, untold: Untold, compared: &mut Compared) -> Result<(), String> {
-    let watched = Watched::new(scenario, untold);
+/// Takes random runs of a scenario. Returns an error if the oracles disagree.
+fn random(scenario: &Scenario, withheld: Withheld, compared: &mut Compared) -> Result<(), String> {
+    let watched = Watched::new(scenario, withheld);
     (0..RUNS).try_for_each(|seed| {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
         let mut left = MOST_ACTIONS;
@@ -349,14 +350,14 @@ fn random(scenario: &Scenario, untold: Untold, compared: &mut Compared) -> Resul
 fn the_history_agrees_with_the_model() {
     let mut compared = Compared::default();
     for (name, scenario) in worlds() {
-        random(&scenario, Untold::Nothing, &mut compared)
+        random(&scenario, Withheld::Nothing, &mut compared)
             .unwrap_or_else(|what| panic!("{name}: {what}"));
         // Violations are rare in random runs, so also search for the shortest ones.
         let limits = Limits { states: Some(3_000), ..Limits::default() };
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let asked = Scenario { expect, ..scenario.clone() };
         let report = check(&asked, &Options::from(limits), &mut |_| true).expect("a cluster");
-        let watched = Watched::new(&scenario, Untold::Nothing);
+        let watched = Watched::new(&scenario, Withheld::Nothing);
         for judgement in report.judgements {
             if let Verdict::Refuted(trace) = judgement.verdict {
                 let mut left = trace.into_iter();
@@ -373,13 +374,13 @@ fn the_history_agrees_with_the_model() {
 
 #[test]
 fn a_history_with_missing_information_disagrees() {
-    use Untold::{Acknowledgements, Begins, Reads, Reaps, Releases};
+    use Withheld::{Acknowledgements, Begins, Reads, Reaps, Releases};
     let worlds = worlds();
-    for untold in [Reads, Acknowledgements, Releases, Reaps, Begins] {
+    for withheld in [Reads, Acknowledgements, Releases, Reaps, Begins] {
         let differs = |(_, scenario): &&(String, Scenario)| {
-            random(scenario, untold, &mut Compared::default()).is_err()
+            random(scenario, withheld, &mut Compared::default()).is_err()
         };
         let (name, _) = worlds.iter().find(differs).expect("it differs somewhere");
-        println!("{untold:?}: {name}");
+        println!("{withheld:?}: {name}");
     }
 }

@@ -60,8 +60,8 @@ fn values_up_to_the_limit_are_stored_and_read_at_every_node() {
     }
 }
 
-/// A put may fail where the machine stands still for longer than a transfer may take, so each has three tries.
-/// If lost pieces were not sent again, about one try in twenty would succeed.
+/// A put may fail where the machine stalls for longer than a transfer may take, so each has three
+/// tries. If lost pieces were not sent again, about one try in twenty would succeed.
 #[test]
 fn large_values_are_stored_although_a_hundredth_of_all_datagrams_is_lost() {
     let cluster = cluster(0.01);

@@ -12,12 +12,12 @@ use dynamo_protocol::ring::{
 };
 use std::sync::Arc;
 
-/// To share out the most partitions among the most members takes half a minute. So there are fewer, and two sizes tell how many bytes each
-/// further partition takes.
+/// Assigning the maximum of partitions to the maximum of members takes half a minute. So the test
+/// uses fewer partitions, and extrapolates from two sizes.
 const FEW: u32 = MAX_MEMBERS as u32;
 
-/// Layouts are sent whole. The largest one must fit into a frame: a change between two layouts with the most
-/// members and partitions and the longest names, with a hash for every range.
+/// Layouts are sent whole. The largest one must fit into a frame: a change between two layouts with
+/// the most members and partitions and the longest names, with a hash for every range.
 #[test]
 fn the_largest_layouts_fit_a_frame() {
     let ids = || (0..MAX_MEMBERS as u64).map(|i| NodeId(!i));

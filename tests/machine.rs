@@ -158,7 +158,7 @@ fn write_addresses(cluster: &Cluster, node: usize, addresses: [&str; 3]) {
     fs::write(file, text).unwrap();
 }
 
-/// A name with an empty label fails without a question to any name server.
+/// A name with an empty label fails without a query to any name server.
 const NO_HOST: &str = "not..there:7400";
 
 #[test]

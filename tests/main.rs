@@ -1,4 +1,4 @@
-//! Tests of the command and of real clusters. They are one program, because each further one would be linked with everything again.
+//! Tests of the command and of real clusters. They are one test binary, to save link time.
 
 mod audit;
 mod bench;

@@ -1,5 +1,5 @@
-//! Tests how stale the reads of real nodes with injected latency are, and runs `dynamo measure` as a user
-//! does.
+//! Tests how stale the reads of real nodes with injected latency are, and runs `dynamo measure` as
+//! a user does.
 #![cfg(feature = "lab")]
 
 use dynamo::measure::{Options, Report, run};

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 const CLIENTS: usize = 4;
 const KEYS: usize = 60;
 
-/// The least number of turns of each client, however slow the disk is.
+/// The minimum number of rounds of each client, however slow the disk is.
 const LEAST_TURNS: usize = 50;
 
 /// Number of objects stored before a change, so that the change takes some time.
@@ -46,8 +46,8 @@ struct Done {
     unanswered: Vec<String>,
 }
 
-/// Reads and writes keys at one node after the other, until `stop` is set and at least [`LEAST_TURNS`] turns
-/// are done.
+/// Reads and writes keys at one node after the other, until `stop` is set and at least
+/// [`LEAST_TURNS`] turns are done.
 fn work(me: usize, mut nodes: Vec<SocketAddr>, stop: &AtomicBool) -> Done {
     let count = nodes.len();
     nodes.rotate_left(me % count);
@@ -114,8 +114,8 @@ fn load_ballast(cluster: &Cluster, nodes: usize) {
     });
 }
 
-/// Prints the results of [`work`], and checks that the final reads from `nodes` contain every acknowledged
-/// write.
+/// Prints the results of [`work`], and checks that the final reads from `nodes` contain every
+/// acknowledged write.
 fn assert_nothing_lost(cluster: &Cluster, nodes: &[usize], all: &[Done]) {
     let reads: usize = all.iter().map(|done| done.reads).sum();
     let unanswered: Vec<&String> = all.iter().flat_map(|done| &done.unanswered).collect();
@@ -149,8 +149,8 @@ fn assert_even(cluster: &Cluster, node: usize) {
     assert!(most - least <= 1, "{counts:?}");
 }
 
-/// Grows the cluster from three nodes to six, while one of the three is down for a second, then shrinks it to
-/// four.
+/// Grows the cluster from three nodes to six, while one of the three is down for a second, then
+/// shrinks it to four.
 fn grow_and_shrink(cluster: &mut Cluster, joiners: &[usize]) {
     for &joiner in joiners {
         let address = cluster.address(joiner).to_string();

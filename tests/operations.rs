@@ -79,7 +79,7 @@ fn a_greedy_client_hears_busy_and_another_is_served() {
         ..Plan::default()
     };
     let mut cluster = Cluster::start_plan(&plan);
-    // Now every get waits.
+    // With this node down, every get has to wait.
     cluster.kill(1);
     let (node, mut greedy) = (cluster.address(0), Caller::towards(cluster.address(0)).unwrap());
     for number in 0..=MAX_ALLOWANCE as u64 {
@@ -128,7 +128,8 @@ fn installed_release_serves_beside_this_version() {
         if upgraded < 3 {
             cluster.stop(upgraded);
             cluster.restart(upgraded);
-            // A node drops a neighbour's messages while it asks that one about its disk. With R = N, a get needs all.
+            // A starting node drops a neighbour's messages until that neighbour has confirmed its
+            // disk. A get with R = N needs all nodes.
             let reads =
                 |node| matches!(cluster.client(node).get(&"0-0".into()), Ok(Read::Found { .. }));
             wait_until("all nodes hear each other", || (0..3).all(reads));

@@ -82,7 +82,8 @@ fn planted_mistakes_are_found_at_their_step() {
     }
     for (mistake, found_at) in [
         (None, None),
-        // The first merge of n1, its second one, and its death, which shows what was not on the disk.
+        // The first merge of n1, its second one, and its death, which shows what was not on the
+        // disk.
         (Some(Sabotage::ForgetObject), Some("step 2, ")),
         (Some(Sabotage::SkipMerge), Some("step 5, ")),
         (Some(Sabotage::LateCommit), Some("step 6, ")),
@@ -116,7 +117,7 @@ fn a_changed_trace_is_refused_with_its_step() {
     assert!(said.contains("differs: step 2: n0 has the digest"), "{said}");
     std::fs::write(&changed, "{}").unwrap();
     assert_eq!(run(&changed).status.code(), Some(64));
-    // It does not differ: it is of another time.
+    // A file of an older format is refused, and not reported as a difference.
     file.format = 1;
     std::fs::write(&changed, file.to_json()).unwrap();
     let output = run(&changed);

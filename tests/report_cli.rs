@@ -17,18 +17,19 @@ fn complaint(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).expect("text")
 }
 
-/// A folder with two small scenarios, one of which has a refuted property, for the reports to be written to.
-struct Desk(TempDir);
+/// A folder with two small scenarios, one of which has a refuted property, for the reports to be
+/// written to.
+struct ReportFolder(TempDir);
 
-impl Desk {
-    fn new() -> Desk {
-        let desk = Desk(tempfile::tempdir().expect("a folder"));
-        fs::create_dir(desk.scenarios()).unwrap();
+impl ReportFolder {
+    fn new() -> ReportFolder {
+        let reports = ReportFolder(tempfile::tempdir().expect("a folder"));
+        fs::create_dir(reports.scenarios()).unwrap();
         for name in ["read-repair-blocking", "read-repair-off"] {
             let from = Scenario::find("models/scenarios", name).unwrap();
-            fs::copy(from, desk.scenarios().join(name).with_extension("toml")).unwrap();
+            fs::copy(from, reports.scenarios().join(name).with_extension("toml")).unwrap();
         }
-        desk
+        reports
     }
 
     fn scenarios(&self) -> PathBuf {
@@ -48,12 +49,13 @@ impl Desk {
 
 #[test]
 fn the_museum_is_a_table() {
-    let desk = Desk::new();
-    let kept = desk.0.path().join("kept");
+    let reports = ReportFolder::new();
+    let kept = reports.0.path().join("kept");
     // With a short timeout, the report marks exhibits that were not finished.
-    let report = desk.report(&["museum", "--resume", kept.to_str().unwrap(), "--timeout", "100ms"]);
+    let report =
+        reports.report(&["museum", "--resume", kept.to_str().unwrap(), "--timeout", "100ms"]);
     assert!(matches!(report.status.code(), Some(0 | 2)), "{report:?}");
-    let table = desk.written("museum.md");
+    let table = reports.written("museum.md");
     assert!(table.contains("| D4  | What comes in takes the place"), "{table}");
     let nowhere = complaint(&dynamo(&["report", "--out", "/dev/null/x"]));
     assert!(nowhere.contains("cannot make /dev/null/x"), "{nowhere}");
@@ -61,10 +63,10 @@ fn the_museum_is_a_table() {
 
 #[test]
 fn the_suite_and_its_coverage_are_tables() {
-    let desk = Desk::new();
-    let report = desk.report(&["suite", "coverage"]);
+    let reports = ReportFolder::new();
+    let report = reports.report(&["suite", "coverage"]);
     assert_eq!(report.status.code(), Some(0), "{report:?}");
-    let (suite, coverage) = (desk.written("suite.md"), desk.written("coverage.md"));
+    let (suite, coverage) = (reports.written("suite.md"), reports.written("coverage.md"));
     assert!(suite.contains("2 scenarios, 3,638 states."), "{suite}");
     assert!(suite.contains("monotonic-reads (10 actions)"), "{suite}");
     assert!(suite.contains("3 nodes, 1 key, "), "{suite}");
@@ -74,10 +76,10 @@ fn the_suite_and_its_coverage_are_tables() {
 
 #[test]
 fn a_limit_never_counts_as_holds() {
-    let desk = Desk::new();
-    let report = desk.report(&["suite", "coverage", "--max-states", "10"]);
+    let reports = ReportFolder::new();
+    let report = reports.report(&["suite", "coverage", "--max-states", "10"]);
     assert_eq!(report.status.code(), Some(2), "{report:?}");
-    let suite = desk.written("suite.md");
+    let suite = reports.written("suite.md");
     let rows: Vec<&str> = suite.lines().filter(|line| line.starts_with("| read-")).collect();
     assert_eq!(rows.len(), 2, "{suite}");
     for row in rows {
@@ -85,7 +87,7 @@ fn a_limit_never_counts_as_holds() {
         let (kept, open) = (cells[3], cells[5]);
         assert!(kept.is_empty() && open.starts_with("? "), "{row}");
     }
-    for text in [suite, desk.written("coverage.md")] {
+    for text in [suite, reports.written("coverage.md")] {
         assert!(text.contains("read-repair-off: inconclusive, "), "{text}");
     }
 }

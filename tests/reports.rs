@@ -1,5 +1,5 @@
-//! The commands that `reports/` name exist: their verbs, flags, packages, tests and benches. They are not run, because some
-//! take hours.
+//! The commands that `reports/` name exist: their verbs, flags, packages, tests and benches. They
+//! are not run, because some take hours.
 #![cfg(feature = "lab")]
 
 use std::fs;
@@ -10,8 +10,8 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The command lines in backquotes, in fenced blocks and in indented lines. One command may take several lines in
-/// backquotes.
+/// The command lines in backquotes, in fenced blocks and in indented lines. One command may take
+/// several lines in backquotes.
 fn commands(page: &str) -> Vec<String> {
     let mut texts = Vec::new();
     for (index, text) in page.split('`').enumerate() {

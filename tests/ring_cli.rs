@@ -61,8 +61,9 @@ fn every_strategy_lists_all_nodes_for_a_key() {
 
 #[test]
 fn one_token_a_node_gives_the_ring_of_the_tokens() {
-    // According to md5sum, the tokens B:0, A:0, C:0 begin with 2a, 57, 8b, and the keys a, c, A:0, b with 0c,
-    // 4a, 57, 92. The key A:0 has the same position as A's token, so the next token owns it.
+    // According to md5sum, the tokens B:0, A:0, C:0 begin with 2a, 57, 8b, and the keys a, c, A:0,
+    // b with 0c, 4a, 57, 92. The key A:0 has the same position as A's token, so the next token owns
+    // it.
     let keys = [("a", ["B", "A", "C"]), ("c", ["A", "C", "B"]), ("A:0", ["C", "B", "A"])];
     for (key, expected) in keys.into_iter().chain([("b", ["B", "A", "C"])]) {
         let answer = json(&format!("--strategy 1 --tokens 1 --node A B C --key {key}"));

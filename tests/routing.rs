@@ -45,7 +45,8 @@ impl Work {
     }
 }
 
-/// After a change they all ask at once, and one that gets no answer waits for half a second.
+/// After a layout change all clients ask for the layout at once. A client that gets no answer waits
+/// for half a second.
 #[test]
 fn many_requests_for_the_layout_are_answered_in_one_turn() {
     let cluster = Cluster::start(1, 1, 1, 1);

@@ -50,7 +50,7 @@ fn no_wrong_datagram_gets_in_and_each_costs_its_counter() {
     line.send(&seal.next(now).unwrap().bytes).unwrap();
     seal.open(node, &receive(&line).unwrap(), now).unwrap();
     let [first, second, third] = [(); 3].map(|()| seal.next(now).unwrap().bytes);
-    // Another order is no fault.
+    // Reordered datagrams are accepted.
     let [answer, _] =
         [&second, &first].map(|it| line.send(it).map(|_| receive(&line)).unwrap().unwrap());
     let changed = |place: usize| [&third[..place], &[!third[place]], &third[place + 1..]].concat();
@@ -76,7 +76,7 @@ fn no_wrong_datagram_gets_in_and_each_costs_its_counter() {
         assert_eq!(receive(socket), None);
         socket.set_nonblocking(false).unwrap();
     }
-    // An unused datagram from another address, and after a restart.
+    // Replay a datagram that was never delivered: from another address, and after a restart.
     for socket in [&stranger, &line] {
         socket.send(&third).unwrap();
         assert!(receive(socket).unwrap().len() <= third.len());

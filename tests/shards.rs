@@ -1,4 +1,5 @@
-//! Array jobs: `--shard` and `dynamo merge` for checks and promises, and the files of `deploy/` that run them.
+//! Array jobs: `--shard` and `dynamo merge` for checks and promises, and the files of `deploy/`
+//! that run them.
 #![cfg(feature = "lab")]
 
 use crate::support::DYNAMO;

@@ -1,5 +1,5 @@
-//! Checks rules that the compiler does not: words that must not occur in the core, and the length of files
-//! and functions.
+//! Checks rules that the compiler does not: words that must not occur in the core, and the length
+//! of files and functions.
 
 use std::fs;
 use std::ops::Range;

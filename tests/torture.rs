@@ -1,5 +1,5 @@
-//! Tests that a cluster loses no acknowledged write although it loses messages, nodes and a disk, and that
-//! this check can fail.
+//! Tests that a cluster loses no acknowledged write although it loses messages, nodes and a disk,
+//! and that this check can fail.
 #![cfg(feature = "lab")]
 
 use dynamo::torture::plan::Options;

@@ -103,7 +103,7 @@ fn bad_input_is_refused() {
     assert_eq!(output.status.code(), Some(64));
 }
 
-/// W = 2, so a single lost disk loses nothing: one more fault after the first does.
+/// With W = 2 one lost disk loses no write, but a second fault does.
 #[test]
 fn a_trace_goes_on_from_a_step() {
     let run = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traces/two-disks-lost.json");

@@ -1,5 +1,5 @@
-//! `dynamo check --workers` with real processes: `cargo test --features workers --test workers`. `benches/workers.sh`
-//! compares the whole suite, also between network namespaces.
+//! `dynamo check --workers` with real processes: `cargo test --features workers --test workers`.
+//! `benches/workers.sh` compares the whole suite, also between network namespaces.
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -10,7 +10,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-/// With a counterexample of each kind, a history, and searches that end early.
+/// Scenarios that cover each kind of counterexample, a history, and searches that stop early.
 const SAMPLE: &str = "hint-handoff-off lecture-311-sequential available-322-two-down lecture-331-concurrent converges-drop";
 
 /// A scenario whose search takes an hour.
@@ -112,7 +112,8 @@ fn ctrl_c_at_one_worker_ends_all_with_a_checkpoint() {
     assert!(code == Some(2) && stdout.contains("an interruption"), "{stdout} {stderr}");
     assert!(stderr.contains("kept in"), "{stderr}");
 
-    // Starting again does not mend a worker's files, so the exit code is not that of a lost worker.
+    // A restart does not repair a worker's files, so the exit code differs from that of a lost
+    // worker.
     let mut folders = fs::read_dir(&spill).unwrap().map(|entry| entry.unwrap().path());
     let second = folders.find(|folder| folder.to_str().unwrap().ends_with("1-of-2")).unwrap();
     fs::read_dir(second).unwrap().for_each(|file| fs::write(file.unwrap().path(), "?").unwrap());

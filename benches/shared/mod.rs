@@ -1,4 +1,5 @@
-//! What the benches share. `cargo test` runs each in its shortest form, so that it goes on working.
+//! Helpers for all benches. `cargo test` runs each bench in its shortest form, so that it keeps
+//! working.
 #![allow(dead_code, reason = "each bench uses its own part")]
 
 use std::hint::black_box;
@@ -14,7 +15,8 @@ pub(crate) fn sized<T>(usual: T, short: T) -> T {
     if is_short() { short } else { usual }
 }
 
-/// Prints the time of a short step: the median of many batches. Making the inputs and dropping the results do not count.
+/// Prints the time of a short step: the median of many batches. Making the inputs and dropping the
+/// results do not count.
 pub(crate) fn time<I, O>(name: &str, mut input: impl FnMut() -> I, mut step: impl FnMut(I) -> O) {
     const STEPS: usize = 100;
     let mut batches: Vec<f64> = (0..sized(2_000, 2))

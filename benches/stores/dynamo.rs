@@ -1,4 +1,4 @@
-//! This store: all clients share one socket.
+//! The benchmark driver for this project's store. All clients share one socket.
 
 use super::servers::{Servers, wait_for};
 use super::{Measured, Turn, VALUE};
@@ -31,7 +31,7 @@ fn caller(servers: &Servers) -> Caller {
 }
 
 pub(crate) fn start(is_sealed: bool) -> Option<Servers> {
-    // Another version of the program can be compared.
+    // `DYNAMO` selects another build of the program, for comparisons.
     let program = std::env::var_os("DYNAMO").map(PathBuf::from);
     let program = program.unwrap_or_else(|| env!("CARGO_BIN_EXE_dynamo").into());
     let mut servers = Servers::new();
@@ -84,7 +84,7 @@ pub(crate) fn run(servers: &Servers, turn: &Turn) -> Measured {
         let Some((_, Frame::Reply { id, answer, .. })) = answer else { panic!("{answer:?}") };
         let Some((at, place)) = sent.remove(&id) else { continue };
         if answer == Answer::Refused(Refusal::Busy) {
-            // The same again, and its time goes on.
+            // Retry the request. Its latency still counts from the first attempt.
             let id = RequestId { sequence: id.sequence + 1, ..id };
             sent.insert(id, (at, ask(&mut caller, id, Some(place)).1));
             continue;

@@ -18,7 +18,7 @@ struct Line<P> {
 
 impl<P> Line<P> {
     fn write(&mut self, bytes: &[u8]) {
-        // Requests are small, and the last one is answered: there is room.
+        // The write cannot block: requests are small, and the previous one was answered.
         self.socket.write_all(bytes).expect("the server takes it");
     }
 }

@@ -1,10 +1,12 @@
-//! This store, Redis and etcd side by side: three servers each on this machine, and clients with one request at a time.
-//! Run `cargo bench --bench stores [-- SECONDS [ROUNDS] [STORE...]]`. The stores take turns, each figure is the median of
-//! the rounds, and a store that is not installed is left out. `sealed` is this store with secrets, `raw` is sockets and a log without a store.
+//! This store, Redis and etcd side by side: three servers each on this machine, and clients with
+//! one request at a time. Run `cargo bench --bench stores [-- SECONDS [ROUNDS] [STORE...]]`. The
+//! stores take turns, each figure is the median of the rounds, and a store that is not installed is
+//! left out. `sealed` is this store with secrets, `raw` is sockets and a log without a store.
 //!
-//! Every put is on the disks of two servers before its answer (this store, N=3, R=W=2; etcd), or on the disk of one and
-//! at a second one (Redis: `appendfsync always`, `SET` and `WAIT 1`). Values have 100 bytes. Gets return the latest value,
-//! except that Redis asks one server. The time of a processor is that of the servers.
+//! Every put is on the disks of two servers before its answer (this store, N=3, R=W=2; etcd), or on
+//! the disk of one and at a second one (Redis: `appendfsync always`, `SET` and `WAIT 1`). Values
+//! have 100 bytes. Gets return the latest value, except that Redis asks one server. CPU time is
+//! that of the servers only.
 
 #[path = "../shared/mod.rs"]
 mod shared;
@@ -24,13 +26,13 @@ use std::time::Duration;
 
 const VALUE: [u8; 100] = [b'v'; 100];
 
-/// What one turn has measured.
+/// The results of one measurement of one store.
 pub(crate) struct Measured {
     rate: f64,
     latency_us: Histogram<u64>,
 }
 
-/// Keeps so many clients busy with puts or gets of keys from `first` on.
+/// One measurement: keeps a number of clients busy with puts or gets of the keys from `first` on.
 pub(crate) struct Turn {
     is_put: bool,
     clients: usize,

@@ -1,5 +1,6 @@
-//! The floor: sockets and one log, and no store. Each server appends what it is sent, syncs once a turn, and then
-//! sends a datagram for each message. A put is answered when a second server has it. Nothing can be read.
+//! A baseline with sockets and one log, but no store. Each server appends what it receives, syncs
+//! once per batch, and then sends a datagram for each message. A put is answered when a second
+//! server has it. Nothing can be read.
 
 use super::servers::{Servers, wait_for};
 use super::{Measured, Turn, VALUE};
@@ -20,7 +21,7 @@ const PUT: u8 = 0;
 const REPLICATE: u8 = 1;
 const STORED: u8 = 2;
 
-/// Zeros that are written ahead, as the node does.
+/// The log is preallocated with this many zero bytes at a time, as in the real node.
 const STEP: usize = 256 << 10;
 
 fn address(port: u16) -> SocketAddr {
@@ -105,7 +106,7 @@ pub(crate) fn run(_: &Servers, turn: &Turn) -> Measured {
     let start = Instant::now();
     let mut sent: Vec<Instant> = (0..=u8::MAX).take(turn.clients).map(&mut ask).collect();
     let (mut busy, mut answer) = (sent.len(), [0; HEAD]);
-    // A datagram that a full socket drops takes its client with it.
+    // There are no retries: if a full socket drops a datagram, its client stays idle.
     while busy > 0 && socket.recv(&mut answer).is_ok() {
         let sent = &mut sent[usize::from(answer[3])];
         latency_us.saturating_record(sent.elapsed().as_micros() as u64);

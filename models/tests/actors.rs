@@ -1,4 +1,5 @@
-//! The actor encoding has the runs and the verdicts of the cluster model, and `Check` takes variants and properties of users.
+//! The actor encoding has the runs and the verdicts of the cluster model, and `Check` takes
+//! variants and properties of users.
 
 use crate::{SCENARIOS, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
@@ -153,7 +154,8 @@ fn parsed(text: &str) -> Scenario {
     Scenario::parse(&format!("format = 1\ntitle = 't'\n{text}"), "test.toml").unwrap()
 }
 
-/// The variant sends its copies to n0 when it restarts. That repairs a message which a crash has lost.
+/// The variant sends its copies to n0 when it restarts. That repairs a message which a crash has
+/// lost.
 #[test]
 fn a_message_that_a_variant_sends_at_its_start_arrives() {
     let scenario = parsed(
@@ -184,7 +186,8 @@ fn a_message_that_a_variant_sends_at_its_start_arrives() {
     );
 }
 
-/// The reductions rest on `only-merges`, so nothing of a user holds for a variant that violates it.
+/// The reductions rely on `only-merges`. So if a variant violates it, user-defined properties are
+/// inconclusive.
 #[test]
 fn own_properties_are_inconclusive_if_a_variant_forgets() {
     let scenario = named("hint");

@@ -5,8 +5,8 @@ use dynamo_models::world::{Action, ClusterModel, State};
 use dynamo_protocol::door::Effect;
 use std::collections::HashSet;
 
-/// Explores a world until one step gives `wanted` answers. After each step, every client that was answered must
-/// have received its answer.
+/// Explores a scenario until one step gives `wanted` answers. After each step, every client that
+/// was answered must have received its answer.
 fn walk(cluster: &str, membership: &str, clients: &[&str], wanted: usize) {
     let mut text =
         format!("format = 1\ntitle = \"t\"\n[cluster]\n{cluster}\n[membership]\n{membership}\n");

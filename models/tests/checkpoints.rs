@@ -1,5 +1,5 @@
-//! An exploration that resumes from a checkpoint gives the same result as one without interruption. Damaged or
-//! foreign checkpoints are refused.
+//! An exploration that resumes from a checkpoint gives the same result as one without interruption.
+//! Damaged or foreign checkpoints are refused.
 
 use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::clock::Instant;
@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// They cover many layers, `converges`, searches ahead, a space that ends early because all is refuted, and
-/// symmetry.
+/// These scenarios cover many layers, `converges`, look-ahead searches, an early stop because all
+/// properties are refuted, and symmetry.
 const SCENARIOS: [&str; 6] = [
     "hint-partition",
     "available-322",
@@ -47,8 +47,8 @@ fn told<A: Debug>(found: &Exploration<A>) -> String {
     format!("{progress:?} {stopped:?} {refuted:?} {marks:?} {coverage:?}")
 }
 
-/// Explores until the progress was reported `looks` times. Unless `before` is 0, the first report must show
-/// `before` states.
+/// Explores until the progress was reported `looks` times. Unless `before` is 0, the first report
+/// must show `before` states.
 fn a_while(
     model: &ClusterModel,
     checkpoint: &Checkpoint,
@@ -82,7 +82,8 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
             let whole = explore(&model, &asked, Limits::default(), &mut |_| true);
             let folder = TempDir::new().expect("a folder");
             let checkpoint = Checkpoint::new(folder.path(), name);
-            // Resuming takes progress reports too: about one for each layer. So each attempt gets more of them.
+            // Resuming takes progress reports too: about one for each layer. So each attempt gets
+            // more of them.
             let (mut looks, mut before) = (3, 0);
             let found = loop {
                 let found = a_while(&model, &checkpoint, looks, 1 + looks as usize % 3, before);
@@ -160,7 +161,8 @@ fn what_is_not_as_it_was_written_is_refused() {
         fs::write(&file, flipped).expect("a file");
         is_refused(&checkpoint);
     }
-    // A valid checkpoint of another exploration: it has another name, or its actions lead to other states.
+    // A valid checkpoint of another exploration: it has another name, or its actions lead to other
+    // states.
     let other = Checkpoint::new(folder.path(), "other");
     fs::write(&file, &written).expect("a file");
     a_while(&model, &other, 20, 1, 0);
@@ -185,8 +187,8 @@ fn what_cannot_be_kept_is_found_all_the_same() {
     fs::write(&file, "no folder").expect("a file");
     let checkpoint = Checkpoint::new(&file, "it");
     let found = explore_kept(&model, &asked, Limits::default(), &checkpoint, &mut |_| true);
-    // Reading a checkpoint below a file fails at once. In the second case the file appears during the
-    // exploration, so only writing fails.
+    // Reading a checkpoint below a file fails at once. In the second case the file appears during
+    // the exploration, so only writing fails.
     assert!(found.expect_err("no folder").to_string().starts_with("cannot read"));
     let late = Checkpoint::new(&folder.path().join("late"), "it");
     let mut block = |_: &Progress| fs::write(folder.path().join("late"), "no folder").is_ok();
@@ -236,15 +238,16 @@ fn it_is_kept_on_the_way() {
     explore_kept(&model, &asked, Limits::default(), &seldom, &mut count).expect("nothing yet");
 }
 
-/// A state space that is a tree of numbers. Numbers above 20,000 are states of agreement. [`LOST`] and
-/// [`WRONG`] violate a property, and [`LONG`] has a long search ahead.
+/// A state space that is a tree of numbers. Numbers above 20,000 are states of agreement. [`LOST`]
+/// and [`WRONG`] violate a property, and [`LONG`] has a long look-ahead search.
 struct Tree {
-    /// The numbers whose searches ahead visit `long` configurations, unless their answers are known. The others visit ten.
+    /// The numbers whose look-ahead searches visit `long` configurations, unless their answers are
+    /// known. The others visit ten.
     slow: RangeInclusive<u32>,
     long: usize,
 }
 
-/// A number in the middle of its layer, with a long search ahead.
+/// A number in the middle of its layer, with a long look-ahead search.
 const LONG: u32 = 14_000;
 
 /// A number in the same batch as [`LONG`]. It violates `no-lost-write`.
@@ -253,7 +256,7 @@ const LOST: u32 = 13_000;
 /// A number in a later batch. It violates `available-writes`.
 const WRONG: u32 = 20_000;
 
-/// Set when the search ahead of [`LONG`] begins.
+/// Set when the look-ahead search of [`LONG`] begins.
 static STOP: AtomicBool = AtomicBool::new(false);
 
 impl Space for Tree {
@@ -301,8 +304,9 @@ impl Space for Tree {
     }
 }
 
-/// If a limit ends a search ahead, its batch does not count and is explored again after resuming. The answers
-/// of finished searches are kept, and violations found in the batch are still reported.
+/// If a limit stops a look-ahead search, its batch does not count and is explored again after
+/// resuming. The answers of finished searches are kept, and violations found in the batch are still
+/// reported.
 #[test]
 fn what_a_limit_cuts_short_is_done_again() {
     let asked = [Property::Converges, Property::AvailableWrites, Property::NoLostWrite];
@@ -333,8 +337,8 @@ fn what_a_limit_cuts_short_is_done_again() {
     }
 }
 
-/// With too little time for a whole batch, each attempt still finishes some searches ahead. So the exploration
-/// reaches its end.
+/// With too little time for a whole batch, each attempt still finishes some look-ahead searches. So
+/// the exploration reaches its end.
 #[test]
 fn who_has_little_time_gets_on() {
     let asked = [Property::Converges, Property::AvailableWrites];

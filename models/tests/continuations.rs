@@ -1,5 +1,5 @@
-//! The properties of the continuations (`can-converge`, `available-writes` and `available-reads`): what refutes
-//! each of them, and a comparison with independent naive searches.
+//! The properties about the future of a state (`can-converge`, `available-writes` and
+//! `available-reads`): what refutes each of them, and a comparison with independent naive searches.
 
 use dynamo_models::check::{Options, Outcome, Verdict, check};
 use dynamo_models::clock::Instant;
@@ -71,8 +71,8 @@ fn replicas_converge_until_a_copy_gets_lost() {
     }
 }
 
-/// Explores in layers, with a separate search for agreement from each state. The engine must find the same
-/// first state.
+/// Explores in layers, with a separate search for agreement from each state. The engine must find
+/// the same first state.
 #[test]
 fn the_first_state_that_is_cut_off_is_found() {
     let mut refuted = 0;
@@ -125,7 +125,7 @@ fn as_many_nodes_may_be_down_as_the_quorums_spare() {
         let found = [AvailableWrites, AvailableReads].map(|p| judged(&scenario, p));
         assert_eq!(found, [writes, reads], "R={r} W={w} f={f}");
     }
-    // A node that is no owner can forward a put and coordinate a get, but stores no copy.
+    // A node that is not an owner can forward a put and coordinate a get, but stores no copy.
     let spare = scenario("nodes=4 n=2 r=1 w=2", &["put k@2"], 1, "timeouts=1");
     assert_eq!(judged(&spare, AvailableWrites), Some(0));
     assert_eq!(judged(&spare, AvailableReads), None);
@@ -141,8 +141,8 @@ fn as_many_nodes_may_be_down_as_the_quorums_spare() {
     }
 }
 
-/// A limit leaves `converges` and `available-reads` open. A property that was refuted before the limit stays
-/// refuted.
+/// A limit leaves `converges` and `available-reads` open. A property that was refuted before the
+/// limit stays refuted.
 #[test]
 fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
     let mut scenario =
@@ -163,7 +163,7 @@ fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
     assert_eq!(verdicts.collect::<Vec<_>>(), ["refuted", "refuted", "holds"]);
 }
 
-/// A scenario with long searches ahead.
+/// A scenario with long look-ahead searches.
 fn long() -> Scenario {
     let cluster = "nodes=4 n=3 r=2 w=1 anti-entropy=\"on\" reap=\"on\"";
     let scripts = ["delete k sloppy", "put k@1|put k@3", "put k@1|put k@3"];
@@ -177,8 +177,8 @@ fn long() -> Scenario {
     scenario
 }
 
-/// The search ahead of a single state can take longer than the rest of the exploration. A limit ends it, and
-/// the property is not reported as `holds`.
+/// The look-ahead search of a single state can take longer than the rest of the exploration. A
+/// limit stops it, and the property is not reported as `holds`.
 #[test]
 fn a_limit_ends_a_search_ahead() {
     let model = ClusterModel::new(&long()).expect("a model");
@@ -194,7 +194,7 @@ fn a_limit_ends_a_search_ahead() {
     }
 }
 
-/// A search that a limit has ended found no answer, and is not remembered as answered.
+/// A search that a limit has stopped found no answer, and is not remembered as answered.
 #[test]
 fn what_was_given_up_is_not_known() {
     let model = ClusterModel::new(&long()).expect("a model");
@@ -220,8 +220,8 @@ fn what_was_given_up_is_not_known() {
     assert!(given_up > 0);
 }
 
-/// A state that can answer reads may still refuse writes. So asking for both a second time must give the same
-/// result.
+/// A state that can answer reads may still refuse writes. So asking for both a second time must
+/// give the same result.
 #[test]
 fn what_answers_one_question_is_not_known_to_answer_both() {
     let scenario = scenario("nodes=3 n=3 r=1 w=3", &["put k@0"], 1, "");
@@ -246,8 +246,8 @@ fn an_exploration_can_be_stopped() {
     assert_eq!(found.stopped, Some(Stopped::Interrupted));
 }
 
-/// A trace that refutes a property of the continuations says why, can be printed in every format, and can be
-/// replayed.
+/// A trace that refutes a property about the future of a state says why, can be printed in every
+/// format, and can be replayed.
 #[test]
 fn traces_of_continuations_are_told_and_replayed() {
     let cluster = "nodes=2 n=2 r=1 w=2 read-repair=\"off\"";
@@ -277,8 +277,8 @@ fn traces_of_continuations_are_told_and_replayed() {
     }
 }
 
-/// An independent judge of `available-*`. Its scenario has one more client, which makes the fresh request once
-/// for each node, and a large enough budget of crashes.
+/// An independent oracle for `available-*`. Its scenario has one more client, which makes the fresh
+/// request once for each node, and a large enough budget of crashes.
 struct Oracle {
     model: ClusterModel,
     fresh: usize,

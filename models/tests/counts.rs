@@ -1,5 +1,5 @@
-//! The engine counts states correctly and finds shortest traces. Three explorers agree on the number of states,
-//! and an exact breadth-first search confirms the length of each trace.
+//! The engine counts states correctly and finds shortest traces. Three explorers agree on the
+//! number of states, and an exact breadth-first search confirms the length of each trace.
 
 use crate::exact::explore_exactly;
 use dynamo_models::check::{Verdict, check};
@@ -75,8 +75,8 @@ fn asked(model: &ClusterModel) -> Vec<Property> {
     model.asked().collect()
 }
 
-/// The engine (fingerprints in its own hash table), an exact search (whole states compared by `Eq`) and
-/// Stateright (its own search and hashes) count the same number of states.
+/// The engine (fingerprints in its own hash table), an exact search (whole states compared by `Eq`)
+/// and Stateright (its own search and hashes) count the same number of states.
 #[test]
 fn three_explorers_count_the_same_states() {
     for (name, model) in models() {
@@ -96,8 +96,8 @@ fn stateright_count(model: ClusterModel) -> usize {
     model.checker().spawn_dfs().join().unique_state_count()
 }
 
-/// The engine refutes exactly those properties that some state violates. Each trace leads to a violation and is
-/// as short as the layer of the first such state allows.
+/// The engine refutes exactly those properties that some state violates. Each trace leads to a
+/// violation and is as short as the layer of the first such state allows.
 #[test]
 fn traces_are_the_shortest() {
     let mut refuted = Vec::new();
@@ -149,8 +149,9 @@ fn the_number_of_threads_changes_nothing() {
     }
 }
 
-/// A grid of points. It starts at (0, 0), and each step goes one to the right or up. `no-lost-write` is false
-/// from x = 2 on; Stateright 0.31 reports that after 40 steps only (`stateright_defects.rs`).
+/// A grid of points. It starts at (0, 0), and each step goes one to the right or up.
+/// `no-lost-write` is false from x = 2 on; Stateright 0.31 reports that after 40 steps only
+/// (`stateright_defects.rs`).
 struct Grid {
     size: u32,
 }
@@ -191,7 +192,7 @@ fn a_known_shortest_path_is_found() {
     assert_eq!(found.progress.depth, 40);
 }
 
-/// The search ends as soon as all properties are refuted. That does not count as a limit.
+/// The search stops as soon as all properties are refuted. That does not count as a limit.
 #[test]
 fn it_ends_when_all_is_refuted() {
     let found =

@@ -1,5 +1,6 @@
-//! The cluster model and Stateright's actors are two networks around the same protocol, and only one of them is
-//! ours. Without timers both reach exactly the same node states and the same answers to clients.
+//! The cluster model and Stateright's actors are two networks around the same protocol, and only
+//! one of them is ours. Without timers both reach exactly the same node states and the same answers
+//! to clients.
 
 use crate::exact::explore_exactly;
 use dynamo_models::explore::{Limits, Marks, Space, explore};
@@ -17,8 +18,8 @@ use std::collections::HashSet;
 /// The part of a state that both encodings have: the nodes, and the answers to each client.
 type Projection = (Vec<Node<Disk>>, Vec<Vec<Answer>>);
 
-/// The cluster model with a record of all answers. It leaves out the final reads, which scripted actors do not
-/// make.
+/// The cluster model with a record of all answers. It leaves out the final reads, which scripted
+/// actors do not make.
 struct Recorded(ClusterModel);
 
 impl Space for Recorded {
@@ -167,8 +168,8 @@ fn timers_reach_more() {
     assert!(without.len() < with.len() && without.is_subset(&with));
 }
 
-/// Both encodings refute the same observable properties. `w=1` and `r=1` break the guarantees of sessions, and
-/// plain vector clocks lose writes.
+/// Both encodings refute the same observable properties. `w=1` and `r=1` break the guarantees of
+/// sessions, and plain vector clocks lose writes.
 #[test]
 fn both_encodings_judge_alike() {
     let mut refuted = Vec::new();

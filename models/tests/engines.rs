@@ -1,5 +1,6 @@
-//! Our engine and both of Stateright's checkers agree on all small scenarios of the suite: equal counts,
-//! verdicts and mechanisms. Other tests here check the coverage and the limits of our engines.
+//! Our engine and both of Stateright's checkers agree on all small scenarios of the suite: equal
+//! counts, verdicts and mechanisms. Other tests here check the coverage and the limits of our
+//! engines.
 
 use crate::suite_up_to;
 use dynamo_models::check::{Verdict, can_judge_depth_first, check_depth_first};
@@ -34,8 +35,8 @@ fn passes() -> impl Iterator<Item = (String, ClusterModel, Exploration<Action>)>
     })
 }
 
-/// Every step is counted once, every state except the first is new in exactly one step, and no scenario takes
-/// an action that it does not allow.
+/// Every step is counted once, every state except the first is new in exactly one step, and no
+/// scenario takes an action that it does not allow.
 #[test]
 fn coverage_adds_up_and_keeps_to_the_budgets() {
     let mut taken = Vec::new();
@@ -63,7 +64,8 @@ fn every_fault_is_an_action() {
     }
 }
 
-/// The coverage of an exploration that ends early adds up too, and does not depend on the number of threads.
+/// The coverage of an exploration that ends early adds up too, and does not depend on the number of
+/// threads.
 #[test]
 fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
     let file = format!("{}/scenarios/disks/disk-322-read.toml", env!("CARGO_MANIFEST_DIR"));
@@ -86,8 +88,8 @@ fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
     }
 }
 
-/// The depth-first engine finds the same states and steps in another order: equal counts, equal verdicts, and
-/// traces that lead to a violation. It needs at most 24 bytes for each state.
+/// The depth-first engine finds the same states and steps in another order: equal counts, equal
+/// verdicts, and traces that lead to a violation. It needs at most 24 bytes for each state.
 #[test]
 fn depth_first_finds_what_breadth_first_finds() {
     let (mut refuted, mut held, mut longer) = (0, 0, 0);
@@ -135,7 +137,7 @@ fn depth_first_finds_what_breadth_first_finds() {
     assert!(held > 200 && refuted > 50 && longer > 10);
 }
 
-/// A limit ends a depth-first search, and no property is then reported as `holds`.
+/// A limit stops a depth-first search, and no property is then reported as `holds`.
 #[test]
 fn a_limit_ends_depth_first_too() {
     let file = format!("{}/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
@@ -189,7 +191,8 @@ mod stateright {
         assert!(compared > 80, "only {compared} passes are small");
     }
 
-    /// Equal verdicts. Each of Stateright's traces leads to a violation, and none is shorter than ours.
+    /// Equal verdicts. Each of Stateright's traces leads to a violation, and none is shorter than
+    /// ours.
     #[test]
     fn both_of_stateright_s_checkers_judge_as_ours_does() {
         let small = passes().map(|(name, ..)| name).collect::<Vec<_>>();
@@ -233,7 +236,7 @@ mod stateright {
         assert!(longer > 0, "its traces are the shortest now: the legend may say so");
     }
 
-    /// A limit ends Stateright's search too, and no property is then reported as `holds`.
+    /// A limit stops Stateright's search too, and no property is then reported as `holds`.
     #[test]
     fn a_limit_is_never_a_pass() {
         let file = format!("{}/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
@@ -259,7 +262,8 @@ mod stateright {
         }
     }
 
-    /// Stateright is not asked about properties of the continuations, and the report has no verdict on them.
+    /// Stateright is not asked about properties about the future of a state, and the report has no
+    /// verdict on them.
     #[test]
     fn what_stateright_cannot_judge_is_left_out() {
         let file = format!("{}/scenarios/quorums/available-322.toml", env!("CARGO_MANIFEST_DIR"));

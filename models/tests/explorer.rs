@@ -1,4 +1,5 @@
-//! The Explorer as a library: it reports every failure. `tests/explore_cli.rs` and `tests/browser/` test its page.
+//! The Explorer as a library: it reports every failure. `tests/explore_cli.rs` and `tests/browser/`
+//! test its page.
 
 use dynamo_models::check::Check;
 use dynamo_models::explore::{Marks, Space};

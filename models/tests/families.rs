@@ -1,4 +1,5 @@
-//! The generated scenarios. `dynamo check` tries many more, and `mistakes/` measures what they notice.
+//! Tests the generated scenarios. `dynamo check` runs many more of them, and `mistakes/` measures
+//! which planted mistakes they detect.
 
 use dynamo_models::check::Verdict;
 use dynamo_models::families::{FAMILIES, SCENARIOS, sample};
@@ -28,7 +29,7 @@ fn the_same_seed_gives_the_same_runs_and_they_refute_nothing() {
     }
 }
 
-/// The canaries: known bugs, in scenarios that were not written for them.
+/// Shows that generated scenarios can fail: they find known bugs that they were not written for.
 #[test]
 fn their_runs_find_bugs_of_the_museum() {
     for (name, decision, choice, property) in [

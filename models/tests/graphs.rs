@@ -1,4 +1,5 @@
-//! Tests `can-converge` on random graphs, against a naive fixpoint, and on some graphs with known answers.
+//! Tests `can-converge` on random graphs, against a naive fixpoint, and on some graphs with known
+//! answers.
 
 use dynamo_models::explore::{
     Agreement, Exploration, Limits, Marks, Space, Stopped, cut_off, explore,
@@ -9,8 +10,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
 
-/// A graph that starts at state 0. Each state has its steps and whether it is a state of agreement; each step
-/// has its target and whether it is a fault.
+/// A graph that starts at state 0. Each state has its steps and whether it is a state of agreement;
+/// each step has its target and whether it is a fault.
 #[derive(Clone, Debug)]
 struct Graph(Vec<(Vec<(usize, bool)>, bool)>);
 
@@ -113,8 +114,8 @@ proptest! {
     }
 }
 
-/// Parses a graph with one text for each state: the targets of its steps, `!` before a step that is a fault,
-/// and `*` for agreement.
+/// Parses a graph with one text for each state: the targets of its steps, `!` before a step that is
+/// a fault, and `*` for agreement.
 fn graph(states: &[&str]) -> Graph {
     let step = |word: &str| {
         let fault = word.starts_with('!');
@@ -133,7 +134,8 @@ fn known_graphs() {
         (&["*"], None),
         (&[""], Some(0)),
         (&["1", "2", "*"], None),
-        // Agreement that needs a fault does not count. A state behind a fault is judged like any other.
+        // Agreement that needs a fault does not count. A state behind a fault is checked like any
+        // other.
         (&["!1", "*"], Some(0)),
         (&["!1 2", "", "*"], Some(1)),
         (&["1 2", "3", "*", "0"], None),

@@ -1,5 +1,5 @@
-//! The judge of clients' histories finds the bugs that the checker has found, as far as clients can see them.
-//! It finds nothing in runs in which the checker finds nothing.
+//! The history checker finds the bugs that the model checker has found, as far as clients can see
+//! them. It finds nothing in runs in which the model checker finds nothing.
 
 use dynamo_judge::clients::{Judge, Store, Verdict};
 use dynamo_models::explore::Limits;
@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 const MUSEUM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/museum");
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
 
-/// The longest way from a counterexample to the final read.
+/// The maximum number of steps from the end of a counterexample to the final read.
 const MOST_STEPS: usize = 300;
 
-/// How a broken promise shows in the answers to clients. `None`: an answer comes from a quorum, so clients
-/// cannot tell what each replica holds, nor what could still follow.
+/// The property by which clients observe a violation of `property`. `None` if they cannot: an
+/// answer comes from a quorum, so it shows neither each replica's copy nor what could still follow.
 fn shows_as(property: Property) -> Option<Property> {
     match property {
         Property::ReadYourWrites
@@ -40,7 +40,7 @@ fn shows_as(property: Property) -> Option<Property> {
     }
 }
 
-/// The properties that the judge refutes.
+/// The properties that the history checker refutes.
 fn refuted(trace: &Trace, is_final: bool) -> Vec<Property> {
     let mut judge = Judge::new(trace.store());
     for event in trace.history(is_final) {
@@ -50,8 +50,8 @@ fn refuted(trace: &Trace, is_final: bool) -> Vec<Property> {
     findings.filter(|it| it.verdict == Verdict::Refuted).map(|it| it.property).collect()
 }
 
-/// All runs that continue a counterexample without faults until the scripts have ended, and then read a key
-/// through a node.
+/// All runs that continue a counterexample without faults until the scripts have ended, and then
+/// read a key through a node.
 fn with_final_reads(trace: &Trace) -> Vec<Trace> {
     let mut trace = trace.clone();
     let is_read = |action: &Action| matches!(action, Action::FinalRead { .. });
@@ -93,13 +93,14 @@ fn next(actions: Vec<Action>) -> Option<Action> {
     actions.into_iter().filter(|action| !action.is_fault()).min_by_key(rank)
 }
 
-/// Whether the judge sees the bug of a counterexample, at its end or in a final read.
+/// Whether the history checker sees the bug of a counterexample, at its end or in a final read.
 fn is_seen(trace: &Trace, property: Property) -> bool {
     refuted(trace, false).contains(&property)
         || with_final_reads(trace).iter().any(|trace| refuted(trace, true).contains(&property))
 }
 
-/// Why the clients of a run see nothing. A write that was lost from all disks can still come back with a message.
+/// Why the clients of a run see nothing. A write that was lost from all disks can still come back
+/// with a message.
 fn why_unseen(trace: &Trace) -> &'static str {
     let reads = with_final_reads(trace);
     let is_lost = |trace: &Trace| !trace.model.lost(trace.last(), 0).is_empty();
@@ -111,7 +112,7 @@ fn why_unseen(trace: &Trace) -> &'static str {
     }
 }
 
-/// Scenarios that break a promise: those of the museum, and those of the suite.
+/// Scenarios that break a property: those of the museum, and those of the suite.
 fn broken() -> Vec<(String, Scenario, Property)> {
     let museum = Museum::load(MUSEUM).expect("a museum").worlds.into_iter();
     let mut all: Vec<_> =
@@ -143,7 +144,8 @@ fn clients_see_the_bugs_that_the_checker_finds() {
     assert_eq!(unseen, UNSEEN);
 }
 
-/// The bugs that clients see neither at the end of the counterexample nor in a final read, each with the reason.
+/// The bugs that clients see neither at the end of the counterexample nor in a final read, each
+/// with the reason.
 const UNSEEN: &[&str] = &[
     "B1 no-lost-write: no final read shows the loss",
     "B12 no-resurrection: at the end nothing is lost",

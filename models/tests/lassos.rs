@@ -1,4 +1,5 @@
-//! Tests `converges`: on random graphs against the definition of a fair run, and on the cluster model.
+//! Tests `converges`: on random graphs against the definition of a fair run, and on the cluster
+//! model.
 
 use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::explore::{
@@ -14,7 +15,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// A step: its target, and its duty. Duty 0 stands for a fault.
+/// A step: its target, and its fairness obligation (duty). Duty 0 marks a fault.
 type Step = (usize, u64);
 
 #[derive(Clone, Debug)]
@@ -76,7 +77,8 @@ impl Graph {
         seen
     }
 
-    /// The definition: a run that visits `states` and takes `duties` for ever is fair, and does not agree for good.
+    /// The definition of a counterexample: a run that visits `states` and takes `duties` for ever
+    /// is fair, and never stays in agreement.
     fn diverges(&self, states: &BTreeSet<usize>, duties: &BTreeSet<u64>) -> bool {
         let all = || states.iter().map(|state| &self.0[*state]);
         let is_starved = |duty: u64| {
@@ -141,7 +143,8 @@ proptest! {
     }
 }
 
-/// Two timers. If they take turns, 0 and 1 follow each other for ever; twice the same one ends in agreement.
+/// Two timers. If they take turns, 0 and 1 follow each other for ever; twice the same one ends in
+/// agreement.
 #[test]
 fn a_livelock_refutes_only_the_strong_property_in_memory_and_on_disk() {
     let state =
@@ -211,7 +214,8 @@ fn the_final_read_counts_only_without_anti_entropy() {
     assert!(!fairness("commit-crash-send").contains("the final read"));
 }
 
-/// Journals keep a node's memory. An audit from a checkpoint must refuse the same tombstones as the node did.
+/// A node that an audit restores from a journal checkpoint must refuse the same tombstones as the
+/// real node did.
 #[test]
 fn a_recalled_node_remembers_the_tombstones_that_it_has_removed() {
     let model = ClusterModel::new(&named("reap-two-keys")).expect("a model");

@@ -1,7 +1,7 @@
 //! Tests of the checker, as one program.
 //!
-//! Tests that explore many worlds take a sample of them. `WHOLE=1 cargo test --test models` takes all;
-//! CONTRIBUTING.md says when that is due.
+//! Tests that explore many scenarios take a sample of them. `WHOLE=1 cargo test --test models`
+//! takes all; CONTRIBUTING.md says when that is due.
 
 mod actors;
 mod answers;
@@ -48,22 +48,23 @@ use dynamo_models::scenario::Scenario;
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
 const GOLDEN: &str = include_str!("golden/suite.txt");
 
-/// Whether nothing is left out to save time.
+/// Whether tests run on all scenarios, and not on a sample.
 fn is_whole() -> bool {
     std::env::var_os("WHOLE").is_some()
 }
 
-/// How many worlds each one of a sample stands for: `n`, or 1 if nothing is left out.
+/// The sampling interval: `n`, or 1 if all scenarios are tested.
 fn stride(n: usize) -> usize {
     if is_whole() { 1 } else { n }
 }
 
-/// Every `n`-th of many worlds.
+/// Every `n`-th of many scenarios.
 fn sampled<T>(worlds: impl IntoIterator<Item = T>, n: usize) -> impl Iterator<Item = T> {
     worlds.into_iter().step_by(stride(n))
 }
 
-/// The scenarios of the suite with at most so many states by the golden file, or all if nothing is to be left out.
+/// The scenarios of the suite that have at most this many states according to the golden file; all
+/// of them with `WHOLE=1`.
 fn suite_up_to(states: u64) -> Vec<(String, Scenario)> {
     let mut suite = Scenario::load_all(SCENARIOS).unwrap_or_else(|error| panic!("{error}"));
     let is_small = |name: &str| {

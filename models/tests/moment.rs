@@ -1,4 +1,4 @@
-//! What real nodes held of a key becomes the past of a scenario.
+//! Tests that the copies of a key on real nodes become the initial state (`past`) of a scenario.
 
 use dynamo_models::moment::Moment;
 use dynamo_protocol::config::Config;
@@ -84,7 +84,7 @@ fn take(
     moment.take(NodeId(node), &input, &Effects(effects), &writes).unwrap();
 }
 
-/// If the last write was never acknowledged, the one before it is still promised.
+/// If the last write was never acknowledged, the one before it must still not be lost.
 #[test]
 fn a_promised_write_stays_until_a_promised_one_replaces_it() {
     let mut run = Run::new();

@@ -1,5 +1,5 @@
-//! The museum shows every bug of the catalogue, or names the reason why not. Each exhibit is refuted within its
-//! length, and the safe protocol holds.
+//! The museum shows every bug of the catalogue, or names the reason why not. Each exhibit is
+//! refuted within its length, and the safe protocol holds.
 
 use dynamo_models::check::Outcome;
 use dynamo_models::explore::Limits;
@@ -117,8 +117,8 @@ fn no_change_of_an_exhibit_is_for_nothing() {
     assert!(tried > 5, "{tried} changes tried");
 }
 
-/// Whether some run without further faults from `state` finishes all scripts without a violation. A naive
-/// search: it compares whole states and starts anew for each state.
+/// Whether some run without further faults from `state` finishes all scripts without a violation. A
+/// naive search: it compares whole states and starts again for each state.
 fn can_be_avoided(trace: &Trace, state: &State) -> bool {
     let property = trace.property.expect("a counterexample has one");
     let mut seen = HashSet::from([state.clone()]);

@@ -1,4 +1,4 @@
-//! Numbers as texts show them.
+//! Tests the formatting of numbers.
 
 use dynamo_models::numbers::grouped;
 

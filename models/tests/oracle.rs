@@ -1,5 +1,6 @@
-//! A second opinion on the answers of `dynamo promises`: a search of its own over quorum reads and writes, which shares
-//! no code with the checker or the protocol. It knows only what ARCHITECTURE.md says of strict quorums:
+//! A second opinion on the answers of `dynamo promises`: a search of its own over quorum reads and
+//! writes, which shares no code with the checker or the protocol. It knows only what
+//! ARCHITECTURE.md says of strict quorums:
 //!
 //! - the coordinator of a put stores it and sends it to all owners; W copies make the answer;
 //! - a get returns the merge of the first R copies; with blocking repair it waits until N-R+1 owners hold that;
@@ -15,17 +16,17 @@ use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Quorum, ReadRepair, S
 use dynamo_protocol::policy::Policy;
 use std::collections::{HashMap, HashSet};
 
-/// Nodes or puts, as bits.
+/// A set of nodes or puts, as a bit mask.
 type Set = u8;
 
-/// A strict cluster, and what may happen to it once.
+/// A cluster with strict quorums, and the single fault that may happen to it.
 #[derive(Clone, Copy)]
 struct World {
     n: u8,
     r: u8,
     w: u8,
     waits: bool,
-    /// Whether a node that is no owner coordinates gets, too. It does not fail.
+    /// Whether a node that is not an owner coordinates gets, too. It does not fail.
     has_bystander: bool,
     fault: Option<Fault>,
     /// The number of clients that put once, and the gets of each other client.
@@ -38,7 +39,8 @@ struct State {
     /// The puts that each owner holds.
     copies: Vec<Set>,
     down: Set,
-    /// Of an owner that lost its disk: from whom it has copied, and what is on its way.
+    /// The refill of an owner that lost its disk: the owner, the nodes that it has copied from, and
+    /// the pages in flight.
     refill: Option<(usize, Set, Vec<Option<Set>>)>,
     is_faulty: bool,
     puts: Vec<Put>,
@@ -53,7 +55,7 @@ struct Put {
     /// The coordinator, until it forgets the put.
     by: Option<usize>,
     has_begun: bool,
-    /// Owners to which it is on its way, and those that stored it.
+    /// The owners to which the put is in flight, and those that have stored it.
     to: Set,
     stored: Set,
     /// The operations that had ended before it began.
@@ -252,8 +254,8 @@ impl World {
         state.acknowledged & !left.fold(0, |all, node| all | state.copies[node])
     }
 
-    /// Whether the gets fit one order of all operations. Puts without a context replace nothing, so the key is a set
-    /// that grows.
+    /// Whether the gets fit one order of all operations. Puts without a context replace nothing, so
+    /// the key is a set that grows.
     fn has_order(&self, state: &State, placed: Set, held: Set) -> bool {
         let gets = state.readers.iter().enumerate().flat_map(|(reader, it)| {
             let first = self.puts + self.gets[..reader].iter().sum::<u8>() as usize;
@@ -300,7 +302,7 @@ type Clients = (usize, &'static [u8]);
 /// Whether a state breaks a promise.
 type Violation = fn(&World, &State) -> bool;
 
-/// The worlds in which a promise can break, and the violation.
+/// The clients with which a guarantee can break, and the test for its violation.
 fn question(promise: Promise) -> (&'static [Clients], Violation) {
     fn stale(state: &State) -> bool {
         let open = state.readers.iter().flat_map(|reader| &reader.returned);
@@ -325,7 +327,8 @@ fn question(promise: Promise) -> (&'static [Clients], Violation) {
     }
 }
 
-/// Compares all answers for one N, R and W, on N nodes or one more. Returns their number, and how many of them are refuted.
+/// Compares all answers for one N, R and W, on N nodes or one more. Returns their number, and how
+/// many of them are refuted.
 fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
     let (mut compared, mut broken, mut known) = (0, 0, HashMap::new());
     for &read_repair in ReadRepair::ALL {
@@ -347,7 +350,7 @@ fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
             let ways = answer.broken_by.expect("there is no limit");
             for fault in [None, Some(Fault::Crash), Some(Fault::DiskLoss)] {
                 let (worlds, is_broken) = question(promise);
-                // Two writers are asked without faults, as in the standard worlds.
+                // Two writers are only compared without faults, as in the standard scenarios.
                 let is_small = worlds[0].0 == 1;
                 if fault.is_some() && !is_small {
                     continue;

@@ -1,4 +1,5 @@
-//! Scenarios with a past: the nodes hold what the scenario says, and the promises are judged as after a real run.
+//! Scenarios with a `past`: the nodes start with the copies that the scenario lists, and properties
+//! are checked as after a real run.
 
 use dynamo_models::check::{Judgement, Options, Verdict, check};
 use dynamo_models::explore::Limits;
@@ -46,7 +47,8 @@ fn a_past_is_the_state_that_its_writes_lead_to() {
         let state = model.initial();
         state.nodes.iter().map(|host| copies(host)).collect::<Vec<_>>()
     };
-    // All owners hear of the first put. The second is made while n2 is down, so n3 keeps a hint for it.
+    // All owners hear of the first put. The second is made while n2 is down, so n3 keeps a hint for
+    // it.
     let steps = r#""put k@0", "get k@0", "put k@1", "get k@1""#;
     let setup = r#"setup = ["call 0", "call 0", "crash 2", "call 0", "recover 2"]"#;
     let expect = "[expect]\nno-lost-write = \"holds\"\ndurable-f = \"holds\"\nregular = \"holds\"";

@@ -1,4 +1,5 @@
-//! Compares the answers of `dynamo promises` with the table of theorems, with explorations, and with freer worlds.
+//! Compares the answers of `dynamo promises` with the table of theorems, with explorations, and
+//! with less restricted scenarios.
 
 use crate::{is_whole, sampled};
 use dynamo_models::check::{Strategy, decide};
@@ -44,7 +45,8 @@ fn what_breaks_a_promise_has_a_run_that_shows_it() {
     }
 }
 
-/// The rules answer for clusters that are too large to search. They must say what every search has found.
+/// The rules answer for clusters that are too large to search. They must agree with every search in
+/// the table.
 #[test]
 fn rules_say_what_every_row_of_the_table_says() {
     let mut compared = 0;
@@ -64,7 +66,8 @@ fn rules_say_what_every_row_of_the_table_says() {
     assert_eq!(compared, 78 * 7);
 }
 
-/// With last-writer-wins the table has no column for a single copy: the rule is compared with a search.
+/// With last-writer-wins the table has no column for `linearizable`, so the rule is compared with a
+/// search.
 #[test]
 fn the_last_writer_gives_a_single_copy_where_reads_are_right() {
     let asked = [
@@ -89,7 +92,8 @@ fn the_last_writer_gives_a_single_copy_where_reads_are_right() {
     assert!(holds >= 1 && breaks >= 2, "{holds} hold, {breaks} break");
 }
 
-/// The table has no rows for these settings. Their rules say what a search finds, and each "No" has a run.
+/// The table has no rows for these settings. Their rules say what a search finds, and each "No" has
+/// a run.
 #[test]
 fn rules_beyond_the_table_say_what_a_search_finds() {
     let variants: [fn(&mut Cluster); 6] = [
@@ -138,7 +142,7 @@ fn with_anti_entropy_replicas_agree_again() {
     }
 }
 
-/// Answers for other versions are given for one writer at a time.
+/// With other versioning schemes, the answers assume one writer at a time.
 #[test]
 fn other_versions_keep_their_promises_to_one_writer_at_a_time() {
     let (put, get) = (|node| Step::at(Op::Put, Some(node)), || Step::at(Op::Get, None));
@@ -161,8 +165,8 @@ fn other_versions_keep_their_promises_to_one_writer_at_a_time() {
     }
 }
 
-/// A promise that holds in the standard worlds also holds where more clients do more and the cluster has another node. The
-/// largest of these worlds are searched in part.
+/// A guarantee that holds in the standard scenarios also holds where more clients do more and the
+/// cluster has another node. The largest of these scenarios are searched in part.
 #[test]
 fn freer_worlds_break_no_more() {
     let (put, get) = (|| Step::at(Op::Put, None), || Step::at(Op::Get, None));
@@ -232,7 +236,7 @@ fn advice_comes_from_the_neighbours() {
     );
     assert_eq!(advice("322-strict-async", Promise::DurableF), [("w=3".into(), whole)]);
     assert_eq!(advice("322-sloppy-async", Promise::Regular), [("quorum=strict".into(), whole)]);
-    // This cluster has a node that is no owner, so strict quorums are not enough.
+    // This cluster has a node that is not an owner, so strict quorums are not enough.
     assert_eq!(advice("313-sloppy-blocking", Promise::MonotonicReads), []);
 }
 

@@ -33,7 +33,7 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     }
 }
 
-/// The exhibits within the model's scope whose steps the model allows: no theorem speaks of their faults.
+/// The exhibits that the proved model covers, but allows: no theorem is about their faults.
 const ALLOWED: [(&str, &[&str]); 4] = [
     ("one request has two coordinators, which make two writes", &["A10"]),
     ("a put that was refused takes effect", &["C2"]),

@@ -1,4 +1,5 @@
-//! The search on disk finds what the search in memory finds: by any number of workers, and after any interruption.
+//! The search on disk finds what the search in memory finds: by any number of workers, and after
+//! any interruption.
 
 use crate::{sampled, suite_up_to};
 use dynamo_models::check::{Options, check, check_spilled};
@@ -159,7 +160,8 @@ fn a_search_that_is_interrupted_again_and_again_has_the_same_end() {
     }
 }
 
-/// One of two workers. Worker 1 is lost at the exchange `last`, and worker 0 notices it at the next one.
+/// One of two workers. Worker 1 is lost at the exchange `last`, and worker 0 notices it at the next
+/// one.
 struct Doomed<'a> {
     index: usize,
     exchanges: usize,
@@ -191,7 +193,8 @@ impl Team for Doomed<'_> {
     }
 }
 
-/// Worker 0 gets one step further each time, so its checkpoint is sometimes newer than that of worker 1.
+/// Worker 0 gets one step further each time, so its checkpoint is sometimes newer than that of
+/// worker 1.
 #[test]
 fn a_worker_can_be_lost_at_any_exchange() {
     let (graph, folder) = (Graph::of(6, 100), tempfile::tempdir().unwrap());
@@ -262,7 +265,7 @@ fn a_folder_that_is_missing_costs_the_others_nothing() {
     assert_eq!(graph.spilled(&ALL, 2, folder.path()).unwrap(), graph.expected(&ALL));
 }
 
-/// The last state of this line is the first that breaks a promise.
+/// The graph is a chain, and only its last state violates a property.
 #[test]
 fn a_state_that_is_counted_is_judged() {
     let (line, folder) =

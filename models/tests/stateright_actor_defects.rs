@@ -51,7 +51,8 @@ fn clocks(count: usize, clock: Clock) -> ActorModel<Clock> {
     )
 }
 
-/// With a periodic timer every run is a cycle, so every `eventually` holds. All our properties are `always`.
+/// With a periodic timer every run is a cycle, so every `eventually` holds. All our properties are
+/// `always`.
 #[test]
 fn eventually_is_vacuous_with_a_periodic_timer() {
     let found = clocks(1, Clock::Periodic).checker().spawn_bfs().join();
@@ -60,8 +61,8 @@ fn eventually_is_vacuous_with_a_periodic_timer() {
     assert!(!reported, "false never becomes true");
 }
 
-/// Timers are hashed without their owner. So states that differ only in whose timer is set count as one. Our
-/// hosts keep their timers in a std set and are hashed one by one.
+/// Timers are hashed without their owner. So states that differ only in whose timer is set count as
+/// one. Our hosts keep their timers in a std set and are hashed one by one.
 #[test]
 fn timers_are_hashed_without_their_owner() {
     let count = |n, clock| {
@@ -76,7 +77,8 @@ fn timers_are_hashed_without_their_owner() {
 
 // Messages and crashes.
 
-/// A door that is shut until its timer fires. It answers a knock if it is open, and ignores it if it is shut.
+/// A door that is shut until its timer fires. It answers a knock if it is open, and ignores it if
+/// it is shut.
 #[derive(Clone)]
 struct Door;
 
@@ -146,8 +148,8 @@ fn after(model: &DoorModel, actions: impl IntoIterator<Item = DoorAction>) -> Do
     actions.into_iter().fold(init, step)
 }
 
-/// A message that an actor ignores stays in the network and may take effect later, except in an ordered
-/// network. In our model every delivery consumes the message.
+/// A message that an actor ignores stays in the network and may take effect later, except in an
+/// ordered network. In our model every delivery consumes the message.
 #[test]
 fn ignored_messages_stay_in_the_network() {
     assert!(can(door_model(Network::new_ordered), "ignored"));
@@ -155,8 +157,8 @@ fn ignored_messages_stay_in_the_network() {
     assert!(!can(model, "ignored"), "a knock on the shut door is gone");
 }
 
-/// Without a lossy network, a message to a crashed actor waits until the actor is back. Our model may lose it
-/// without spending a budget, because hints exist for exactly this case.
+/// Without a lossy network, a message to a crashed actor waits until the actor is back. Our model
+/// may lose it without spending a budget, because hints exist for exactly this case.
 #[test]
 fn messages_to_a_crashed_actor_are_held() {
     let model = door_model(Network::new_unordered_nonduplicating).max_crashes(1);
@@ -164,8 +166,8 @@ fn messages_to_a_crashed_actor_are_held() {
     assert!(!can(model, "lost"), "nobody receives at a crashed actor");
 }
 
-/// The memory of a crashed actor stays part of the state until it recovers. In our model only the disk remains,
-/// so equal clusters are equal states.
+/// The memory of a crashed actor stays part of the state until it recovers. In our model only the
+/// disk remains, so equal clusters are equal states.
 #[test]
 fn memory_outlives_a_crash() {
     let model = door_model(Network::new_unordered_nonduplicating).max_crashes(1);
@@ -174,8 +176,8 @@ fn memory_outlives_a_crash() {
     assert_eq!(*crashed.actor_states[0], Doorway::Open, "memory is lost");
 }
 
-/// `max_crashes` limits how many actors are down at the same time, not the number of crashes. Our model has a
-/// budget of crashes for the whole run.
+/// `max_crashes` limits how many actors are down at the same time, not the number of crashes. Our
+/// model has a budget of crashes for the whole run.
 #[test]
 fn crashes_are_not_bounded_in_total() {
     let model = door_model(Network::new_unordered_nonduplicating).max_crashes(1);
@@ -186,8 +188,8 @@ fn crashes_are_not_bounded_in_total() {
     assert!(actions.contains(&crash), "at most one crash was asked for");
 }
 
-/// `iter_all` returns a repeated message once too often, and never ends on an ordered network. Our network is a
-/// sorted `Vec`.
+/// `iter_all` returns a repeated message once too often, and never ends on an ordered network. Our
+/// network is a sorted `Vec`.
 #[test]
 fn networks_list_messages_too_often() {
     let network = Network::new_unordered_nonduplicating([knock(), knock()]);

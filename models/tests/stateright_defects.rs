@@ -1,7 +1,7 @@
 //! The defects in the search and the hashes of Stateright 0.31 that shaped this project.
 //!
-//! Every test asserts the *defective* behaviour. If a test fails after an upgrade, the defect is gone. Then
-//! reconsider the workaround that its comment names.
+//! Every test asserts the *defective* behaviour. If a test fails after an upgrade, the defect is
+//! gone. Then reconsider the workaround that its comment names.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
@@ -94,8 +94,9 @@ impl Model for Counters {
     }
 }
 
-/// Only depth-first search and simulation use `symmetry()`; breadth-first search and the Explorer ignore it
-/// without a warning. Our own symmetry reduction is part of the model, so every engine has it.
+/// Only depth-first search and simulation use `symmetry()`; breadth-first search and the Explorer
+/// ignore it without a warning. Our own symmetry reduction is part of the model, so every engine
+/// has it.
 #[test]
 fn breadth_first_search_ignores_symmetry() {
     let dfs = Counters.checker().symmetry().spawn_dfs().join();
@@ -146,16 +147,16 @@ fn misses(edges: &'static [(u8, u8)], goal: u8, boundary: u8) -> [bool; 2] {
     [bfs.is_some(), dfs.is_some()]
 }
 
-/// A cycle that never reaches the goal is not reported. All our properties are `always`, and judge only what
-/// has happened so far.
+/// A cycle that never reaches the goal is not reported. All our properties are `always`, and judge
+/// only what has happened so far.
 #[test]
 fn eventually_misses_a_cycle() {
     let found = misses(&[(0, 1), (1, 0), (1, 2)], 2, 9);
     assert_eq!(found, [false, false], "0 1 0 1 … never reaches 2");
 }
 
-/// Where two paths meet, only the first one counts. So the verdict depends on the order of the actions and on
-/// the search. All our properties are `always`.
+/// Where two paths meet, only the first one counts. So the verdict depends on the order of the
+/// actions and on the search. All our properties are `always`.
 #[test]
 fn eventually_depends_on_the_order_of_actions() {
     let found = misses(&[(0, 1), (0, 2), (1, 3), (2, 3)], 1, 9);
@@ -164,8 +165,8 @@ fn eventually_depends_on_the_order_of_actions() {
     assert_eq!(found, [true, false], "0 2 3 never reaches 1");
 }
 
-/// A state whose successors are all beyond the boundary counts as a final state. Our models have no boundary:
-/// scripts and budgets of faults are finite, and the spent faults are part of the state.
+/// A state whose successors are all beyond the boundary counts as a final state. Our models have no
+/// boundary: scripts and budgets of faults are finite, and the spent faults are part of the state.
 #[test]
 fn eventually_is_violated_at_the_boundary() {
     let edges = &[(0, 1), (1, 2)];
@@ -186,8 +187,8 @@ fn of<T: FromIterator<u8>>(numbers: &[u8]) -> T {
     numbers.iter().copied().collect()
 }
 
-/// Stateright's sets hash their elements without the length, so two adjacent sets can have the same hash as two
-/// others. Our states contain no such set.
+/// Stateright's sets hash their elements without the length, so two adjacent sets can have the same
+/// hash as two others. Our states contain no such set.
 #[test]
 fn adjacent_hashable_sets_collide() {
     type Sets = (HashableHashSet<u8>, HashableHashSet<u8>);
@@ -195,8 +196,9 @@ fn adjacent_hashable_sets_collide() {
     assert!(same_hash(&left, &right), "hashes should differ");
 }
 
-/// The `imbl` collections have the same defect: {1, 2} {} has the same hash as {1} {2}. The std collections
-/// hash their length first. Our disk contains an `imbl` map and hashes the length itself.
+/// The `imbl` collections have the same defect: {1, 2} {} has the same hash as {1} {2}. The std
+/// collections hash their length first. Our disk contains an `imbl` map and hashes the length
+/// itself.
 #[test]
 fn adjacent_imbl_collections_collide() {
     fn collide<T: FromIterator<u8> + Hash + PartialEq>() -> bool {

@@ -5,7 +5,8 @@ use dynamo_models::scenario::Scenario;
 use dynamo_models::world::{Action, ClusterModel, State, Violated};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The cluster model. It counts the states in which a client is not finished and only faults are possible.
+/// The cluster model. It counts the states in which a client is not finished and only faults are
+/// possible.
 struct Watched {
     model: ClusterModel,
     stuck: AtomicUsize,

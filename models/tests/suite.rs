@@ -1,5 +1,6 @@
-//! The whole default suite. Every verdict is as the files expect, the number of states does not change
-//! unnoticed, and every property is refuted in some scenario. A property that cannot fail would prove nothing.
+//! The whole default suite. Every verdict is as the files expect, the number of states does not
+//! change unnoticed, and every property is refuted in some scenario. A property that cannot fail
+//! would prove nothing.
 
 use crate::{GOLDEN, SCENARIOS, is_whole, suite_up_to};
 use dynamo_models::check::{Judgement, Options, Outcome, Report, Verdict, check};
@@ -11,8 +12,8 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The largest scenario whose counts are compared. Those above it have six of seven states; `dynamo check`
-/// judges them, too.
+/// The largest scenario whose counts are compared. The larger ones have six sevenths of all states;
+/// `dynamo check` covers them.
 const MOST_STATES: u64 = 32_000;
 
 fn scenarios() -> Vec<(String, Scenario)> {
@@ -106,8 +107,8 @@ fn every_property_but_unique_dots_is_refuted_by_some_scenario_and_holds_in_anoth
         let judged = |(_, s): &(String, Scenario)| s.expect.contains(&(property, Some(verdict)));
         scenarios.iter().any(judged)
     };
-    // The canaries refute `unique-dots`: `tests/canaries/restored.rs`, a node that continues its old life on a
-    // restored disk.
+    // The canaries refute `unique-dots`: `tests/canaries/restored.rs`, a node that keeps its old
+    // incarnation on a restored disk.
     for &property in Property::ALL.iter().filter(|&&p| p != Property::UniqueDots) {
         assert!(expects(property, Expectation::Refuted), "{property} can fail");
         assert!(expects(property, Expectation::Holds), "{property} can hold");

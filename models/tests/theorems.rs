@@ -64,7 +64,8 @@ fn a_set_of_faults_breaks_a_property_exactly_if_it_has_a_minimal_one_within() {
                 assert_eq!((theorem.property, theorem.explored_faults), (property, Some(MOST)));
                 let within = theorem.ways.iter().filter(|way| way.faults().is_within(set));
                 let about = format!("{name}, {property}, {set}");
-                // Only the table has two writers.
+                // Only the table uses two writers for this property, so the results are not
+                // comparable.
                 if property == Property::Linearizable {
                     assert!(within.count() > 0 || shortest.is_none(), "{about}");
                     continue;
@@ -120,7 +121,7 @@ fn configurations_have_names() {
     }
 }
 
-/// A freer world, in which three gets run together, is broken by no other faults.
+/// A less restricted scenario, with three concurrent gets, is broken by the same faults.
 #[test]
 fn two_gets_together_are_as_good_as_three() {
     let found = |configuration: &Configuration, gets| {

@@ -1,5 +1,5 @@
-//! Scenarios on which an answer of `dynamo promises` or `dynamo check` was wrong once. Each has its true verdicts, and
-//! `promises` agrees with them.
+//! Regression tests: scenarios on which `dynamo promises` or `dynamo check` once gave a wrong
+//! answer. Each lists its true verdicts, and `promises` must agree.
 
 use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::explore::Limits;
@@ -7,8 +7,8 @@ use dynamo_models::promises::words::{Answer, down};
 use dynamo_models::promises::{Condition, Promise};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
 
-/// A scenario from lines that are separated by spaces, and scripts such as `put k,get k|get k`. Quorums are strict and
-/// anti-entropy is off, unless `cluster` says otherwise.
+/// A scenario from lines that are separated by spaces, and scripts such as `put k,get k|get k`.
+/// Quorums are strict and anti-entropy is off, unless `cluster` says otherwise.
 pub(crate) fn scenario(top: &str, cluster: &str, scripts: &str, rest: &str) -> Scenario {
     let lines = |words: &str| words.replace(' ', "\n");
     let mut text = format!("format=1\ntitle='t'\n{}\n[cluster]\n{}\n", lines(top), lines(cluster));
@@ -21,7 +21,8 @@ pub(crate) fn scenario(top: &str, cluster: &str, scripts: &str, rest: &str) -> S
     Scenario::parse(&(text + &lines(rest)), "test.toml").unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Checks the scenario, and returns the answer of `promises` for each of its properties that is a promise.
+/// Checks the scenario, and returns the answer of `promises` for each of its properties that
+/// `promises` covers.
 fn answers(scenario: &Scenario) -> Vec<(Answer, Expectation)> {
     let report = check(scenario, &Options::default(), &mut |_| true).expect("a cluster");
     assert_eq!(report.outcome(), Outcome::AsExpected, "{}", scenario.to_toml());
@@ -63,7 +64,7 @@ const REFUTED: [(&str, &str, &str, &str); 11] = [
         "read-your-writes regular",
     ),
     ("nodes=3 n=3 r=2 w=2 read-repair='blocking'", "put k@0,put k@1|get k@0", "", "linearizable"),
-    // A node that is no owner coordinates the first get.
+    // A node that is not an owner coordinates the first get.
     (
         "nodes=3 n=2 r=1 w=2 read-repair='blocking'",
         "put k@0|get k@2,get k@0",

@@ -1,4 +1,4 @@
-//! Builds the engine of the page without a server into the program, if the feature `page` asks for it.
+//! With the feature `page`, builds the WebAssembly engine of the offline web page into the program.
 
 #[path = "lab/web/engine.rs"]
 mod engine;

@@ -1,9 +1,14 @@
-//! The command line: one file for each verb. A verb parses its arguments, calls a library and prints the
-//! result.
+//! The command line: one file for each verb. A verb parses its arguments, calls a library and
+//! prints the result.
 
+#![warn(missing_docs)]
+
+#[doc(hidden)]
 pub mod bench;
 mod completions;
+#[doc(hidden)]
 pub mod contexts;
+#[doc(hidden)]
 pub mod export;
 #[cfg(feature = "lab")]
 mod lab;
@@ -93,7 +98,7 @@ impl Verb {
     }
 }
 
-/// The text of `dynamo --help`: clap lists all verbs in one group.
+/// The text of `dynamo --help`, with the verbs in groups. clap itself would list them in one.
 fn help_template() -> String {
     let mut verbs = String::new();
     for verb in Verb::augment_subcommands(Command::new("")).get_subcommands() {
@@ -112,11 +117,11 @@ fn help_template() -> String {
     )
 }
 
-/// The words of the command line, with a mark between the nodes of `--node` and a key or value that follows them. Without it
-/// `get --node 127.0.0.1:7400 cart` would take `cart` for another node.
+/// The command line, with a separator inserted between the addresses of `--node` and a following
+/// key or value. Without it, `get --node 127.0.0.1:7400 cart` would parse `cart` as another node.
 fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     const VERBS: [&str; 7] = ["get", "put", "delete", "export", "backup", "import", "restore"];
-    // What looks like a port, so that `cart:1` is a key.
+    // A port needs at least three digits, so that `cart:1` is a key.
     let is_port = |text: &str| text.len() > 2 && text.parse::<u16>().is_ok();
     let is_node = |text: &str| text.rsplit_once(':').is_some_and(|(_, port)| is_port(port));
     let (mut words, mut nodes) = (Vec::<OsString>::new(), None);
@@ -140,6 +145,7 @@ fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
 /// Ends the list of `--node` in [`words`].
 const END_OF_NODES: &str = ";";
 
+/// Runs the command `dynamo` with the arguments of this process, and returns its exit code.
 pub fn main() -> ExitCode {
     let json = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--json");
     let result = match Cli::try_parse_from(words(std::env::args_os())) {
@@ -192,8 +198,8 @@ fn table<'a>(header: impl IntoIterator<Item = &'a str>) -> Table {
     table
 }
 
-/// `text` as one line that shows itself only: characters that move the cursor or change the direction of writing are
-/// escaped.
+/// Makes `text` safe to print on one line: escapes characters that move the cursor or change the
+/// writing direction.
 fn visible(text: &str) -> String {
     let hides = |char: char| {
         char.is_control()
@@ -207,6 +213,7 @@ fn visible(text: &str) -> String {
 }
 
 /// Bytes as hexadecimal digits.
+#[doc(hidden)]
 pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
@@ -238,7 +245,8 @@ fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
     fs::write(file, content).with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Reports an error of a cluster or node: the exit code is 1. Bad usage or input is an `Err` of the verb.
+/// Reports an error of a cluster or node: the exit code is 1. Bad usage or input is an `Err` of the
+/// verb.
 fn fail(error: &anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
     match json {
         true => say_error(error)?,

@@ -5,13 +5,13 @@ use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use dynamo_protocol::settings::{Given, Quorum, SETTINGS, Setting, Settings};
 use std::collections::BTreeMap;
 
-/// The defaults are those of a node. If `IS_CHECKED`, quorums are strict and there is no anti-entropy: with it, a check
-/// would take minutes.
+/// The flags for settings, with the defaults of a node. With `IS_CHECKED` the defaults are strict
+/// quorums and no anti-entropy, because anti-entropy makes a check take minutes.
 #[derive(Default)]
 pub(crate) struct SettingFlags<const IS_CHECKED: bool = false>(BTreeMap<&'static str, Given>);
 
 impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
-    /// R and W are not taken from here: their default is a majority of N.
+    /// The default settings, except for R and W, which default to a majority of N.
     const DEFAULT: Settings = match IS_CHECKED {
         true => Settings { quorum: Quorum::Strict, anti_entropy: false, ..Settings::new(3, 2, 2) },
         false => Settings::new(3, 2, 2),
@@ -41,7 +41,8 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         }
     }
 
-    /// The settings of a new cluster. It has `n` replicas of each key, unless a flag gives another N.
+    /// The settings of a new cluster. It has `n` replicas of each key, unless a flag gives another
+    /// N.
     pub(crate) fn new_cluster(&self, n: u8, nodes: Option<u32>) -> anyhow::Result<Settings> {
         let n = self.n_or(n);
         let majority = n / 2 + 1;

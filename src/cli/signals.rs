@@ -1,4 +1,5 @@
-//! The signals that stop a verb cleanly: Ctrl-C, SIGTERM, and SIGHUP unless `nohup` has turned it off.
+//! The signals that stop a verb cleanly: Ctrl-C, SIGTERM, and SIGHUP unless `nohup` has turned it
+//! off.
 
 use anyhow::{Context as _, Result};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
@@ -6,7 +7,7 @@ use signal_hook::iterator::Signals;
 
 /// Calls `stop` on another thread for each of these signals.
 pub(super) fn on_stop(mut stop: impl FnMut() + Send + 'static) -> Result<()> {
-    // A handler would undo `nohup`, for child processes too.
+    // Do not handle an ignored SIGHUP: a handler would undo `nohup`, also for child processes.
     let hangup = (is_ignored(SIGHUP) == Some(false)).then_some(SIGHUP);
     let signals = Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup));
     let mut signals = signals.context("cannot listen for Ctrl-C")?;

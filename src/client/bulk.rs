@@ -1,10 +1,12 @@
 //! Lists, reads and imports many keys at once.
 //!
-//! **A scan** asks every member for the same span of keys, and merges their copies. An acknowledged write is on W nodes, as an
-//! object or as a hint. A hint only ever moves to its home, so the scan asks for hints first: it cannot miss a write that moves
-//! meanwhile. All pages must be of one view, because old owners drop their copies when a change of the layout ends.
+//! **A scan** asks every member for the same span of keys, and merges their copies. An acknowledged
+//! write is on W nodes, as an object or as a hint. A hint only ever moves to its owner, so the scan
+//! asks for hints first: then it cannot miss a write that moves meanwhile. All pages must be of one
+//! view, because old owners drop their copies when a change of the layout ends.
 //!
-//! **An import** gives each object to all of its owners, which merge it. So it can be repeated, and undoes no later write.
+//! **An import** gives each object to all of its owners, which merge it. So it can be repeated, and
+//! undoes no later write.
 
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
@@ -22,21 +24,22 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// When a question is repeated first. The time doubles.
+/// The delay before the first retry of a request. It doubles with each retry.
 const REPEAT_AFTER: Duration = Duration::from_millis(100);
 
 type Moved = BTreeMap<NodeId, SocketAddr>;
 
-/// A client of all members of a cluster.
+/// A client that talks to all members of a cluster, for scans and imports.
 #[derive(Debug)]
 pub struct Bulk {
     caller: Caller,
     timeout: Duration,
     membership: Arc<Membership>,
-    /// Members that are at other addresses than the layout says.
+    /// Members whose current address differs from the one in the layout.
     moved: Moved,
     ring: Ring,
-    /// Members that gave no whole page. The scan waits for them only if it cannot do without them.
+    /// Members that failed to return a complete page. The scan waits for them only if it needs
+    /// them.
     absent: BTreeSet<NodeId>,
     missed: BTreeSet<String>,
     versioning: Option<Versioning>,
@@ -76,12 +79,14 @@ impl Bulk {
         bail!("none of the nodes answers; is the cluster running, and with the same secrets?")
     }
 
-    /// The members without which some page was read. It lacks only what the loss of their disks would lose.
+    /// The members that were absent for some page. The scan can only lack writes that the loss of
+    /// these members' disks would lose too.
     pub fn missed(&self) -> &BTreeSet<String> {
         &self.missed
     }
 
-    /// A name for the cluster with its present members. Two clusters of the same settings differ by their addresses.
+    /// A name for the cluster with its present members. It includes their addresses, so that two
+    /// clusters with equal settings differ.
     pub fn name_of_cluster(&self) -> String {
         let addresses =
             self.membership.current().members().iter().map(|member| member.address.as_str());
@@ -89,7 +94,7 @@ impl Bulk {
         format!("{}-{hash:08x}", self.membership.cluster())
     }
 
-    /// The versioning of the cluster. Imported objects must be of it.
+    /// The versioning of the cluster. Imported objects must use the same.
     ///
     /// # Errors
     /// As [`Bulk::scan`].
@@ -98,8 +103,8 @@ impl Bulk {
         self.versioning.context("no member answers")
     }
 
-    /// The first objects of `span`, tombstones included. They hold every write that was acknowledged before the call, or
-    /// what has replaced it.
+    /// The first objects of `span`, tombstones included. They hold every write that was
+    /// acknowledged before the call, or what has replaced it.
     ///
     /// # Errors
     /// W or more members do not answer, or refill. If writes are buffered, one is enough.
@@ -153,8 +158,8 @@ impl Bulk {
         Ok((absent.len() < holders.into()).then_some(copies))
     }
 
-    /// Merges objects into the copies of all their owners, durably. Needs the secrets of a member. Give it about
-    /// [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at a time.
+    /// Merges objects into the copies of all their owners, durably. Needs the secrets of a member.
+    /// Give it about [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at a time.
     ///
     /// # Errors
     /// An owner refuses or does not answer. Some objects may be merged then.
@@ -200,7 +205,8 @@ impl Bulk {
         Ok(())
     }
 
-    /// Sends each member its frame until it answers or the time is over. Does not wait for absent members.
+    /// Sends each member its frame until it answers or the time is over. Does not wait for absent
+    /// members.
     fn ask(
         &mut self,
         asked: u64,
@@ -212,7 +218,7 @@ impl Bulk {
         while open.keys().any(|node| !self.absent.contains(node)) && Instant::now() < deadline {
             if repeat <= Instant::now() {
                 for (node, frame) in &open {
-                    // A full queue still has the last copy.
+                    // If the queue is full, it still holds the previous copy of this frame.
                     members[node].iter().for_each(|address| _ = self.caller.queue(*address, frame));
                 }
                 (repeat, patience) = (Instant::now() + patience, patience * 2);
@@ -245,7 +251,8 @@ impl Bulk {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// Asks the members for a later layout, and for new addresses of members. Returns whether there is any.
+    /// Asks the members for a later layout, and for new addresses of members. Returns whether there
+    /// is any.
     fn refresh(&mut self) -> bool {
         for address in self.members().into_values().flatten() {
             let Some((its, moved)) = membership_at(&mut self.caller, address) else { continue };
@@ -256,7 +263,8 @@ impl Bulk {
                 (self.ring, self.membership, self.moved) = (Ring::new(its.current()), its, moved);
                 return true;
             }
-            // Only further members count: nodes that disagree on an address must not keep a scan going.
+            // Only newly moved members count as a change: nodes that disagree on an address must
+            // not make a scan retry for ever.
             if moved.keys().any(|node| !self.moved.contains_key(node)) {
                 self.moved.extend(moved);
                 return true;

@@ -1,4 +1,5 @@
-//! Gets. A get changes nothing, so the client asks a further node without giving up on the first.
+//! Gets. A get has no side effects, so the client hedges: it asks another node while it still waits
+//! for the first.
 
 use super::watch::{Event, Watch};
 use super::{Client, ClientError, Key, Read, outcome};
@@ -9,15 +10,16 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 
-/// A node that answers pings has this part of the timeout for itself. Then its answer may be lost, or it reaches no peer.
+/// If a node answers pings, the client waits this fraction (1/n) of the timeout before it asks
+/// another node too. The node's answer may be lost, or the node may be cut off from its peers.
 const ALONE_FOR_ONE_IN: u32 = 4;
 
-/// Gets that are under way together.
+/// A batch of concurrent gets.
 struct Gets<'a> {
     keys: &'a [Key],
     /// The best answer so far for each key.
     answers: Vec<Option<Answer>>,
-    /// The node and the key's place of each request that is still needed.
+    /// For each outstanding request: its node, and the index of its key.
     open: BTreeMap<RequestId, (SocketAddr, usize)>,
     /// Keys without a result.
     missing: usize,
@@ -34,8 +36,8 @@ impl Gets<'_> {
 }
 
 impl Client {
-    /// Reads a key (paper §4.1). Asks one node after the other until one returns a result. A dead node delays the get
-    /// by about 30 ms.
+    /// Reads a key (paper §4.1). Asks one node after the other until one returns a result. A dead
+    /// node delays the get by about 30 ms.
     ///
     /// # Errors
     /// `Refused` if no node serves the request; `Io` if the socket fails.
@@ -44,14 +46,16 @@ impl Client {
         reads.pop().unwrap_or(Ok(Read::TimedOut))
     }
 
-    /// Reads several keys at the same time, through one node. Returns what [`Client::get`] would for each.
+    /// Reads several keys at the same time, through one node. Returns what [`Client::get`] would
+    /// for each.
     ///
     /// # Errors
     /// The socket fails.
     pub fn get_all(&mut self, keys: &[Key]) -> io::Result<Vec<Result<Read, ClientError>>> {
         let answers = match self.recorder.clone() {
             None => self.answers(keys)?,
-            // In a history, a client has one request at a time.
+            // A recorded history allows one request at a time for each client, so send them one by
+            // one.
             Some(recorder) => {
                 let mut answers = Vec::new();
                 for key in keys {
@@ -126,7 +130,7 @@ impl Client {
         }
     }
 
-    /// Nodes keep no record of gets, so one session can have many under way.
+    /// Nodes keep no record of gets, so one session can have many in flight.
     fn get_request(&mut self, key: &Key) -> Request {
         self.last = self.sessions[0].next_id();
         Request { id: self.last, key: key.clone(), operation: Operation::Get, quorum: self.quorum }

@@ -12,7 +12,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-// Programs of others are written against this.
+// This is the public API for other people's programs.
 #![warn(missing_docs)]
 
 mod bulk;
@@ -51,20 +51,20 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use suspects::suspects;
 
-/// The default time to wait for an answer. It is longer than a coordinator takes to ask the owners and then
-/// the fallbacks, so the coordinator's own verdict arrives first.
+/// The default time to wait for an answer. It is longer than a coordinator takes to ask the owners
+/// and then the fallbacks, so the coordinator's own verdict arrives first.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client of a cluster.
 ///
-/// If a node does not answer a get, the client asks the next node. It never repeats a put that may have been
-/// applied, because the repetition would become a sibling of the first. It returns [`PutError::MaybeApplied`]
-/// and continues as a new session. So it sends a put only to a node that has just answered. The clients of one
-/// process share which nodes are silent, and try those last.
+/// If a node does not answer a get, the client asks the next node. It never repeats a put that may
+/// have been applied, because the repetition would become a sibling of the first. It returns
+/// [`PutError::MaybeApplied`] and continues as a new session. So it sends a put only to a node that
+/// has just answered. The clients of one process share which nodes are silent, and try those last.
 ///
-/// By default the client sends every request to one of the nodes that it was given, and that node finds the
-/// key's owners (server-driven coordination, paper §6.4). A [partition-aware](Client::partition_aware) client
-/// finds them itself.
+/// By default the client sends every request to one of the nodes that it was given, and that node
+/// finds the key's owners (server-driven coordination, paper §6.4). A
+/// [partition-aware](Client::partition_aware) client finds them itself.
 #[derive(Debug)]
 pub struct Client {
     caller: Caller,
@@ -79,12 +79,12 @@ pub struct Client {
     round_trip: Duration,
     /// The latency of requests, smoothed.
     usual: Duration,
-    /// Whether the sessions were compared with a node's clock.
+    /// Whether the client has compared its clock with a node's, to correct its session ids.
     knows_clock: bool,
     is_sealed: bool,
     /// `None` unless the client is partition-aware.
     routing: Option<Routing>,
-    /// One session for each put that can be under way; never empty. Gets use the first.
+    /// One session for each put that can be in flight; never empty. Gets use the first.
     sessions: Vec<Session>,
     timeout: Duration,
     quorum: Option<Quorum>,
@@ -132,7 +132,8 @@ impl Client {
         self
     }
 
-    /// Seals all datagrams. A cluster with secrets answers no other client, and one without does not answer this one.
+    /// Seals all datagrams. A cluster with secrets answers no other client, and one without does
+    /// not answer this one.
     #[must_use]
     pub fn with_secrets(mut self, secrets: &Secrets) -> Client {
         self.caller = self.caller.sealed(Some(secrets));
@@ -154,10 +155,10 @@ impl Client {
         self
     }
 
-    /// Makes the client find a key's owners itself (paper §6.4): each request goes to the first node of the
-    /// key's preference list that has not failed to answer lately. The client fetches the layout before its
-    /// first request, every [`POLL_EVERY`], and as soon as an answer shows that the layout changed. Until it
-    /// has one, it asks the nodes that it was given.
+    /// Makes the client find a key's owners itself (paper §6.4): each request goes to the first
+    /// node of the key's preference list that has not failed to answer lately. The client fetches
+    /// the layout before its first request, every [`POLL_EVERY`], and as soon as an answer shows
+    /// that the layout changed. Until it has one, it asks the nodes that it was given.
     #[must_use]
     pub fn partition_aware(mut self) -> Client {
         self.routing = Some(Routing::new(Instant::now()));
@@ -169,19 +170,20 @@ impl Client {
         self.routing.as_ref().map_or(0, Routing::refreshes)
     }
 
-    /// The view that a partition-aware client routes by; `None` until it has one, and for other clients.
+    /// The view that a partition-aware client routes by; `None` until it has one, and for other
+    /// clients.
     pub fn view(&self) -> Option<View> {
         self.routing.as_ref().and_then(Routing::view)
     }
 
-    /// Switches to the next of the nodes that the client was given. A partition-aware client ignores this: it
-    /// picks a node for each key.
+    /// Switches to the next of the nodes that the client was given. A partition-aware client
+    /// ignores this: it picks a node for each key.
     pub fn next_node(&mut self) {
         self.turn_away();
         self.current = self.preferred;
     }
 
-    /// Lets later requests begin at the node after the current one.
+    /// Makes later requests start at the node after the current one.
     fn turn_away(&mut self) {
         let place = self.nodes.iter().position(|node| *node == self.current);
         self.preferred = self.nodes[place.map_or(0, |place| (place + 1) % self.nodes.len())];
@@ -209,7 +211,8 @@ impl Client {
         nodes
     }
 
-    /// Also pings suspects now and then. Their answers are read during later requests.
+    /// Moves suspected nodes to the end of `nodes`, and pings them now and then. Their pongs are
+    /// read during later requests.
     fn suspects_last(&mut self, mut nodes: Vec<SocketAddr>) -> std::io::Result<Vec<SocketAddr>> {
         let due = suspects().demote(&mut nodes, Instant::now());
         for node in due {
@@ -258,14 +261,14 @@ impl Client {
         Ok(Some(id))
     }
 
-    /// Corrects the sessions by a node's clock. A put that is under way keeps its id.
+    /// Corrects the session ids by a node's clock. A put in flight keeps its id.
     fn compare_clocks(&mut self, clock_ms: u64) {
         self.knows_clock = true;
         self.sessions.iter_mut().for_each(|session| session.compare_clocks(clock_ms));
     }
 
-    /// Makes the ids of further requests higher than `id`, so that readers can tell which of two siblings came later. Does
-    /// nothing if `id` lies further in the future than nodes allow.
+    /// Makes the ids of further requests higher than `id`, so that readers can tell which of two
+    /// siblings came later. Does nothing if `id` lies further in the future than nodes allow.
     pub fn continue_after(&mut self, id: RequestId) {
         self.sessions[0].pass(id.client);
     }

@@ -9,7 +9,8 @@ use dynamo_protocol::versions::{Context, Written};
 pub enum Read {
     /// The key has at least one value.
     Found {
-        /// The current versions. More than one means that writes were concurrent: the reader must merge them.
+        /// The current versions. More than one means that writes were concurrent: the reader must
+        /// merge them.
         siblings: Vec<Written>,
         /// Pass it to the put that replaces these versions.
         context: Context,
@@ -67,8 +68,8 @@ pub enum PutError {
     /// The socket failed before the put was sent.
     #[error("not applied: the socket failed: {0}")]
     NotSent(std::io::Error),
-    /// Some replicas may have the put. A get can find it now, later or never, so reading does not tell. What helps is a
-    /// get, and then a put with its context.
+    /// Some replicas may have the put. A get can find it now, later or never, so a get cannot
+    /// decide it. To recover, get the key, and put again with that context.
     #[error(
         "maybe applied: {0}; a get may find it now, later or never: get the key, then put what it shall hold"
     )]
@@ -89,7 +90,8 @@ pub enum Doubt {
     /// The node forwarded the put to an owner, which did not answer in time.
     #[error("its coordinator did not answer in time")]
     TimedOut,
-    /// The node no longer serves this client's session. The client continues with a session that it serves.
+    /// The node no longer serves this client's session. The client continues with a session that it
+    /// serves.
     #[error(
         "the node has forgotten this client's session: it lost data or served many other clients, or one of \
          the two clocks is wrong"

@@ -1,7 +1,8 @@
-//! Puts. A put goes to a second node only after the first has refused it, so it has at most one coordinator.
+//! Puts. A put goes to a second node only after the first has refused it, so it has at most one
+//! coordinator.
 //!
-//! Each put that is under way has a session of its own. A node ignores a put that a later put of the same session has
-//! overtaken.
+//! Each put in flight has a session of its own. A node ignores a put that a later put of the same
+//! session has overtaken.
 
 use super::watch::Event;
 use super::{Client, Context, Doubt, Key, PutError, Value};
@@ -42,9 +43,9 @@ fn copy(error: &io::Error) -> io::Error {
 }
 
 impl Client {
-    /// Writes a key (paper §4.1), and returns the replicas that hold it. With a context the put replaces the
-    /// versions that the context's get returned. Without one it replaces nothing, and becomes a sibling of
-    /// what is there.
+    /// Writes a key (paper §4.1), and returns the replicas that hold it. With a context the put
+    /// replaces the versions that the context's get returned. Without one it replaces nothing, and
+    /// becomes a sibling of what is there.
     ///
     /// # Errors
     /// [`PutError`] says whether the put was certainly not applied.
@@ -69,21 +70,21 @@ impl Client {
         self.put_all(&[&put]).pop().map_or(Err(PutError::NobodyThere), |(_, result)| result)
     }
 
-    /// Writes several keys at the same time, through one node, in any order. Returns the id of each put, and what
-    /// [`Client::put`] would. A busy node refuses more than 32 puts of one client.
+    /// Writes several keys at the same time, through one node, in any order. Returns the id of each
+    /// put, and what [`Client::put`] would. A busy node refuses more than 32 puts of one client.
     pub fn put_all(&mut self, puts: &[&Put]) -> Vec<(RequestId, Result<Replicas, PutError>)> {
         self.put_all_while(puts, &|| true)
     }
 
-    /// Like [`Client::put_all`], but asks `is_wanted` before it offers puts to a node. Once that says no, the puts that are
-    /// left fail as refused.
+    /// Like [`Client::put_all`], but asks `is_wanted` before it offers puts to a node. Once it
+    /// returns false, the remaining puts fail as refused.
     #[doc(hidden)]
     pub fn put_all_while(
         &mut self,
         puts: &[&Put],
         is_wanted: &dyn Fn() -> bool,
     ) -> Vec<(RequestId, Result<Replicas, PutError>)> {
-        // In a history, a client has one request at a time.
+        // A recorded history allows one request at a time for each client, so send them one by one.
         if self.recorder.is_some() && puts.len() > 1 {
             return puts.iter().flat_map(|put| self.put_all_while(&[put], is_wanted)).collect();
         }
@@ -132,7 +133,7 @@ impl Client {
         Ok(())
     }
 
-    /// Sends the puts that no node has taken yet, and notes their places in `open`.
+    /// Sends the puts that no node has accepted yet, and records their indexes in `open`.
     fn send_puts(
         &mut self,
         node: SocketAddr,
@@ -160,8 +161,8 @@ impl Client {
         Ok(())
     }
 
-    /// Waits for the answers of the current node. A client that `has_choice` of another node waits only half of its
-    /// timeout for a node that answers no ping.
+    /// Waits for the answers of the current node. With `has_choice` (another node is available), it
+    /// waits only half of the timeout for a node that does not answer pings.
     fn await_puts(
         &mut self,
         has_choice: bool,
@@ -210,7 +211,7 @@ impl Client {
         Err(self.doubt(session, doubt))
     }
 
-    /// After a put in doubt, the next put uses a new session and another node.
+    /// Handles a put whose outcome is unknown: the next put uses a new session and another node.
     fn doubt(&mut self, session: usize, doubt: Doubt) -> PutError {
         self.sessions[session].renew();
         match &mut self.routing {

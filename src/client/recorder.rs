@@ -1,8 +1,8 @@
-//! Records what clients ask and what they are told, so that `dynamo audit --history` can judge the cluster.
+//! Records the requests and answers of clients, so that `dynamo audit --history` can check them.
 //!
-//! The file has one JSON object for each call and each answer, in the order in which they happened. Every line
-//! is written at once, so a client that is killed loses at most its last one. `docs/formats.md` explains the
-//! keys.
+//! The file has one JSON object for each call and each answer, in the order in which they happened.
+//! Every line is written at once, so a client that is killed loses at most its last one.
+//! `docs/formats.md` explains the keys.
 
 use crate::wire::now_us;
 use dynamo_protocol::ids::{RequestId, Value};
@@ -61,7 +61,8 @@ pub(super) struct Open {
 }
 
 impl Recorder {
-    /// Records into a new file at `path`. An old one is replaced: a history has one cluster, from its start.
+    /// Records into a new file at `path`. An old one is replaced: a history has one cluster, from
+    /// its start.
     ///
     /// # Errors
     /// The file cannot be written.
@@ -77,8 +78,8 @@ impl Recorder {
         Recorder { client: client.into(), ..self.clone() }
     }
 
-    /// Marks the following gets as final: no faults and no writes are left, and all replicas are equal. A get
-    /// that misses a write then shows that it is lost.
+    /// Marks the following gets as final: no faults and no writes are left, and all replicas are
+    /// equal. A get that misses a write then shows that it is lost.
     #[must_use]
     pub fn of_final_reads(self) -> Recorder {
         Recorder { is_final: true, ..self }
@@ -126,7 +127,7 @@ impl Recorder {
                 found(deletes.iter().map(|request| version(request, None)).collect(), context)
             }
             Some(Answer::Refused(_)) => self.line("fail", open),
-            // The client goes on in the same session.
+            // A failed get has no effect, so the client continues in the same session.
             Some(_) if is_get => self.line("fail", open),
             _ => self.line("info", open),
         })
@@ -146,12 +147,13 @@ impl Recorder {
     fn write(&self, line: Line<'_>) -> Result<()> {
         let mut line = serde_json::to_vec(&line).map_err(Error::other)?;
         line.push(b'\n');
-        // One write of a whole line: the lines of several programs do not mix.
+        // Write the whole line in one call, so that the lines of several programs do not
+        // interleave.
         (&*self.file).write_all(&line)
     }
 }
 
-/// A value as text. Of a long value, the beginning and the hash.
+/// A value as text. A long value is shortened to its beginning and its hash.
 pub fn value_name(value: &Value) -> String {
     match value.0.get(..MAX_VALUE_BYTES) {
         Some(start) => format!("{}...{}", Value(start.to_vec()), digest(&value.0)),
@@ -159,7 +161,7 @@ pub fn value_name(value: &Value) -> String {
     }
 }
 
-/// A name for a context, which joins a put with the get that it rests on.
+/// A name for a context. It links a put to the get that returned the context.
 pub fn context_name(context: &Context) -> String {
     digest(&postcard::to_allocvec(context).unwrap_or_default())
 }

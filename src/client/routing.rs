@@ -1,9 +1,10 @@
-//! Routing by the layout (paper §6.4): a partition-aware client sends a request directly to an owner of the
-//! key. So no put is forwarded, and a get needs one remote copy less.
+//! Routing by the layout (paper §6.4): a partition-aware client sends a request directly to an
+//! owner of the key. So no put is forwarded, and a get needs one remote copy less.
 //!
-//! As in the paper the client pulls: it asks a random node for the layout every [`POLL_EVERY`]. It learns of
-//! a change earlier, because every answer names the view of the node that gave it. A client with an old
-//! layout is slower but not wrong: any node forwards or coordinates whatever it is asked.
+//! As in the paper the client pulls: it asks a random node for the layout every [`POLL_EVERY`]. It
+//! learns of a change earlier, because every answer names the view of the node that gave it. A
+//! client with an old layout is slower but not wrong: any node forwards or coordinates whatever it
+//! is asked.
 
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{Membership, Phase, View};
@@ -43,8 +44,8 @@ struct Known {
     view: View,
     /// The ring of the layout that gets use in the present phase.
     gets: Ring,
-    /// The ring of the newest layout that puts use. During a change puts need a quorum in both layouts, and
-    /// the owners of the new one stay.
+    /// The ring of the newest layout that puts use. During a change puts need a quorum in both
+    /// layouts, and the owners of the new one stay.
     puts: Ring,
     addresses: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
 }
@@ -59,7 +60,8 @@ impl Known {
         Known { view, gets: Ring::new(read), puts: Ring::new(next), addresses, membership }
     }
 
-    /// Whether to replace this membership by `membership`: unless that is older and of the same cluster.
+    /// Whether to replace this membership by `membership`: yes, unless that one is an older
+    /// membership of the same cluster.
     fn gives_way_to(&self, membership: &Membership) -> bool {
         self.membership.cluster() != membership.cluster()
             || !membership.view().is_before(&self.view)
@@ -72,8 +74,8 @@ impl Routing {
         Routing { known: None, due: now, ahead: None, silent: BTreeMap::new(), refreshes: 0 }
     }
 
-    /// The nodes to ask for `key`: its preference list, then `others`. Nodes that did not answer lately come
-    /// last.
+    /// The nodes to ask for `key`: its preference list, then `others`. Nodes that did not answer
+    /// lately come last.
     pub(super) fn order(
         &self,
         key: &Key,
@@ -106,8 +108,9 @@ impl Routing {
         self.silent.remove(&node);
     }
 
-    /// Compares the view named in an answer with this client's. If it is newer, the client asks that very
-    /// node for the layout at once, since others may not know it yet. The next stage of a known change needs no question.
+    /// Compares the view named in an answer with this client's. If it is newer, the client asks
+    /// that very node for the layout at once, since others may not know it yet. The next stage of a
+    /// known change needs no request.
     pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
         let Some(known) = &self.known else { return };
         // A different view that is not older is newer, or belongs to another cluster.
@@ -120,7 +123,8 @@ impl Routing {
         }
     }
 
-    /// The node to ask for the layout, if it is due. `draw` returns a random number below its argument.
+    /// The node to ask for the layout, if it is due. `draw` returns a random number below its
+    /// argument.
     pub(super) fn next_poll(
         &mut self,
         others: &[SocketAddr],
@@ -151,7 +155,7 @@ impl Routing {
         }
     }
 
-    /// Takes the addresses of members that are elsewhere than the layout says.
+    /// Records the addresses of members that have moved away from their address in the layout.
     pub(super) fn follow(&mut self, moved: BTreeMap<NodeId, SocketAddr>) {
         let Some(known) = &mut self.known else { return };
         known.addresses.extend(moved.into_iter().map(|(node, address)| (node, [address].into())));

@@ -1,11 +1,11 @@
 //! Request ids that are never reused.
 //!
-//! A node ignores a put if its session has already reached the put's sequence number, so that a repeated
-//! message is not coordinated twice. An id that is given twice would therefore make a node drop a put
-//! silently.
+//! A node ignores a put if its session has already reached the put's sequence number, so that a
+//! repeated message is not coordinated twice. An id that is given twice would therefore make a node
+//! drop a put silently.
 //!
-//! A session's id is the time at which the session began, followed by random bits. A node that has lost its
-//! record of sessions refuses all that began before that.
+//! A session's id is the time at which the session began, followed by random bits. A node that has
+//! lost its record of sessions refuses all that began before that.
 
 use crate::wire::now_ms;
 use dynamo_protocol::ids::{ClientId, RequestId};
@@ -15,8 +15,8 @@ use dynamo_shell::wire::{
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// When a node tells many clients to use later sessions, each picks a start within this many milliseconds.
-/// Otherwise two of them could pick the same id.
+/// When a node tells many clients to use later sessions, each picks a start within this many
+/// milliseconds. Otherwise two of them could pick the same id.
 const SPREAD_MS: u64 = 4096;
 
 const _: () = assert!(SPREAD_MS < MAX_SESSION_LEAD_MS, "nodes would refuse these sessions");
@@ -24,11 +24,12 @@ const _: () = assert!(SPREAD_MS < MAX_SESSION_LEAD_MS, "nodes would refuse these
 /// A difference between the client's and a node's clock up to which the client keeps its own time.
 const MAX_DIFFERENCE_MS: u64 = 1000;
 
-/// How long a client uses a session for puts. A node with too many sessions forgets the oldest, and cannot tell any more
-/// whether it has applied their puts.
+/// How long a client uses a session for puts. A node with too many sessions forgets the oldest, and
+/// cannot tell any more whether it has applied their puts.
 const MAX_AGE_MS: u64 = 10_000;
 
-/// A client session. Its id grows with the time at which it began; its requests are numbered from 1.
+/// A client session. Its id grows with the time at which it began; its requests are numbered from
+/// 1.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     id: RequestId,
@@ -42,7 +43,7 @@ impl Session {
         Session { id, correction_ms: 0 }
     }
 
-    /// A further session by the same clock.
+    /// Starts another session with the same clock correction.
     pub(super) fn fork(&self) -> Session {
         Session { id: RequestId { client: beginning_at(self.now_ms()), sequence: 0 }, ..*self }
     }
@@ -52,7 +53,7 @@ impl Session {
         self.id
     }
 
-    /// Continues as a new session if this one is old. For a put that was not sent yet.
+    /// Starts a new session if this one is too old. Call it only before a put is sent.
     pub(super) fn refresh(&mut self) {
         if self.now_ms().saturating_sub(session_started_ms(self.id.client)) > MAX_AGE_MS {
             self.renew();
@@ -66,21 +67,22 @@ impl Session {
     /// Continues as a new session with a higher id.
     pub(super) fn renew(&mut self) {
         let fresh = beginning_at(self.now_ms());
-        // Within one millisecond, or after the clock went back, the random bits could give a smaller id.
+        // Within one millisecond, or after the clock went back, the random bits could give a
+        // smaller id.
         let client = fresh.max(ClientId(self.id.client.0.saturating_add(1)));
         self.id = RequestId { client, sequence: 0 };
     }
 
-    /// Compares this client's clock with a node's. If they differ by more than [`MAX_DIFFERENCE_MS`], the
-    /// client starts a new session by the node's clock: a session that seems to begin too early or too late
-    /// would be refused.
+    /// Compares this client's clock with a node's. If they differ by more than
+    /// [`MAX_DIFFERENCE_MS`], the client starts a new session by the node's clock: a session that
+    /// seems to begin too early or too late would be refused.
     pub(super) fn compare_clocks(&mut self, clock_ms: u64) {
         if self.now_ms().abs_diff(clock_ms) > MAX_DIFFERENCE_MS + SPREAD_MS {
             self.begin_after(clock_ms);
         }
     }
 
-    /// Continues as a session that is not before `other`, unless nodes would refuse that one.
+    /// Moves to a session id that is not lower than `other`, unless nodes would refuse that id.
     pub(super) fn pass(&mut self, other: ClientId) {
         let begins = self.now_ms().max(session_started_ms(other) + 1);
         if self.id.client < other && begins < self.now_ms() + 2 * SPREAD_MS {
@@ -99,8 +101,9 @@ impl Session {
         self.id = RequestId { client: beginning_at(begins), sequence: 0 };
     }
 
-    /// Continues as a session that begins after `after`, as a node has asked for. Corrects the clock if a
-    /// session that begins now would be refused again, for beginning too early or in the node's future.
+    /// Continues as a session that begins after `after`, as a node has asked for. Corrects the
+    /// clock if a session that begins now would be refused again, for beginning too early or in the
+    /// node's future.
     pub(super) fn renew_after(&mut self, after: ClientId) {
         let was_in_the_future = self.id.client > after;
         if was_in_the_future || self.now_ms() <= session_started_ms(after) {
@@ -111,8 +114,9 @@ impl Session {
     }
 }
 
-/// A new session id for this time, in milliseconds since 1970. A process can begin hundreds of sessions in one
-/// millisecond, and random bits would collide. So they are a counter with a random start and a random odd step.
+/// A new session id for this time, in milliseconds since 1970. A process can begin hundreds of
+/// sessions in one millisecond, and random bits would collide. So the low bits are a counter with a
+/// random start and a random odd step.
 fn beginning_at(ms: u64) -> ClientId {
     static COUNTER: LazyLock<(AtomicU64, u64)> =
         LazyLock::new(|| (AtomicU64::new(rand::random()), rand::random::<u64>() | 1));
@@ -131,8 +135,8 @@ mod tests {
         session_started_ms(session.id.client)
     }
 
-    /// Whether a node would serve the session that has just forgotten all sessions up to `node_ms`, by its
-    /// own clock.
+    /// Whether a node would serve the session, if it has just forgotten all sessions up to
+    /// `node_ms` on its own clock.
     fn is_served(session: &Session, node_ms: u64) -> bool {
         (node_ms + 1..=node_ms + MAX_SESSION_LEAD_MS).contains(&started_ms(session))
     }

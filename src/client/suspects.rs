@@ -1,7 +1,8 @@
-//! The nodes that have lately left a ping unanswered. All clients of a process share the list, so only one of them waits
-//! for a dead node.
+//! The nodes that have lately left a ping unanswered. All clients of a process share the list, so
+//! only one of them waits for a dead node.
 //!
-//! Suspicion only changes the order in which a client tries nodes. A wrong entry therefore fails no request.
+//! Suspicion only changes the order in which a client tries nodes. A wrong entry therefore fails no
+//! request.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

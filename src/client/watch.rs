@@ -1,7 +1,8 @@
 //! The client's failure detector: tells a dead node from a slow request.
 //!
-//! While a client waits for a node, it pings the node. A node that leaves a ping unanswered for tens of milliseconds
-//! becomes a suspect. A node that answers pings is alive, and its request may only be large.
+//! While a client waits for a node, it pings the node. A node that leaves a ping unanswered for
+//! tens of milliseconds becomes a suspect. A node that answers pings is alive, and its request may
+//! only be large.
 
 use super::Client;
 use super::suspects::suspects;
@@ -13,27 +14,30 @@ use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// A node is pinged when a request has waited this long, plus twice the usual latency. Without that margin, pings and
-/// repeated gets would add to the load of a busy cluster. The intervals between further pings double.
+/// A node is pinged when a request has waited this long, plus twice the usual latency. Without that
+/// margin, pings and repeated gets would add to the load of a busy cluster. The intervals between
+/// further pings double.
 const PING_AFTER: Duration = Duration::from_millis(10);
 
 /// The longest interval between pings to a node that a request waits for.
 const MAX_PING_INTERVAL: Duration = Duration::from_millis(160);
 
-/// A slower request counts as this slow, so that one stall hardly delays the next suspicion.
+/// The cap on one latency sample, so that a single stall hardly delays the next suspicion.
 const MAX_USUAL: Duration = Duration::from_millis(100);
 
-/// A node becomes a suspect if a ping stays unanswered for this long, plus twice the latency of pings or requests.
+/// A node becomes a suspect if a ping stays unanswered for this long, plus twice the latency of
+/// pings or requests.
 const SUSPECT_AFTER: Duration = Duration::from_millis(20);
 
-/// A put goes only to a node that has answered this recently. A put to a dead node would stay in doubt for ever.
+/// A put goes only to a node that has answered this recently. The outcome of a put to a dead node
+/// would stay unknown for ever.
 const FRESH_FOR: Duration = Duration::from_millis(50);
 
 /// A node that the client waits for.
 pub(super) struct Watch {
     pub(super) node: SocketAddr,
     pub(super) began: Instant,
-    /// Tells this watch's pongs from old ones that waited in the socket.
+    /// Distinguishes this watch's pongs from old ones that are still in the socket.
     nonce: u64,
     next_ping: Instant,
     interval: Duration,
@@ -65,8 +69,8 @@ impl Client {
         Watch::new(node, PING_AFTER + 2 * self.usual)
     }
 
-    /// Pings and suspects the watched nodes, and waits for one event, at most until `until`. Drops replies that are
-    /// not `awaited`.
+    /// Pings and suspects the watched nodes, and waits for one event, at most until `until`. Drops
+    /// replies that are not `awaited`.
     pub(super) fn listen(
         &mut self,
         watches: &mut [Watch],
@@ -79,7 +83,8 @@ impl Client {
         };
         let timers = watches.iter().flat_map(|watch| [Some(watch.next_ping), suspicion(watch)]);
         let wake = timers.flatten().fold(until, Instant::min);
-        // Timers count only when the socket is empty: this process may have been the slow one.
+        // Check timers only when the socket is empty: this process may have been slow, and not the
+        // node.
         let Some((from, frame)) = self.caller.receive(wake)? else {
             let now = Instant::now();
             for watch in watches {
@@ -104,10 +109,11 @@ impl Client {
         let event = match frame {
             Frame::Pong { nonce, clock_ms, .. } if nonce == watch.nonce => {
                 if let Some(since) = watch.silent_since {
-                    // Some pings may have been lost, or the node has paused.
+                    // Limit the growth of the estimate: pings may have been lost, or the node may
+                    // have paused.
                     self.round_trip = (now - since).min(2 * self.round_trip + PING_AFTER);
                 }
-                // A pong that has waited shows an old time.
+                // Ignore the clock in a late pong: its time is out of date.
                 if !self.knows_clock || now < watch.began + PING_TIMEOUT {
                     self.compare_clocks(clock_ms);
                 }
@@ -125,7 +131,8 @@ impl Client {
         Ok(event)
     }
 
-    /// When to stop waiting for a node. A node that has never answered gets only the time for a ping.
+    /// When to stop waiting for a node. A node that has never answered gets only the time for a
+    /// ping.
     pub(super) fn deadline(&self, watch: &Watch) -> Instant {
         let round_trips = if self.is_sealed { 2 } else { 1 };
         match self.heard.contains_key(&watch.node) {
@@ -134,8 +141,8 @@ impl Client {
         }
     }
 
-    /// Finds a node that is alive, and removes it from `nodes`. Pings the first one, and a further one whenever the
-    /// latest becomes a suspect. If no node answers, `nodes` ends up empty.
+    /// Finds a node that is alive, and removes it from `nodes`. Pings the first one, and a further
+    /// one whenever the latest becomes a suspect. If no node answers, `nodes` ends up empty.
     pub(super) fn choose(&mut self, nodes: &mut Vec<SocketAddr>) -> Result<Option<SocketAddr>> {
         let mut watches: Vec<Watch> = Vec::new();
         loop {
@@ -172,7 +179,7 @@ impl Client {
         self.routing.iter_mut().for_each(|routing| routing.heard(node));
     }
 
-    /// The node has not answered in time.
+    /// Records that the node has not answered in time.
     pub(super) fn lost(&mut self, node: SocketAddr) {
         tracing::debug!("{node} does not answer");
         self.heard.remove(&node);
@@ -183,7 +190,7 @@ impl Client {
 /// The event that has ended the wait of [`Client::listen`].
 pub(super) enum Event {
     Reply(RequestId, Answer),
-    /// The caller's time is over, and no frame waits.
+    /// The caller's deadline has passed, and no frame is waiting.
     Deadline,
     /// A watch may have changed.
     Other,

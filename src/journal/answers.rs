@@ -1,4 +1,4 @@
-//! The store of a re-executed node: it answers what the journal says that the node's own store answered.
+//! The store of a re-executed node. It replays the store's answers that the journal has recorded.
 
 use crate::format::{ABSENT, END, FULL, NEXT, PRESENT, ROOM, SAME, encode};
 use crate::known::{RecordCache, weight};
@@ -14,25 +14,26 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A record, or its absence. It is shared, because a record with many siblings is expensive to copy.
+/// A record, or its absence. It is shared, because a record with many siblings is expensive to
+/// copy.
 pub type Content = Option<Arc<Record>>;
 
 pub(crate) struct RecordedStore(RefCell<Tape>);
 
-/// The journal of the present turn, and what is known of the node's store.
+/// The journal of the current iteration, and what is known of the node's store.
 pub(crate) struct Tape {
     turn: Vec<u8>,
     at: usize,
     /// The latest content of each record.
     pub(crate) known: RecordCache<RecordKey, Content>,
-    /// Writes and effects of the present input, encoded.
+    /// Writes and effects of the current input, encoded.
     outcome: Vec<u8>,
-    /// What the core has read and written in the present step.
+    /// What the core has read and written in the current step.
     pub(crate) reads: Vec<(RecordKey, Content)>,
     pub(crate) writes: Vec<(RecordKey, Content)>,
-    /// Whether a write of the present turn must survive a crash.
+    /// Whether a write of the current iteration must survive a crash.
     pub(crate) is_durable: bool,
-    /// The first thing that does not fit. After it the answers mean nothing.
+    /// The first mismatch with the journal. All later answers are meaningless.
     pub(crate) trouble: Option<Mismatch>,
 }
 
@@ -59,7 +60,7 @@ impl RecordedStore {
 }
 
 impl Tape {
-    /// Goes on with the inputs of another turn, which begin at `at`.
+    /// Continues with the inputs of the next iteration, which start at offset `at`.
     pub(crate) fn load(&mut self, turn: Vec<u8>, at: usize) {
         (self.turn, self.at, self.is_durable) = (turn, at, false);
     }
@@ -120,7 +121,7 @@ impl Tape {
         Some(content)
     }
 
-    /// Keeps the content of a record as the recorder does, and returns the one before.
+    /// Caches the content of a record as the recorder does, and returns the previous content.
     fn keep(&mut self, name: &RecordKey, content: Content) -> Option<Content> {
         match weight(content.as_deref()) {
             bytes @ ..=MAX_KNOWN_RECORD => self.known.set(name.clone(), bytes, content),
@@ -128,7 +129,8 @@ impl Tape {
         }
     }
 
-    /// The answer, or the note that the core asks something else than the node did.
+    /// Returns the answer. If there is none, records a mismatch: the core queries the store
+    /// differently than the node did.
     fn or_note<T>(&mut self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && self.trouble.is_none() {
             self.trouble = Some(Mismatch::Questions);

@@ -1,4 +1,5 @@
-//! Takes the hash of the core's sources. A journal names it, so that an audit knows whether its own core is the one that ran.
+//! Hashes the core's sources. A journal records the hash, so that an audit knows whether it has the
+//! same core as the node.
 
 fn main() -> std::io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");

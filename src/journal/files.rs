@@ -1,7 +1,9 @@
-//! The files of a node's journal: segments of limited size in one folder, of which the oldest are deleted.
+//! The files of a node's journal: segments of limited size in one folder, of which the oldest are
+//! deleted.
 //!
-//! A call of the operating system for each turn would cost a node that serves gets a quarter of its processor time. So
-//! turns that take no put and change nothing on the disk are written together. `kill -9` can lose only the last of them.
+//! One system call for each event-loop iteration would cost a node that serves gets a quarter of
+//! its CPU time. So iterations that accept no put and change nothing on disk are buffered and
+//! written together. `kill -9` can lose only the last of them.
 
 use crate::format::{Checkpoint, FRAME_BYTES, Header, MAGIC};
 use std::fs::{self, File};
@@ -15,10 +17,11 @@ pub const ENDING: &str = "journal";
 /// Into how many segments a full journal is divided. The oldest is deleted to make room.
 const SEGMENTS: u64 = 4;
 
-/// So many bytes may wait for the next turn that is urgent.
+/// This many bytes may stay buffered until the next urgent iteration.
 const MAX_WAITING_BYTES: usize = 64 << 10;
 
-/// How long they may wait, in microseconds. The first turn after this time writes them.
+/// How long bytes may stay buffered, in microseconds. The first iteration after this time writes
+/// them.
 const MAX_WAITING_US: u64 = 100_000;
 
 /// The files of one node. Other nodes can have theirs in the same folder.
@@ -27,7 +30,7 @@ pub struct Files {
     header: Header,
     /// The size of all segments together, in bytes.
     limit: u64,
-    /// The present segment.
+    /// The current segment.
     file: Option<File>,
     /// Frames that are not written yet.
     waiting: Vec<u8>,
@@ -37,8 +40,8 @@ pub struct Files {
 }
 
 impl Files {
-    /// Files in `folder` of at most `limit` bytes together, but for the turn that exceeds it. They continue those
-    /// of earlier runs.
+    /// A journal in `folder` of at most `limit` bytes, plus at most one iteration. It continues the
+    /// segments of earlier runs.
     pub fn new(folder: &Path, header: Header, limit: u64) -> Files {
         Files {
             folder: folder.into(),
@@ -51,8 +54,8 @@ impl Files {
         }
     }
 
-    /// Begins a segment, and deletes the oldest ones if they take too much room. `inputs` is the number of
-    /// inputs before it.
+    /// Begins a segment, and deletes the oldest ones if they take too much room. `inputs` is the
+    /// number of inputs before it.
     pub(crate) fn begin(&mut self, checkpoint: &Checkpoint, inputs: u64) -> io::Result<()> {
         fs::create_dir_all(&self.folder)?;
         let old = self.old()?;
@@ -83,8 +86,8 @@ impl Files {
         Ok(())
     }
 
-    /// Adds the frame of a turn that ended at `time_us`. Its first [`FRAME_BYTES`] are free. If it `is_urgent`, it is
-    /// written before this returns.
+    /// Adds the frame of an iteration that ended at `time_us`. Its first [`FRAME_BYTES`] are free.
+    /// If it `is_urgent`, it is written before this returns.
     pub(crate) fn write(
         &mut self,
         frame: &mut [u8],
@@ -102,7 +105,7 @@ impl Files {
         self.flush()
     }
 
-    /// Whether the next turn belongs into another segment.
+    /// Whether the next iteration belongs into another segment.
     pub(crate) fn is_full(&self) -> bool {
         self.written > self.limit / SEGMENTS
     }
@@ -141,12 +144,12 @@ impl Files {
 
 impl Drop for Files {
     fn drop(&mut self) {
-        // The node ends. If this fails, the journal only ends a little earlier.
+        // The node is exiting. If the flush fails, the journal only ends a little earlier.
         let _ = self.flush();
     }
 }
 
-/// Whether nobody can open the file any more.
+/// Whether the file was deleted.
 #[cfg(unix)]
 fn is_deleted(file: &File) -> io::Result<bool> {
     use std::os::unix::fs::MetadataExt as _;

@@ -1,14 +1,15 @@
 //! The format of a journal.
 //!
-//! A journal is a sequence of *segments*, one file each. A segment begins with [`MAGIC`] and consists of frames:
+//! A journal is a sequence of *segments*, one file each. A segment begins with [`MAGIC`] and
+//! consists of frames:
 //!
 //! ```text
 //! | length (4 bytes) | xxh3 of the content (8) | content ... |
 //! ```
 //!
-//! Numbers are little-endian. The first frame is a [`Header`] in JSON, the second a [`Checkpoint`] in postcard.
-//! Each further frame is a turn of the node's event loop: time, number of the store's last commit, hash of the
-//! node's memory (`TURN_BYTES` together), then for each input
+//! Numbers are little-endian. The first frame is a [`Header`] in JSON, the second a [`Checkpoint`]
+//! in postcard. Each further frame is an iteration of the node's event loop: time, number of the
+//! store's last commit, hash of the node's memory (`TURN_BYTES` together), then for each input
 //!
 //! - the input, in postcard;
 //! - each answer of the store, as one of the `ANSWER` bytes and what follows it;
@@ -33,7 +34,7 @@ pub const CORE: &str = env!("DYNAMO_CORE");
 /// Length of what comes before the content of a frame, in bytes.
 pub(crate) const FRAME_BYTES: usize = 12;
 
-/// Length of what comes before the inputs of a turn, in bytes.
+/// Length of what comes before the inputs of an iteration, in bytes.
 pub(crate) const TURN_BYTES: usize = 24;
 
 /// The end of an input's answers.
@@ -51,7 +52,7 @@ pub(crate) const ROOM: u8 = 5;
 /// An answer: the store is full.
 pub(crate) const FULL: u8 = 6;
 
-/// Whose journal it is, and the configuration of the node.
+/// Identifies the node that wrote a journal, and holds its configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Header {
@@ -61,7 +62,7 @@ pub struct Header {
     pub node: NodeId,
     /// The node's name.
     pub name: String,
-    /// The run of the node's process, drawn at random.
+    /// A random id of this run of the node's process.
     pub run: u64,
     /// The number of this segment among all that the node has written.
     pub segment: u64,
@@ -71,7 +72,8 @@ pub struct Header {
     pub settings: Settings,
     /// The layout on which the cluster was founded.
     pub founding: Layout,
-    /// The `name` of the cluster. It is part of the cluster's identity, which the core writes and sends.
+    /// The `name` of the cluster. It is part of the cluster's identity, which the core writes and
+    /// sends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
     /// Whether the node gossips.
@@ -93,8 +95,8 @@ pub struct Checkpoint {
 }
 
 impl Header {
-    /// The header of a node's first segment; `None` if its cluster was not founded on a layout. A [`Config`] does
-    /// not keep the name of its cluster, so the caller sets [`Header::cluster`].
+    /// The header of a node's first segment; `None` if its cluster was not founded on a layout. A
+    /// [`Config`] does not keep the name of its cluster, so the caller sets [`Header::cluster`].
     pub fn new(config: &Config, node: NodeId, name: &str, run: u64) -> Option<Header> {
         let text = |(decision, choice): (&str, &str)| (decision.into(), choice.into());
         Some(Header {
@@ -112,7 +114,8 @@ impl Header {
         })
     }
 
-    /// The configuration of the node; `None` if this program does not know one of its settings or decisions.
+    /// The configuration of the node; `None` if this program does not know one of its settings or
+    /// decisions.
     pub fn config(&self) -> Option<Arc<Config>> {
         let mut policy = Policy::default();
         if !self.policy.iter().all(|(decision, choice)| policy.choose(decision, choice)) {

@@ -1,8 +1,9 @@
-//! Joins the runs of several nodes into one sequence of steps, in which every message is sent before it is
-//! received.
+//! Joins the runs of several nodes into one sequence of steps, in which every message is sent
+//! before it is received.
 //!
-//! The clocks of the nodes need not agree. A step that receives a message waits until the re-execution of the sender
-//! has sent it. Among the steps that can come next, the one that is the earliest on the clock of its node comes.
+//! The clocks of the nodes need not agree. A step that receives a message waits until the
+//! re-execution of the sender has sent it. Of the steps that are ready, the one with the earliest
+//! local timestamp comes first.
 
 use crate::format::encode;
 use crate::known::{LEAST, RecordCache};
@@ -14,14 +15,14 @@ use dynamo_protocol::membership::View;
 use dynamo_protocol::message::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// How many sent messages are remembered at least.
+/// The minimum number of sent messages that are remembered.
 const MESSAGES: usize = 1 << 18;
 
-/// How far the sender's clock may go ahead of a received message before the message is taken for one that no
-/// journal has, in microseconds. It must be longer than any message is under way.
+/// If the sender's journal is this many microseconds past a received message, the send counts as
+/// missing from all journals. It must exceed the longest message delay.
 const PATIENCE_US: u64 = 10_000_000;
 
-/// The runs of several nodes as one sequence. Each item has the place of its node in the list.
+/// The runs of several nodes as one sequence. Each item has the index of its node in the list.
 pub struct Joined<R> {
     nodes: Vec<Node<R>>,
     sent: RecordCache<u64, ()>,
@@ -37,7 +38,8 @@ struct Node<R> {
 }
 
 impl<R: Iterator<Item = Event>> Joined<R> {
-    /// Joins these runs. A node may be missing: what it has sent is taken as it comes.
+    /// Joins these runs. A node's journal may be missing: its messages are then accepted without a
+    /// matching send.
     pub fn new(runs: impl IntoIterator<Item = (NodeId, R)>) -> Joined<R> {
         let nodes = runs.into_iter().map(|(id, run)| {
             let mut node = Node { id, run, head: None, awaits: None };
@@ -51,7 +53,8 @@ impl<R: Iterator<Item = Event>> Joined<R> {
     fn waits(&self, node: &Node<R>) -> bool {
         let Some((hash, from)) = node.awaits else { return false };
         let may_send = |sender: &Node<R>| {
-            // `kill -9` can take the last turns of a journal along. What they sent is in no later run.
+            // `kill -9` can lose the last iterations of a journal. Their sends are not in a later
+            // run, so do not wait for them.
             let patience = if sender.starts_again() { 0 } else { PATIENCE_US };
             sender.id == from
                 && sender.head.is_some()
@@ -103,7 +106,7 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
 
     fn next(&mut self) -> Option<(usize, Event)> {
         let left = self.nodes.iter().enumerate().filter(|(_, node)| node.head.is_some());
-        // If all wait, a message is missing, and the clocks decide.
+        // If every node waits, a send is missing from the journals. Then the timestamps decide.
         let (at, _) = left.min_by_key(|(_, node)| (self.waits(node), node.time_us()))?;
         let event = self.nodes[at].advance()?;
         if let Event::Step(step) = &event {
@@ -131,7 +134,8 @@ mod tests {
         (View::default(), Message::AnyLayout(AnyLayout::Replicated { id }))
     }
 
-    /// A step of a node that receives a message from another node, if `hears` is one, and sends one, if `tells` is.
+    /// A step of a node. It receives the message `hears` and sends the message `tells`, if they are
+    /// given.
     fn step(time_us: u64, hears: Option<(u64, u64)>, tells: Option<(u64, u64)>) -> Event {
         let input = hears.map_or(Input::Timer(Timer::Settle), |(from, sequence)| {
             let ((view, message), ambient) = (message(sequence), Ambient::default());

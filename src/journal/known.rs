@@ -1,11 +1,12 @@
-//! A table of the records that were read or written last, so that the journal need not repeat their content.
+//! A table of the records that were read or written last, so that the journal need not repeat their
+//! content.
 
 use dynamo_protocol::store::Record;
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
-/// The latest content of each record. Two generations bound it: when the younger one is full, it becomes the
-/// older one, and what the older one held is forgotten.
+/// The latest content of each record. Two generations bound it: when the younger one is full, it
+/// becomes the older one, and what the older one held is forgotten.
 pub(crate) struct RecordCache<K, V> {
     young: HashMap<K, V, Quick>,
     old: HashMap<K, V, Quick>,
@@ -14,11 +15,11 @@ pub(crate) struct RecordCache<K, V> {
     limit: usize,
 }
 
-/// What a record counts at least, in bytes.
+/// The minimum weight of a record, in bytes.
 pub(crate) const LEAST: usize = 64;
 
-/// What a record counts in a table, in bytes. It only has to be near the memory that the record takes, and the same for
-/// whoever writes and reads a journal.
+/// The weight of a record in the cache, in bytes. It only has to approximate the record's memory,
+/// but must be equal in the writer and the reader of a journal.
 pub(crate) fn weight(record: Option<&Record>) -> usize {
     match record {
         Some(Record::Object(object)) => 4 * LEAST + object.value_bytes(),
@@ -28,8 +29,8 @@ pub(crate) fn weight(record: Option<&Record>) -> usize {
     }
 }
 
-/// Hashes records within one process. It is several times faster than to encode and hash them, and an accident is as
-/// unlikely.
+/// A hasher for use within one process. It is several times faster than encoding and then hashing a
+/// record, and a collision is as unlikely.
 pub(crate) type Quick = BuildHasherDefault<Folded>;
 
 /// Multiplies each word into the state, and folds the product.

@@ -1,6 +1,6 @@
-//! Journals of nodes. The core is deterministic, so a node that writes down its inputs and what its store
-//! answered can be re-executed, in linear time. If every effect and every write is the same, what ran is what
-//! was checked.
+//! Journals of nodes. The core is deterministic, so a node that writes down its inputs and what its
+//! store answered can be re-executed, in linear time. If every effect and every write is the same,
+//! what ran is what was checked.
 //!
 //! | module | purpose |
 //! |---|---|

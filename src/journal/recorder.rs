@@ -1,10 +1,10 @@
-//! Records what a node is given and what it makes of it.
+//! Records a node's inputs and their results.
 //!
-//! A [`Recorder`] stands between a node and its store. It notes each input, the answers of the store, and a hash of all
-//! writes and effects. [`end_turn`] writes the notes of one
-//! turn of the event loop into the journal. Call it after the commit and before anything is sent: then the
-//! journal has every write that others may have seen, and nothing that a crash can undo. A turn without a put and
-//! without a new record waits for the next that has one, but not for long ([`crate::files`]).
+//! A [`Recorder`] sits between a node and its store. It records each input, the answers of the
+//! store, and a hash of all writes and effects. [`end_turn`] writes the records of one event-loop
+//! iteration to the journal. Call it after the commit and before anything is sent: then the journal
+//! has every write that others may have seen, and nothing that a crash can undo. An iteration
+//! without a put and without a write is buffered for a short time ([`crate::files`]).
 
 use crate::files::Files;
 use crate::format::{
@@ -24,8 +24,9 @@ use std::io;
 use std::ops::{Deref, DerefMut};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// How many bytes of records each generation of the recorder's table of known contents covers. The table itself
-/// has hashes only. A reader keeps four times as much, so it always knows what the recorder takes for known.
+/// The size of each generation of the recorder's cache, in bytes of records. The cache itself holds
+/// only hashes. A reader keeps four times as much, so it has every record that the recorder treats
+/// as known.
 pub(crate) const KNOWN_BYTES: usize = 4 << 20;
 
 /// The table does not keep a record larger than this, in bytes.
@@ -40,18 +41,20 @@ pub struct Recorder<S> {
     tape: Option<RefCell<Tape>>,
 }
 
-/// The notes of the present turn.
+/// The notes of the current iteration.
 struct Tape {
     files: Files,
-    /// Whether the node is handling an input. Others may read the store at any time.
+    /// Whether the node is handling an input. Reads by others, such as status requests, are not
+    /// recorded.
     is_on: bool,
-    /// The frame of this turn: room for its head, then the inputs so far.
+    /// The frame of this iteration: room for its head, then the inputs so far.
     turn: Vec<u8>,
-    /// Writes and effects of the present input.
+    /// Writes and effects of the current input.
     outcome: Vec<u8>,
     /// The hash of each record's latest content, by the hash of its name.
     known: RecordCache<u64, u64>,
-    /// Whether the present turn writes a record, or begins a put that others may write before this node does.
+    /// Whether this iteration must be written at once: it writes a record, or starts a put that
+    /// other nodes may store first.
     is_urgent: bool,
     inputs: u64,
     /// The number of inputs at which the memory is hashed again.
@@ -95,13 +98,13 @@ fn checkpoint<S: Store>(node: &Node<Recorder<S>>, commit: u64) -> Checkpoint {
     Checkpoint { memory: node.memory(), membership, commit }
 }
 
-/// [`Node::handle`].
+/// Calls [`Node::handle`], and records the input and its results.
 pub fn handle<S: Store>(node: &mut Node<Recorder<S>>, input: Input) -> Effects {
     node.handle(input)
 }
 
-/// Writes the notes since the last call into the journal. `time_us` is the time in microseconds since 1970,
-/// and `commit` the number of the store's last commit.
+/// Writes the notes since the last call into the journal. `time_us` is the time in microseconds
+/// since 1970, and `commit` the number of the store's last commit.
 ///
 /// # Errors
 /// The journal cannot be written. It ends here, and the node goes on without it.
@@ -157,7 +160,8 @@ impl Tape {
         let is_urgent = std::mem::take(&mut self.is_urgent);
         self.files.write(&mut self.turn, time_us, is_urgent)?;
         self.turn.truncate(FRAME_BYTES + TURN_BYTES);
-        // One turn with large values must not hold their memory for ever.
+        // Shrink the buffer, so that one iteration with large values does not hold their memory for
+        // ever.
         self.turn.shrink_to(KNOWN_BYTES);
         Ok(())
     }
@@ -254,7 +258,8 @@ impl<S: Store> Store for Recorder<S> {
     }
 
     fn root(&self, range: RangeId) -> Hash {
-        // A replay has only the records that were read.
+        // While recording, compute the root from records: a replay has only the records that were
+        // read.
         if self.tape.is_some() { merkle::root(self, range) } else { self.store.root(range) }
     }
 
@@ -281,7 +286,7 @@ impl<S: Store> Store for Recorder<S> {
     }
 }
 
-/// The store itself, for whoever commits it.
+/// Gives access to the wrapped store, for commits.
 impl<S> Deref for Recorder<S> {
     type Target = S;
     fn deref(&self) -> &S {

@@ -1,5 +1,5 @@
-//! Re-executes a node from its journal, step by step. The memory that this takes does not grow with the length of
-//! the journal.
+//! Re-executes a node from its journal, step by step. The memory that this takes does not grow with
+//! the length of the journal.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -16,12 +16,12 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::store::RecordKey;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// One input, and what the core makes of it.
+/// One input, with the effects and writes that the core produces for it.
 #[derive(Debug)]
 pub struct Step {
     /// The number of the input since the start of the node's process, from 1.
     pub number: u64,
-    /// The end of the turn in which the node handled it, in microseconds since 1970.
+    /// The end of the iteration in which the node handled it, in microseconds since 1970.
     pub time_us: u64,
     /// The input that the node handled.
     pub input: Input,
@@ -31,7 +31,7 @@ pub struct Step {
     pub writes: Vec<(RecordKey, Content)>,
 }
 
-/// A step at which what ran is not what the core does.
+/// A step at which the recorded node and the re-executed core differ.
 #[derive(Debug)]
 pub struct Difference {
     /// How the node and the core differ.
@@ -47,11 +47,11 @@ pub struct Difference {
 /// How a recorded step differs from its re-execution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mismatch {
-    /// The node has sent, answered or written something else than the core does.
+    /// The node's messages, answers or writes differ from the core's.
     Outcome,
-    /// The node has asked its store something else than the core does.
+    /// The node's reads from its store differ from the core's.
     Questions,
-    /// The store has answered something else than what was last written or read.
+    /// The store returned other content than was last written or read.
     Store {
         /// The record.
         name: RecordKey,
@@ -60,9 +60,9 @@ pub enum Mismatch {
         /// Its content now.
         answer: Content,
     },
-    /// The node's memory after this step is another one than the core's.
+    /// The node's memory after this step differs from the core's.
     Memory,
-    /// The node has started on a store without a commit that was durable, as if nothing were missing.
+    /// The node restarted on a store that lacks a durable commit, and did not notice.
     OldStore {
         /// The last durable commit before the restart.
         durable: u64,
@@ -77,18 +77,19 @@ pub struct Replay {
     node: Node<RecordedStore>,
     inputs: u64,
     time_us: u64,
-    /// The hash of the node's memory at the end of the present turn; 0 if it is not known.
+    /// The hash of the node's memory at the end of the current iteration; 0 if it is not known.
     memory: u64,
     /// The store's last commit.
     commit: u64,
     /// The last commit that no crash can undo.
     durable: u64,
-    /// What the store lacks that it must have after a restart on the same disk.
+    /// The mismatch if the store has lost a durable commit in a restart on the same disk.
     lost: Option<Mismatch>,
 }
 
 impl Replay {
-    /// The node at the beginning of a segment. Fails if this program's core cannot be in that state.
+    /// The node at the beginning of a segment. Fails if this program's core cannot be in that
+    /// state.
     pub fn new(header: &Header, from: &Checkpoint) -> Result<Replay, SkipReason> {
         let store = RecordedStore::new(from.membership.as_ref());
         let node = header.config().and_then(|config| Node::recall(config, store, &from.memory));
@@ -98,7 +99,8 @@ impl Replay {
         Ok(Replay { run: header.run, node, inputs, time_us, memory, commit, durable, lost })
     }
 
-    /// Goes on with the next segment of the same node. Returns what is missing before it or not compared.
+    /// Continues with the next segment of the same node. Returns the reason if inputs before it are
+    /// missing, or a comparison is skipped.
     pub fn enter(
         &mut self,
         header: &Header,
@@ -127,13 +129,13 @@ impl Replay {
         Ok(skipped)
     }
 
-    /// Takes the inputs of a turn. [`Replay::step`] re-executes them.
+    /// Takes the inputs of an iteration. [`Replay::step`] re-executes them.
     pub fn load(&mut self, turn: Turn) {
         (self.time_us, self.memory, self.commit) = (turn.time_us, turn.memory, turn.commit);
         self.node.store_mut().tape().load(turn.bytes, TURN_BYTES);
     }
 
-    /// Takes the next step of the present turn; `None` at its end.
+    /// Takes the next step of the current iteration; `None` at its end.
     ///
     /// # Errors
     /// The step does not fit the journal. The steps after it mean nothing.
@@ -170,7 +172,8 @@ impl Replay {
         Err(Box::new(Difference { what, step, pending, reads }))
     }
 
-    /// The node's process starts. Only after a restart on the same disk must the store hold what it held.
+    /// Handles a start of the node's process. Only a restart on the same disk requires the store to
+    /// keep its content.
     fn starts(&mut self, start: Start) -> Option<Mismatch> {
         if matches!(start, Start::Restart { .. }) {
             return self.lost.take();

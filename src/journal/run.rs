@@ -9,16 +9,16 @@ use crate::replay::{Difference, Replay, Step};
 use crate::segment::{Segment, SkipReason};
 use std::io::{self, Read};
 
-/// What the re-execution of a journal finds next.
+/// The next result of re-executing a journal.
 #[expect(clippy::large_enum_variant, reason = "nearly every event is a step")]
 #[derive(Debug)]
 pub enum Event {
     /// The core does what the node has done.
     Step(Step),
-    /// A part of the journal cannot be judged, or a comparison had to be left out. The re-execution goes on after
-    /// it.
+    /// A part of the journal cannot be checked, or a comparison was skipped. The re-execution
+    /// continues after it.
     Skipped(Skipped),
-    /// The core does something else. Nothing follows.
+    /// The core behaves differently. This is the last event.
     Differs(Box<Difference>),
 }
 
@@ -31,7 +31,8 @@ pub struct Skipped {
     pub why: SkipReason,
 }
 
-/// A node that is re-executed from `segments`: the name of each, and where to read it, oldest first.
+/// A node that is re-executed from `segments`: the name of each, and where to read it, oldest
+/// first.
 pub struct Run<I, R> {
     segments: I,
     /// The segment that is being read, with its name.
@@ -68,7 +69,7 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
         Some(entered.map_err(|why| Skipped { segment: name, why }))
     }
 
-    /// What follows from a step that does not fit the journal.
+    /// The event for a step that does not match the journal.
     fn differs(&mut self, difference: Box<Difference>) -> Event {
         match self.present.take() {
             Some((segment, Segment { header: Header { core, .. }, .. })) if core != CORE => {

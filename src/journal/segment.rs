@@ -28,7 +28,8 @@ pub enum SkipReason {
     /// This many inputs before the segment are in none of the given files.
     #[error("begins after {0} inputs of the same run that no given file has")]
     Missing(u64),
-    /// The node restarted on another commit than the journal's last, so the two runs are not compared.
+    /// The node restarted on another commit than the journal's last, so the two runs are not
+    /// compared.
     #[error(
         "begins with another commit than the last one before it: the node ended between a commit and its journal, or \
          ran without one, so what its store held is not compared"
@@ -43,7 +44,8 @@ pub enum SkipReason {
 }
 
 impl SkipReason {
-    /// Whether some inputs are not checked. Otherwise only a comparison between two runs is left out.
+    /// Whether some inputs are not checked. Otherwise only a comparison between two runs is left
+    /// out.
     pub fn is_loss(&self) -> bool {
         !matches!(self, SkipReason::OtherCommit)
     }
@@ -68,7 +70,7 @@ pub struct Turn {
     pub commit: u64,
     /// The hash of the node's memory after it; 0 if it was not computed.
     pub memory: u64,
-    /// The inputs, with the head of the turn before them.
+    /// The inputs, with the head of the iteration before them.
     pub(crate) bytes: Vec<u8>,
 }
 
@@ -88,7 +90,7 @@ impl<R: Read> Segment<R> {
         Ok(Segment { header, checkpoint, from, at })
     }
 
-    /// Reads the next turn; `None` at the end.
+    /// Reads the next iteration; `None` at the end.
     ///
     /// # Errors
     /// [`SkipReason`] says where the segment is damaged. Nothing after that can be read.

@@ -29,7 +29,7 @@ pub fn of_input(input: &Input) -> String {
     }
 }
 
-/// What the node does; `None` for what only its logs and clocks see.
+/// Describes an effect; `None` for effects that only concern logs and timers.
 pub fn of_effect(effect: &Effect) -> Option<String> {
     match effect {
         Effect::Send { to, message, .. } => Some(format!("sends {to} {message}")),

@@ -1,20 +1,33 @@
-//! Experiments on Dynamo: they run the checker, the simulator and real nodes, and compare what these do.
+//! Experiments on Dynamo: they run the checker, the simulator and real nodes, and compare what
+//! these do.
+//!
+//! All modules are parts of the command `dynamo`, not a library API.
 //!
 //! | module | what it is for |
 //! |---|---|
-//! | [`torture`] | runs real nodes under faults, and judges what their clients saw |
-//! | [`replay`] | runs a trace of the model on the simulator or on real nodes |
-//! | [`histories`] | reads client histories, such as Jepsen's |
-//! | [`measure`] | measures latency and staleness on real nodes |
-//! | [`playground`] | the real cluster behind the web page |
-//! | [`processes`] | starts and stops nodes as child processes |
-//! | [`report`], [`experiments`] | write the generated pages of `reports/` |
+//! | `torture` | runs real nodes under faults, and checks what their clients saw |
+//! | `replay` | runs a trace of the model on the simulator or on real nodes |
+//! | `histories` | reads client histories, such as Jepsen's |
+//! | `measure` | measures latency and staleness on real nodes |
+//! | `playground` | the real cluster behind the web page |
+//! | `processes` | starts and stops nodes as child processes |
+//! | `report`, `experiments` | write the generated pages of `reports/` |
 
+#![warn(missing_docs)]
+
+#[doc(hidden)]
 pub mod experiments;
+#[doc(hidden)]
 pub mod histories;
+#[doc(hidden)]
 pub mod measure;
+#[doc(hidden)]
 pub mod playground;
+#[doc(hidden)]
 pub mod processes;
+#[doc(hidden)]
 pub mod replay;
+#[doc(hidden)]
 pub mod report;
+#[doc(hidden)]
 pub mod torture;

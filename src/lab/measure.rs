@@ -1,8 +1,8 @@
-//! Measures how stale the reads of real nodes are, to compare them with the predictions of PBS. The nodes run
-//! on this machine with injected latency.
+//! Measures how stale the reads of real nodes are, to compare them with the predictions of PBS. The
+//! nodes run on this machine with injected latency.
 //!
-//! A client puts a new key through a random owner. It waits t ms after the acknowledgement, and gets the key
-//! through another random owner. There are N nodes, so each of them owns every key.
+//! A client puts a new key through a random owner. It waits t ms after the acknowledgement, and
+//! gets the key through another random owner. There are N nodes, so each of them owns every key.
 
 use crate::processes::Processes;
 use anyhow::{Context, Result, ensure};
@@ -70,7 +70,8 @@ pub struct Report {
     pub put: Histogram,
     /// Latency of gets as clients see it, in milliseconds.
     pub get: Histogram,
-    /// Round-trip time of pings, in milliseconds: the part of the latency that is due to the machine.
+    /// Round-trip time of pings, in milliseconds: the part of the latency that is due to the
+    /// machine.
     pub ping: Histogram,
     /// Number of puts, gets and pings that failed.
     pub failed: u64,
@@ -84,13 +85,15 @@ pub struct Probe {
     pub gets: u64,
     /// Number of gets that returned the value.
     pub fresh: u64,
-    /// The sum of the real times between a coordinator's acknowledgement and the arrival of the get at the
-    /// next one, in milliseconds. Each is the time that the client waited plus the round-trip time of a ping.
+    /// The sum of the real times between a coordinator's acknowledgement and the arrival of the get
+    /// at the next one, in milliseconds. Each is the time that the client waited plus the
+    /// round-trip time of a ping.
     pub after_ms: f64,
 }
 
-/// Runs a measurement with nodes of the program `binary`. Their messages to each other have this latency. `goes_on`
-/// gets the number of puts that have begun, and can stop it, with the results so far.
+/// Runs a measurement with nodes of the program `binary`. Their messages to each other have this
+/// latency. `goes_on` gets the number of puts that have begun, and can stop it, with the results so
+/// far.
 pub fn run(
     binary: &Path,
     latency: Latency,
@@ -129,8 +132,8 @@ pub fn run(
     Ok(report.into_inner().expect("no client panics with it"))
 }
 
-/// Starts N nodes. Read repair and anti-entropy are off, because they would hide stale copies. Writes do not
-/// wait for the disk.
+/// Starts N nodes. Read repair and anti-entropy are off, because they would hide stale copies.
+/// Writes do not wait for the disk.
 fn start(binary: &Path, latency: Latency, options: &Options, folder: &Path) -> Result<Processes> {
     let Options { n, r, w, .. } = *options;
     let cluster = Settings {
@@ -155,8 +158,8 @@ fn start(binary: &Path, latency: Latency, options: &Options, folder: &Path) -> R
 fn connect(nodes: &[SocketAddr]) -> Result<Vec<Client>> {
     let connect = |node: &SocketAddr| -> Result<Client> {
         let mut client = Client::connect(&[*node])?;
-        // Ping now. Otherwise the client library would ping each node before its first request, and the
-        // measured latency would include that.
+        // Ping now. Otherwise the client library would ping each node before its first request, and
+        // the measured latency would include that.
         client.ping()?;
         Ok(client)
     };

@@ -1,4 +1,5 @@
-//! The nodes of a cluster on this machine: processes that can be killed, paused and started again one by one.
+//! The nodes of a cluster on this machine: processes that can be killed, paused and started again
+//! one by one.
 
 use anyhow::{Context, Result, bail, ensure};
 use dynamo_node::config::NodeConfig;
@@ -35,7 +36,8 @@ struct Node {
     config: NodeConfig,
     address: SocketAddr,
     process: Option<NodeProcess>,
-    /// Keeps other processes from taking the address while the node is down. Datagrams sent there are lost.
+    /// Keeps other processes from taking the address while the node is down. Datagrams sent there
+    /// are lost.
     socket: Option<UdpSocket>,
 }
 
@@ -53,8 +55,8 @@ pub fn examine(address: SocketAddr, digests: Digests, timeout: Duration) -> Resu
 }
 
 impl Processes {
-    /// Starts a new cluster on free ports, with data and logs in `folder`, which must be empty. Returns when all
-    /// nodes answer, or when `stop` was set.
+    /// Starts a new cluster on free ports, with data and logs in `folder`, which must be empty.
+    /// Returns when all nodes answer, or when `stop` was set.
     pub fn start(
         binary: &Path,
         folder: &Path,
@@ -81,7 +83,7 @@ impl Processes {
         bail!("the nodes do not start: {}", log.lines().last().unwrap_or("n0 has printed nothing"))
     }
 
-    /// Returns false if a node ended at once.
+    /// Returns false if a node exited at once.
     fn try_start(&mut self, plan: &Plan, stop: &AtomicBool) -> Result<bool> {
         let (configs, sockets) = plan.on_free_ports(&self.folder)?;
         let nodes = configs.into_iter().zip(sockets);
@@ -118,7 +120,7 @@ impl Processes {
         Ok(())
     }
 
-    /// Stops a process without ending it (SIGSTOP), or lets it go on (SIGCONT).
+    /// Pauses a process (SIGSTOP), or resumes it (SIGCONT).
     pub fn pause(&self, node: usize, is_paused: bool) -> Result<()> {
         let Some(process) = &self.nodes[node].process else { return Ok(()) };
         let signal = if is_paused { Signal::STOP } else { Signal::CONT };
@@ -134,7 +136,8 @@ impl Processes {
         self.begin(node, false)
     }
 
-    /// Starts a node that is no member yet, and returns its number. An operator must let it join.
+    /// Starts a node that is not a member yet, and returns its number. An operator must let it
+    /// join.
     pub fn add(&mut self) -> Result<usize> {
         let node = self.nodes.len();
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).context("there is no free port")?;
@@ -145,7 +148,8 @@ impl Processes {
         Ok(node)
     }
 
-    /// Commits a change of the members as an operator does, with `dynamo admin` at the node `contact`.
+    /// Commits a change of the members as an operator does, with `dynamo admin` at the node
+    /// `contact`.
     pub fn change_members(&self, contact: usize, step: &[&str]) -> Result<()> {
         let contact = self.address(contact).to_string();
         for arguments in [&["clear"][..], step, &["commit"]] {
@@ -158,7 +162,7 @@ impl Processes {
         Ok(())
     }
 
-    /// Stops all nodes in order, and waits for them.
+    /// Stops all nodes gracefully, and waits for them.
     pub fn stop(&mut self) -> Result<()> {
         let running = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
         running.for_each(NodeProcess::request_stop);
@@ -192,7 +196,8 @@ impl Processes {
         (self.adjust)(&mut node.config);
         let file = local::write_config(&self.folder, &node.config)?;
         let flags: &[&str] = if bootstrap { &["--bootstrap"] } else { &[] };
-        // Until the child has bound its address, another process could take it.
+        // Release the address as late as possible: another process could take it before the child
+        // binds it.
         node.socket = None;
         node.process = Some(NodeProcess::start(&self.binary, &file, flags, log)?);
         Ok(())

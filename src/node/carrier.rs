@@ -1,8 +1,8 @@
 //! Injected latency: a thread holds datagrams to other members back and sends each when it is due.
 //!
-//! The event loop cannot do this itself: `epoll` wakes up at whole milliseconds only. This thread waits on a
-//! channel, which wakes it within tens of microseconds. Datagrams that are still held when the node stops are
-//! lost.
+//! The event loop cannot do this itself: `epoll` wakes up at whole milliseconds only. This thread
+//! waits on a channel, which wakes it within tens of microseconds. Datagrams that are still held
+//! when the node stops are lost.
 
 use super::faults::Held;
 use std::net::{SocketAddr, UdpSocket};
@@ -22,13 +22,13 @@ impl Carrier {
     }
 
     pub(super) fn take(&self, due: Instant, to: SocketAddr, datagram: Vec<u8>) {
-        // Sending fails only if the thread has ended, and it outlives this value.
+        // Sending fails only if the thread has exited, and the thread outlives this value.
         let _ = self.0.send((due, to, datagram));
     }
 }
 
-/// Tells the kernel to wake the calling thread without its usual delay of up to 50 µs. Does nothing where
-/// `/proc/thread-self` does not exist.
+/// Tells the kernel to wake the calling thread without its usual delay of up to 50 µs. Does nothing
+/// where `/proc/thread-self` does not exist.
 pub fn be_punctual() {
     if let Ok(me) = std::fs::read_link("/proc/thread-self")
         && let Some(thread) = me.file_name()
@@ -110,8 +110,8 @@ mod tests {
         assert_eq!(lateness(100, Duration::ZERO).len(), 100);
     }
 
-    /// Measures the lateness quoted in `reports/answers.md`: `cargo test --release -p dynamo-node --
-    /// --ignored --nocapture how_late`.
+    /// Measures the lateness quoted in `reports/answers.md`: `cargo test --release -p dynamo-node
+    /// -- --ignored --nocapture how_late`.
     #[test]
     #[ignore = "it measures, and asserts nothing"]
     fn how_late_datagrams_arrive() {

@@ -1,7 +1,8 @@
 //! The configuration file of a node (`dynamo node --config FILE`).
 //!
-//! `[cluster]` and `[[nodes]]` describe the cluster at its founding, and must be the same in the files of all
-//! nodes, for good. They do not follow later changes of the membership, which the nodes keep on their disks.
+//! `[cluster]` and `[[nodes]]` describe the cluster at its founding, and must be the same in the
+//! files of all nodes, for good. They do not follow later changes of the membership, which the
+//! nodes keep on their disks.
 
 use super::faults::FaultConfig;
 use super::hosts::{self, UNRESOLVED};
@@ -47,13 +48,14 @@ pub struct NodeConfig {
     /// The name of this node in `[[nodes]]`. Left out if there is a `[joiner]`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub node: String,
-    /// The folder for the node's data. In a file, a relative path begins at the folder of that file.
+    /// The folder for the node's data. In a file, a relative path begins at the folder of that
+    /// file.
     pub data: PathBuf,
     /// The address to listen on. By default the node's own address.
     #[serde(default, deserialize_with = "optional_address")]
     pub listen: Option<SocketAddr>,
-    /// The members' file of `dynamo secrets`. In a file, a relative path begins at the folder of that file. Left out,
-    /// datagrams are not sealed (encrypted and authenticated).
+    /// The members' file of `dynamo secrets`. In a file, a relative path begins at the folder of
+    /// that file. Left out, datagrams are not sealed (encrypted and authenticated).
     pub secrets: Option<PathBuf>,
     /// The address at which `dynamo node` serves `/metrics`, `/livez` and `/readyz`.
     #[serde(default, deserialize_with = "optional_address")]
@@ -85,8 +87,8 @@ pub struct NodeConfig {
     /// How many MiB to keep free on the disk. With less, the node refuses puts but serves gets.
     #[serde(default = "is::<DEFAULT_RESERVE_MIB>")]
     pub reserve_mib: u64,
-    /// The folder for the node's journal, which `dynamo audit` reads. In a file, a relative path begins at the
-    /// folder of that file. Left out, the node keeps none.
+    /// The folder for the node's journal, which `dynamo audit` reads. In a file, a relative path
+    /// begins at the folder of that file. Left out, the node keeps none.
     pub journal: Option<PathBuf>,
     /// How many MiB the journal may take. Beyond, its oldest part is deleted.
     #[serde(default = "is::<DEFAULT_JOURNAL_MIB>")]
@@ -102,8 +104,8 @@ pub struct NodeConfig {
     pub settle_ms: u64,
     /// Faults to inject, for tests.
     pub faults: Option<FaultConfig>,
-    /// Host name and port of members, by their names. The node resolves them again while it runs. [`NodeConfig::read`] adds
-    /// those of `[[nodes]]` and `[joiner]`.
+    /// Host name and port of members, by their names. The node resolves them again while it runs.
+    /// [`NodeConfig::read`] adds those of `[[nodes]]` and `[joiner]`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<String, String>,
     /// The table `[cluster]`: the settings that all nodes share.
@@ -122,7 +124,8 @@ pub struct MemberConfig<Id = u64> {
     pub name: String,
     /// It stays the same when the address changes. Never give it to another node.
     pub id: Id,
-    /// The address at which other nodes reach it, and from which it sends. `0.0.0.0:0` if its host name does not resolve.
+    /// The address at which other nodes reach it, and from which it sends. `0.0.0.0:0` if its host
+    /// name does not resolve.
     #[serde(deserialize_with = "address")]
     pub address: SocketAddr,
     /// Its capacity relative to the other nodes.
@@ -132,8 +135,8 @@ pub struct MemberConfig<Id = u64> {
     pub zone: Option<String>,
 }
 
-/// The table `[joiner]`: a node that joins the cluster after its founding. Without an id, it draws one at its
-/// first start and keeps it on its disk.
+/// The table `[joiner]`: a node that joins the cluster after its founding. Without an id, it draws
+/// one at its first start and keeps it on its disk.
 pub type JoinerConfig = MemberConfig<Option<u64>>;
 
 impl<Id> MemberConfig<Id> {
@@ -151,7 +154,7 @@ impl NodeConfig {
         NodeConfig::read_allowing(file, false)
     }
 
-    /// The same, as if the file had `allow-remote = true` if `remote` is.
+    /// Like `read`. With `remote`, acts as if the file had `allow-remote = true`.
     #[inline]
     pub fn read_allowing(file: &Path, remote: bool) -> Result<NodeConfig, BadFile> {
         let bad = |problem| BadFile { place: file.display().to_string(), problem };
@@ -163,7 +166,8 @@ impl NodeConfig {
         config.hosts = hosts::in_file(&text).chain(config.hosts).collect();
         config.allow_remote |= remote;
         config.check().map_err(|error| bad(error.to_string()))?;
-        // If the path began at the current folder, a start from elsewhere would find an empty disk.
+        // Resolve the path against the file's folder. Relative to the working directory, a start
+        // from elsewhere would find an empty disk.
         config.data = file.with_file_name("").join(&config.data);
         config.journal = config.journal.map(|journal| file.with_file_name("").join(journal));
         config.secrets = config.secrets.map(|secrets| file.with_file_name("").join(secrets));
@@ -219,7 +223,8 @@ impl NodeConfig {
         }
     }
 
-    /// Why nodes on other machines cannot reach this one. Many machines map their own name to 127.0.1.1.
+    /// A warning if nodes on other machines cannot reach this one. Many machines map their own name
+    /// to 127.0.1.1.
     pub(super) fn hides_from_others(&self) -> Option<String> {
         let (me, listen) = (self.name(), self.listen().ok()?);
         let mut others = self.nodes.iter().filter(|node| node.name != me);
@@ -302,7 +307,8 @@ impl NodeConfig {
                 "{host:?} in [hosts] is not an address; write {name} = \"HOST:PORT\""
             );
         }
-        // A name that does not resolve is no mistake in the file: the next start may find it.
+        // A name that does not resolve is not an error in the file: it may resolve at the next
+        // start.
         let listen = self.listen.unwrap_or(self.me()?.address);
         ensure!(
             listen.ip().is_loopback()
@@ -353,7 +359,8 @@ fn one() -> u32 {
     1
 }
 
-/// The text of a node's file, with ids as numbers where they are written as `dynamo admin status` prints them: `id = n7`.
+/// Rewrites ids like `id = n7`, as `dynamo admin status` prints them, to plain numbers in the text
+/// of a node's file.
 fn with_plain_ids(text: &str) -> String {
     let plain = |line: &str| {
         let (name, value) = line.split_once('=')?;
@@ -388,7 +395,8 @@ id = 2
 address = "127.0.0.1:7401"
 "#;
 
-    /// The error message for the good file after `from` was replaced by `to`; "fine" if there is none.
+    /// The error message for the good file after `from` was replaced by `to`; "fine" if there is
+    /// none.
     fn said(from: &str, to: &str) -> String {
         assert!(GOOD.contains(from));
         let folder = tempfile::tempdir().unwrap();

@@ -1,9 +1,9 @@
-//! Injected faults, for tests: lost, duplicated and reordered datagrams, partitions, latency between members, and a wrong
-//! clock. Off unless the configuration has a table `[faults]`.
+//! Injected faults, for tests: lost, duplicated and reordered datagrams, partitions, latency
+//! between members, and a wrong clock. Off unless the configuration has a table `[faults]`.
 //!
-//! Loss, duplication and reordering are applied to each datagram as it is received, from members and clients
-//! alike. Latency is drawn once for each message to another member, when it is sent, whatever number of
-//! datagrams it takes (`carrier.rs`).
+//! Loss, duplication and reordering are applied to each datagram as it is received, from members
+//! and clients alike. Latency is drawn once for each message to another member, when it is sent,
+//! whatever number of datagrams it takes (`carrier.rs`).
 
 use anyhow::{Result, anyhow, ensure};
 use dynamo_protocol::ids::NodeId;
@@ -23,16 +23,17 @@ use std::time::{Duration, Instant};
 /// The longest time for which a datagram may be held back, in milliseconds.
 pub const MAX_REORDER_MS: u64 = 1_000;
 
-/// The longest latency, in milliseconds. A message that would take longer is dropped. The removal of
-/// tombstones relies on no message arriving later than [`MIN_REAP_MS`](super::config::MIN_REAP_MS) after it
-/// was sent, and up to [`MAX_REORDER_MS`] can come on top of the latency. The repetitions of a large frame
-/// end after the same time (`wire/transfers.rs`).
+/// The longest latency, in milliseconds. A message that would take longer is dropped. The removal
+/// of tombstones relies on no message arriving later than
+/// [`MIN_REAP_MS`](super::config::MIN_REAP_MS) after it was sent, and up to [`MAX_REORDER_MS`] can
+/// come on top of the latency. The repetitions of a large frame end after the same time
+/// (`wire/transfers.rs`).
 pub const MAX_LATENCY_MS: f64 = 2_000.0;
 
 /// How far the clock of a node may be wrong, in milliseconds: a year.
 pub const MAX_CLOCK_ERROR_MS: u64 = 365 * 86_400_000;
 
-/// The most datagrams held back at a time. Further ones pass without delay.
+/// The maximum number of datagrams held back at a time. Further ones pass without delay.
 const MAX_HELD: usize = 16 * 1024;
 
 /// The table `[faults]`. Probabilities are between 0 and 1.
@@ -48,15 +49,16 @@ pub struct FaultConfig {
     /// The longest time for which a datagram is held back, in milliseconds.
     #[serde(default = "default_reorder_ms")]
     pub reorder_ms: u64,
-    /// Size of the socket's receive buffer in bytes, as Linux counts them. The default of Linux, 212992,
-    /// holds about 90 full datagrams. Left out, the node asks for 4 MiB.
+    /// Size of the socket's receive buffer in bytes, as Linux counts them. The default of Linux,
+    /// 212992, holds about 90 full datagrams. Left out, the node asks for 4 MiB.
     pub receive_buffer: Option<usize>,
-    /// Extra latency of messages to other members, written as in a file of `dynamo simulate`. Paths are
-    /// relative to the working directory.
+    /// Extra latency of messages to other members, written as in a file of `dynamo simulate`. Paths
+    /// are relative to the working directory.
     pub latency: Option<Latency>,
     /// Times in which no datagram of some other nodes arrives.
     pub partitions: Vec<Partition>,
-    /// How far the node's clock is ahead of the machine's, in milliseconds. Negative if it is behind.
+    /// How far the node's clock is ahead of the machine's, in milliseconds. Negative if it is
+    /// behind.
     pub clock_ahead_ms: i64,
     /// Seed of the random faults. Each node derives its own sequence from it.
     pub seed: u64,
@@ -67,8 +69,8 @@ pub struct FaultConfig {
     pub sabotage: Option<crate::disk::Sabotage>,
 }
 
-/// A time in which a node hears nothing of some others. If these hear nothing of the node either, the network is
-/// split in two.
+/// A time span in which a node receives nothing from some other nodes. If they have the matching
+/// entry, the network is split in two.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Partition {

@@ -7,8 +7,9 @@ use std::io::{Error, Result};
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-/// Zeros that are written at once at the end of a file. A commit that writes over them changes no metadata, so its sync
-/// takes a third of the time. `fallocate` is not enough: the file system journals the first write to each of its blocks.
+/// The log preallocates this many zero bytes at a time. A commit that writes over them changes no
+/// metadata, so its sync takes a third of the time. `fallocate` is not enough: the file system
+/// journals the first write to each of its blocks.
 const STEP_BYTES: u64 = 256 << 10;
 static ZEROS: [u8; STEP_BYTES as usize] = [0; _];
 
@@ -49,8 +50,8 @@ impl LogFiles {
         Ok(LogFiles { folder: folder.into(), open, reserved: 0 })
     }
 
-    /// Writes the last file anew. After a failed sync the operating system may still show what is not on the disk, and
-    /// take it for synced.
+    /// Rewrites the last file. After a failed sync, the page cache may still show data that is not
+    /// on disk, and treat it as synced.
     pub(super) fn renew_last(&mut self) -> Result<()> {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(()) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
@@ -72,17 +73,20 @@ impl LogFiles {
     }
 }
 
-/// Creates a folder that only this user can enter. Its parents get the usual mode, and an existing folder keeps its own.
+/// Creates a folder that only this user can enter. Its parents get the usual mode, and an existing
+/// folder keeps its own.
 pub(super) fn create_private(folder: &Path) -> Result<()> {
     folder.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::DirBuilder::new().recursive(true).mode(PRIVATE).create(folder)
 }
 
-/// Takes all rights from other users, which earlier versions gave them. The group keeps its rights: backups may need them.
+/// Removes the permissions of other users, which earlier versions granted. The group keeps its
+/// permissions: backups may need them.
 fn close_to_others(folder: &Path) {
     let mode = fs::metadata(folder).map_or(0, |found| found.permissions().mode());
     if mode & 0o007 != 0 {
-        // A file system without modes refuses this, and so does the folder of another user.
+        // Ignore a failure: the file system may have no modes, or the folder may belong to another
+        // user.
         let _ = fs::set_permissions(folder, fs::Permissions::from_mode(mode & !0o007));
     }
 }
@@ -119,7 +123,7 @@ impl Files for LogFiles {
         if end > self.reserved {
             let length = file.metadata()?.len().max(end);
             let reserved = length.next_multiple_of(STEP_BYTES);
-            // Without room for them, the file grows with each write.
+            // Ignore a failure: without room to preallocate, the file grows with each write.
             let _ = file.write_all_at(&ZEROS[..(reserved - length) as usize], length);
             self.reserved = reserved;
         }

@@ -1,5 +1,5 @@
-//! The number of the format of a node's records, in the file `format` of the data folder. Another number means another
-//! version of this program, never damage.
+//! The number of the format of a node's records, in the file `format` of the data folder. Another
+//! number means another version of this program, never damage.
 //!
 //! | format | what is new |
 //! |---|---|
@@ -7,10 +7,11 @@
 //! | 2 | the records `MarkFor` and `MarkOf` |
 //! | 3 | a log in place of a database (`migrate.rs`) |
 //!
-//! Raise [`FORMAT`] when a record is added or changed. Then read both forms, or write the old records anew when a folder is opened.
+//! Raise [`FORMAT`] when a record is added or changed. Then read both forms, or write the old
+//! records again when a folder is opened.
 //!
-//! The file has the number and its CRC-32. If the two do not fit, the file is damaged, and the records decide: one with a
-//! right checksum and an unknown content is of another version, too.
+//! The file has the number and its CRC-32. If the two do not fit, the file is damaged, and the
+//! records decide: one with a right checksum and an unknown content is of another version, too.
 
 use super::disk::DiskError;
 use std::fs::{self, File};
@@ -25,8 +26,8 @@ pub(super) const FORMAT: u32 = 3;
 /// The oldest format that this version reads.
 const OLDEST: u32 = 1;
 
-/// Refuses a data folder of a format that this version does not know. Call it before anything in the folder changes, and
-/// [`write`] the number once the folder is open if this returns true.
+/// Refuses a data folder of a format that this version does not know. Call it before anything in
+/// the folder changes, and [`write`] the number once the folder is open if this returns true.
 pub(super) fn check(folder: &Path) -> Result<bool, DiskError> {
     let io = |error| DiskError::io(folder, error);
     let found = match fs::read(folder.join(FILE)) {

@@ -1,8 +1,9 @@
-//! The settings that a cluster was founded on, in the file `founding.toml` of each node's data folder.
+//! The settings that a cluster was founded on, in the file `founding.toml` of each node's data
+//! folder.
 //!
-//! The file serves one error message. The core refuses a disk whose founding settings differ from the
-//! configuration, but it stores only a hash of them (`Record::Founding`), which cannot say what has changed.
-//! A node starts without the file.
+//! The file serves one error message. The core refuses a disk whose founding settings differ from
+//! the configuration, but it stores only a hash of them (`Record::Founding`), which cannot say what
+//! has changed. A node starts without the file.
 
 use super::config::{MemberConfig, NodeConfig};
 use std::collections::BTreeMap;
@@ -33,14 +34,15 @@ type Settings = BTreeMap<String, String>;
 pub(super) fn keep(config: &NodeConfig, is_born: bool) {
     let file = config.data.join(FILE);
     if is_born || !file.exists() {
-        // If writing fails, a later refusal cannot name the changes. Nothing else depends on the file.
+        // If writing fails, a later refusal cannot name the changes. Nothing else depends on the
+        // file.
         let text = toml::to_string(&settings(config)).unwrap_or_default();
         let _ = fs::write(file, HEAD.to_owned() + &text);
     }
 }
 
-/// What `config` has changed, as in "`partitions` was 1024, and is 512 now". Empty if the file cannot be
-/// read.
+/// What `config` has changed, as in "`partitions` was 1024, and is 512 now". Empty if the file
+/// cannot be read.
 pub(super) fn changes(config: &NodeConfig) -> Vec<String> {
     let founded = fs::read_to_string(config.data.join(FILE)).ok();
     let founded = founded.and_then(|text| toml::from_str::<Settings>(&text).ok());
@@ -49,7 +51,8 @@ pub(super) fn changes(config: &NodeConfig) -> Vec<String> {
 
 fn compare(founded: &Settings, now: &Settings) -> Vec<String> {
     let more = now.keys().filter(|name| !founded.contains_key(*name));
-    // Earlier versions wrote `tokens` and `partitions` under every strategy. A changed strategy is named anyway.
+    // Earlier versions wrote `tokens` and `partitions` under every strategy. A changed strategy is
+    // named anyway.
     let has_no_use = |name: &String| {
         ["`tokens`", "`partitions`"].contains(&name.as_str()) && !now.contains_key(name)
     };

@@ -1,15 +1,16 @@
 //! Lets other processes run before a commit, so that their datagrams share it (group commit).
 //!
-//! A client on the same machine sends its next put right after its answer. If the node is in a sync by then, that put waits
-//! for two. But a yield to a process that only computes costs a whole time slice. So after a slow yield the node does not
-//! yield for a while, as the writers of RocksDB do. On a processor of its own a yield returns at once.
+//! A client on the same machine sends its next put right after its answer. If the node is in a sync
+//! by then, that put waits for two syncs. But a yield to a process that only computes costs a whole
+//! time slice. So after a slow yield the node does not yield for a while, as the writers of RocksDB
+//! do. On a processor of its own a yield returns at once.
 
 use std::time::{Duration, Instant};
 
-/// A longer yield went to a process that is no client and no node.
+/// A yield that takes longer than this went to an unrelated process, not to a client or a node.
 const SLOW: Duration = Duration::from_millis(1);
 
-/// Slow yields take at most one part in so many of the node's time.
+/// Slow yields may take at most this fraction (1/n) of the node's time.
 const PARTS: u32 = 32;
 
 #[derive(Debug)]
@@ -32,7 +33,7 @@ impl Gather {
     }
 }
 
-/// The time from the beginning of a yield that took so long to the next one.
+/// The time from the start of a yield to the next yield, given how long it `took`.
 fn rest_after(took: Duration) -> Duration {
     if took > SLOW { took * PARTS } else { Duration::ZERO }
 }

@@ -1,10 +1,12 @@
-//! The host names of members. Threads resolve them again and again, so a slow name server never blocks the event loop.
+//! The host names of members. Threads resolve them again and again, so a slow name server never
+//! blocks the event loop.
 //!
-//! **The founding layout.** Until its first change, each node builds the layout from its file, and the layout's hash covers the
-//! addresses. Nodes serve each other only under the same hash. So a node whose names lead elsewhere than they did for the
-//! running founders takes the founders' addresses for its layout, and uses its own answers only to send datagrams. It asks
-//! before its start. Nodes that start together cannot answer each other, so it also asks later, and restarts its core if it is
-//! outvoted.
+//! **The founding layout.** Until its first change, each node builds the layout from its file, and
+//! the layout's hash covers the addresses. Nodes serve each other only under the same hash. So a
+//! node whose names lead elsewhere than they did for the running founders takes the founders'
+//! addresses for its layout, and uses its own answers only to send datagrams. It asks before its
+//! start. Nodes that start together cannot answer each other, so it also asks later, and restarts
+//! its core if it is outvoted.
 
 use super::config::{JoinerConfig, NodeConfig};
 use super::recording::RecordedDisk;
@@ -50,11 +52,13 @@ pub(super) fn in_file(text: &str) -> impl Iterator<Item = (String, String)> + us
 /// The state that the threads share with the event loop. They stop when it is dropped.
 #[derive(Debug, Default)]
 struct Shared {
-    /// The last address of each name, by the name of its member. A failed lookup leaves it as it is.
+    /// The last address of each name, by the name of its member. A failed lookup leaves it as it
+    /// is.
     addresses: BTreeMap<String, SocketAddr>,
     /// The founding layout that has won the last vote.
     winner: Option<Founding>,
-    /// Whether the layout has changed since the founding. Then it is on disk, and the file does not matter.
+    /// Whether the layout has changed since the founding. Then it is on disk, and the file does not
+    /// matter.
     has_changed: bool,
     has_news: bool,
 }
@@ -128,7 +132,8 @@ impl Hosts {
         })
     }
 
-    /// Gives the shell the latest addresses. Returns true if the node has to restart its core with [`Hosts::config`].
+    /// Gives the shell the latest addresses. Returns true if the node has to restart its core with
+    /// [`Hosts::config`].
     pub(super) fn tell(&mut self, shell: &mut Shell<RecordedDisk>) -> bool {
         let mut shared = locked(&self.shared);
         if !std::mem::take(&mut shared.has_news) {
@@ -170,13 +175,15 @@ fn repeat(
     thread::Builder::new().spawn(run).map(drop)
 }
 
-/// One of a name's addresses: the known one while the name still has it, because name servers rotate their answers.
+/// Chooses one of a name's addresses. Keeps the known one while the name still has it, because name
+/// servers rotate their answers.
 fn choose(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr> {
     let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
     known.filter(|known| found.contains(known)).or(first.copied())
 }
 
-/// Empty for a joiner, which takes the layout of the first member that it hears.
+/// The founders' addresses according to this node's file. Empty for a joiner, which adopts the
+/// layout of the first member that it hears from.
 fn founding_of(config: &NodeConfig) -> Founding {
     let founders = config.nodes.iter().filter(|_| config.joiner.is_none());
     let named = founders.filter(|node| config.hosts.contains_key(&node.name));
@@ -211,7 +218,8 @@ fn votes(
     })
 }
 
-/// The layout with the most votes. All nodes break a tie in the same way, in favour of resolved names.
+/// The layout with the most votes. All nodes break a tie in the same way, in favour of resolved
+/// names.
 fn winner(votes: Vec<Founding>) -> Option<Founding> {
     let count = |one: &Founding| votes.iter().filter(|other| *other == one).count();
     let resolved = |one: &Founding| one.values().filter(|address| **address != UNRESOLVED).count();

@@ -1,7 +1,8 @@
 //! The production node: the protocol core behind a UDP socket, with its records in a log on disk.
 //!
-//! The node itself is [`dynamo_shell::Shell`]. One thread here carries its datagrams, commits all writes of an iteration
-//! together, and only then sends. If a commit or a read fails, the process exits and sends nothing.
+//! The node itself is [`dynamo_shell::Shell`]. One thread here carries its datagrams, commits all
+//! writes of an iteration together, and only then sends. If a commit or a read fails, the process
+//! exits and sends nothing.
 //!
 //! | module | purpose |
 //! |---|---|

@@ -6,13 +6,15 @@ use std::path::Path;
 
 /// A held lock.
 ///
-/// Dropping it unlocks the file, because closing the file is not enough: a child process that is being
-/// started has a copy of every open file until it runs its own program, and a copy keeps the lock.
+/// Dropping it unlocks the file, because closing the file is not enough: a child process that is
+/// being started has a copy of every open file until it runs its own program, and a copy keeps the
+/// lock.
 #[derive(Debug)]
 pub(super) struct Lock(File);
 
 impl Lock {
-    /// Locks the file at `path`, and creates it if necessary; `None` if another process holds the lock.
+    /// Locks the file at `path`, and creates it if necessary; `None` if another process holds the
+    /// lock.
     pub(super) fn take(path: &Path) -> io::Result<Option<Lock>> {
         let file = File::options().create(true).append(true).open(path)?;
         match file.try_lock() {
@@ -25,7 +27,7 @@ impl Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        // If this fails, the lock ends with the last copy of the file.
+        // If this fails, the lock is released when the last copy of the file descriptor is closed.
         let _ = self.0.unlock();
     }
 }

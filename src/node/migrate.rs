@@ -1,4 +1,5 @@
-//! Moves the records of earlier versions into a log. Formats 1 and 2 had them in a database of `fjall`.
+//! Moves the records of earlier versions into a log. Formats 1 and 2 had them in a database of
+//! `fjall`.
 
 use super::disk::{DiskError, STORE};
 use super::replace::{build, finish, is_database};
@@ -12,10 +13,10 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
-/// Where earlier versions repaired a database.
+/// The folder in which earlier versions built a repaired database.
 const REPAIRED: &str = "store.new";
 
-/// The record of the last commit, after all others.
+/// The key of the record with the last commit. It sorts after all other keys.
 const COMMIT: &[u8] = &[0xff];
 
 /// Replaces the database in `store` by a log, if there is one.
@@ -23,7 +24,7 @@ pub(super) fn migrate(folder: &Path) -> Result<(), DiskError> {
     let io = |error| DiskError::io(folder, error);
     let (store, repaired) = (folder.join(STORE), folder.join(REPAIRED));
     if !store.exists() && repaired.exists() {
-        // The earlier version ended between its last two steps.
+        // An earlier version was interrupted between the last two steps of its repair. Finish it.
         fs::rename(repaired, &store).map_err(io)?;
     }
     if !is_database(&store) {
@@ -63,7 +64,8 @@ fn copy(folder: &Path, store: &Path, watermark: Watermark) -> Result<(), Failure
     let database = Database::builder(store).worker_threads(1).open()?;
     let old = database.keyspace("records", KeyspaceCreateOptions::default)?;
     let last = old.get(COMMIT)?.and_then(|bytes| numbers(&bytes));
-    // Without the generation that the node has acknowledged, it will notice that something is missing.
+    // If acknowledged commits are missing, use another generation, so that the node detects the
+    // loss.
     let life = last.filter(|_| !watermark.exceeds(last)).map_or(Life::default(), |last| last.life);
     let records = old.iter().filter_map(|entry| match entry.into_inner() {
         Ok((name, content)) => read(&name, &content).transpose(),
@@ -78,7 +80,7 @@ fn read(name: &[u8], content: &[u8]) -> Result<Option<(RecordKey, Record)>, Fail
         return Ok(None);
     }
     let key = decode_key(name).ok_or(Failure::OtherVersion)?;
-    // Trees are in memory.
+    // Skip Merkle trees: they are kept in memory now.
     if matches!(key, RecordKey::Tree { .. }) {
         return Ok(None);
     }

@@ -1,4 +1,5 @@
-//! Asks a node for its metrics from another thread. The event loop answers, so an answer also shows that it runs.
+//! Asks a node for its metrics from another thread. The event loop answers, so an answer also shows
+//! that it runs.
 
 use super::recording::RecordedDisk;
 use dynamo_shell::Shell;
@@ -25,7 +26,7 @@ impl Probe {
         Probe { shared: Arc::default(), waker }
     }
 
-    /// `None` if the node ends no turn in time.
+    /// Returns the metrics; `None` if the node finishes no event-loop iteration within `timeout`.
     pub fn metrics(&self, timeout: Duration) -> Option<Metrics> {
         let mut question = self.shared.0.lock().ok()?;
         question.is_open = true;

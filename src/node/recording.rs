@@ -1,5 +1,5 @@
-//! Keeps the node's journal, if its configuration asks for one. A journal that cannot be written never stops the
-//! node: the journal ends there.
+//! Keeps the node's journal, if its configuration asks for one. A journal that cannot be written
+//! never stops the node: the journal ends there.
 
 use super::config::NodeConfig;
 use super::disk::Disk;
@@ -13,7 +13,7 @@ use dynamo_protocol::node::Node;
 use dynamo_shell::trees::WithTrees;
 use std::io;
 
-/// A node's disk, with its trees and its journal in front of it.
+/// A node's disk, wrapped by its Merkle trees and its journal recorder.
 pub type RecordedDisk = Recorder<WithTrees<Disk>>;
 
 /// Opens the journal of a node that is not started yet.
@@ -29,8 +29,8 @@ pub(super) fn open(config: &NodeConfig, protocol: &Config, node: &mut Node<Recor
     }
 }
 
-/// Writes what the node has done since the last call. Must come after the commit, and before anything is sent.
-/// Returns `false` if the journal ends here.
+/// Writes what the node has done since the last call. Must come after the commit, and before
+/// anything is sent. Returns `false` if the journal ends here.
 pub(super) fn end_turn(node: &mut Node<RecordedDisk>) -> bool {
     let commit = node.store().last_commit();
     recorder::end_turn(node, now_us(), commit).inspect_err(warn).is_ok()

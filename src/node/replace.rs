@@ -17,7 +17,8 @@ const WHOLE: &str = "store.whole";
 /// The store of an earlier version, until it is removed.
 const OLD: &str = "store.old";
 
-/// Builds a log with these records, which goes on after commit `number`. [`finish`] puts it in the place of the store.
+/// Builds a log with these records, which continues after commit `number`. [`finish`] puts it in
+/// the place of the store.
 pub(super) fn build<E: From<io::Error>>(
     folder: &Path,
     life: Life,
@@ -32,14 +33,14 @@ pub(super) fn build<E: From<io::Error>>(
         log.take_over(number, records)
     };
     copy().inspect_err(|_| {
-        // It may fill the disk.
+        // Remove the partial log: it may fill the disk.
         let _ = remove(&part);
     })?;
     fs::rename(part, folder.join(WHOLE))?;
     Ok(sync_folder(folder)?)
 }
 
-/// Puts a log that was built in the place of the store, also if an earlier process has built it.
+/// Replaces the store by a completely built log, even if an earlier process has built it.
 pub(super) fn finish(folder: &Path) -> io::Result<()> {
     let (store, whole) = (folder.join(STORE), folder.join(WHOLE));
     if whole.exists() {

@@ -1,20 +1,22 @@
-//! Watches the free space of a node's disk. A failed write ends the node. So
-//! below `reserve-mib` (1024 by default) the node refuses puts, ignores objects that other nodes want it to
-//! store, and continues to answer gets. Meanwhile it compacts its log, which may give it room again.
+//! Watches the free space of a node's disk. A failed write stops the node. So below `reserve-mib`
+//! (1024 by default) the node refuses puts, ignores objects that other nodes want it to store, and
+//! continues to answer gets. Meanwhile it compacts its log, which may give it room again.
 //!
-//! **Deletes** may use the reserve, or an operator could not make room. To the core the disk then has room for one input, and
-//! is full again for the next. The model allows that: its disks fill and empty between any two steps.
+//! **Deletes** may use the reserve, or an operator could not make room. To the core the disk then
+//! has room for one input, and is full again for the next. The model allows that: its disks fill
+//! and empty between any two steps.
 
 use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, Operation};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The free space is checked at most this often. What is written in between is small compared with the
-/// reserve.
+/// The free space is checked at most this often. What is written in between is small compared with
+/// the reserve.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Deletes leave this much free, or half of a smaller reserve. Compaction needs room for a file of the log.
+/// Deletes leave this much free, or half of a smaller reserve. Compaction needs room for a file of
+/// the log.
 const KEPT_FROM_DELETES_MIB: u64 = 128;
 
 #[derive(Debug, Default)]
@@ -36,13 +38,13 @@ impl Room {
         (self.reserved_mib, self.kept_mib, self.looked) = (mib, mib, None);
     }
 
-    /// The same, and deletes may use most of it.
+    /// Sets the reserve, and lets deletes use most of it.
     pub(super) fn reserve_for_deletes(&mut self, mib: u64) {
         self.reserve(mib);
         self.kept_mib = KEPT_FROM_DELETES_MIB.min(mib.div_ceil(2));
     }
 
-    /// The core begins to handle this input; `None` when it has ended.
+    /// Records the input that the core is handling; `None` when it is done.
     pub(super) fn handles(&mut self, input: Option<&Input>) {
         self.is_deleting =
             self.is_full && self.has_room_for_deletes && input.is_some_and(only_deletes);
@@ -64,7 +66,8 @@ impl Room {
             return;
         }
         self.looked = Some(Instant::now());
-        // If the file system does not say, a full disk shows when a write fails.
+        // If the file system does not report its free space, a full disk shows only when a write
+        // fails.
         if let Some(free_mib) = free_mib(folder) {
             self.notice(free_mib, folder);
         }
@@ -86,7 +89,8 @@ impl Room {
     }
 }
 
-/// Whether the input is a delete, or brings tombstones and no value. A delete without a context would remove nothing.
+/// Whether the input is a delete, or brings tombstones and no value. A delete without a context
+/// would remove nothing.
 fn only_deletes(input: &Input) -> bool {
     match input {
         Input::Client { request, .. }

@@ -27,11 +27,11 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The most datagrams that are read at once; a turn reads at most twice. More would delay the first answer of the turn;
-/// fewer would sync the disk more often.
+/// The maximum number of datagrams that are read at once; an iteration reads at most twice. More
+/// would delay its first answer; fewer would sync the disk more often.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
-/// The bytes with which a commit begins although more frames wait.
+/// At this batch size the node commits, even if more frames are waiting.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 
 const SOCKET: Token = Token(0);
@@ -75,7 +75,8 @@ impl Clock {
     }
 }
 
-/// A core that has started: its settings, the core with its first effects, and the input that has its disk verified.
+/// A core that has started: its settings, the core with its first effects, and the input that
+/// starts the rollback check of its disk.
 type Core = (Arc<Config>, (Node<RecordedDisk>, Effects), Input);
 
 fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
@@ -93,7 +94,8 @@ fn shell_of(about: About, started: (Node<RecordedDisk>, Effects), now: Now) -> S
 }
 
 impl Server {
-    /// Binds the address, opens the disk and starts the core. `bootstrap` says that the node is new.
+    /// Binds the address, opens the disk and starts the core. `bootstrap` says that the node is
+    /// new.
     pub fn open(config: &NodeConfig, bootstrap: bool) -> Result<Server, NodeError> {
         config.check()?;
         let secrets = config.read_secrets()?;
@@ -116,12 +118,14 @@ impl Server {
         Ok(server)
     }
 
-    /// Gives the shell the latest addresses of host names. Returns true if the core has to restart (`hosts.rs`).
+    /// Gives the shell the latest addresses of host names. Returns true if the core has to restart
+    /// (`hosts.rs`).
     fn follow_hosts(&mut self) -> bool {
         self.hosts.as_mut().is_some_and(|hosts| hosts.tell(&mut self.shell))
     }
 
-    /// Replaces the core by one with the founding layout of the other nodes. To the protocol this is a crash and a restart.
+    /// Replaces the core by one with the founding layout of the other nodes. To the protocol this
+    /// is a crash and a restart.
     fn restart(mut self) -> Result<Server, NodeError> {
         let Some(Hosts { config, secrets, me, .. }) = &self.hosts else { return Ok(self) };
         tracing::warn!(
@@ -144,7 +148,7 @@ impl Server {
         Ok(self)
     }
 
-    /// The server around a core that has been started.
+    /// Builds the server around a core that has started.
     pub(crate) fn around(
         config: &NodeConfig,
         protocol: Arc<Config>,
@@ -194,7 +198,8 @@ impl Server {
     /// Runs the node until it is stopped, and returns its counters.
     ///
     /// # Errors
-    /// [`NodeError`] if the disk or the socket fails. Nothing that depends on the failed turn was sent.
+    /// [`NodeError`] if the disk or the socket fails. Nothing that depends on the failed iteration
+    /// was sent.
     pub fn run(mut self) -> Result<Counters, NodeError> {
         let mut events = Events::with_capacity(16);
         while !self.shell.has_closed(!self.readable) {
@@ -235,7 +240,7 @@ impl Server {
             Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error.into()),
             _ => {}
         }
-        // After a request to stop there may be requests in the socket.
+        // Any wake-up counts as readable: after a stop request the socket may still hold requests.
         let is_held_due = self.socket.next_held().is_some_and(|due| due <= Instant::now());
         self.readable |= !events.is_empty() || is_held_due;
         Ok(())
@@ -257,7 +262,7 @@ impl Server {
         Ok(())
     }
 
-    /// Sends the answers that need no commit, then handles the other frames of the turn.
+    /// Sends the answers that need no commit, then handles the other frames of the iteration.
     fn handle_frames(&mut self) -> Result<(), NodeError> {
         if self.shell.node().store().waiting_bytes() == 0 {
             self.commit_and_send()?;
@@ -270,7 +275,8 @@ impl Server {
         Ok(())
     }
 
-    /// Before a sync, takes the datagrams that have arrived during this turn. Otherwise they wait for two syncs.
+    /// Before a sync, takes the datagrams that have arrived during this iteration. Otherwise they
+    /// wait for two syncs.
     fn gather(&mut self) -> Result<(), NodeError> {
         if self.readable || !self.shell.node().store().will_sync() {
             return Ok(());
@@ -285,7 +291,7 @@ impl Server {
     fn compact(&mut self) -> Result<(), NodeError> {
         let before = self.shell.node().store().last_commit();
         self.shell.node_mut().store_mut().compact()?;
-        // The journal has to name the commit.
+        // If compaction has committed, the journal must record that commit.
         if self.shell.node().store().last_commit() == before {
             Ok(())
         } else {

@@ -1,4 +1,5 @@
-//! The UDP socket of a node: the client's [`plain::Socket`], with source addresses and injected faults.
+//! The UDP socket of a node: the client's [`plain::Socket`], with source addresses and injected
+//! faults.
 
 use super::NodeError;
 use super::carrier::Carrier;
@@ -58,7 +59,7 @@ impl Socket {
         self.faults.as_ref().is_some_and(|faults| faults.are_on(Instant::now()))
     }
 
-    /// When the next datagram arrives that a fault has held back.
+    /// When the next datagram that an injected fault holds back is due.
     pub(super) fn next_held(&self) -> Option<Instant> {
         self.faults.as_ref().and_then(|faults| faults.held.next_due())
     }

@@ -1,7 +1,8 @@
 //! The source address of each datagram from a socket that listens on all addresses of its machine.
 //!
-//! The kernel would choose it by the route. But a client takes an answer only from the address that it has asked, and a member
-//! is believed only at its own address. So the socket notes where each sender has reached it, and answers from there.
+//! The kernel would choose it by the route. But a client takes an answer only from the address that
+//! it has asked, and members accept a member's messages only from its configured address. So the
+//! socket notes where each sender has reached it, and answers from there.
 
 use mio::net::UdpSocket;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
@@ -14,7 +15,8 @@ use std::io::{ErrorKind, IoSlice, IoSliceMut, Result};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsRawFd as _;
 
-/// Senders in one generation. A sender is forgotten when two generations have passed without a datagram from it.
+/// Senders in one generation. A sender is forgotten when two generations have passed without a
+/// datagram from it.
 const MAX_SENDERS: usize = 1 << 15;
 
 /// All addresses have the form of the socket: an IPv6 socket shows IPv4 addresses as mapped ones.
@@ -22,7 +24,8 @@ const MAX_SENDERS: usize = 1 << 15;
 pub(super) struct Sources {
     /// The address at which the members know this node.
     own: IpAddr,
-    /// The local address that each sender has used last: the present generation, then the one before.
+    /// The local address that each sender has used last: the present generation, then the one
+    /// before.
     reached: [HashMap<SocketAddr, IpAddr>; 2],
     control: Vec<u8>,
 }

@@ -8,11 +8,11 @@
 //! | no | holds an older state of this node | `Start::Restored`; refused if the cluster removes tombstones |
 //! | no | empty | `Start::Amnesia`: the disk was lost |
 //!
-//! A copy of a whole data folder looks like the original. So a node that starts without `--bootstrap` then asks the
-//! others whether its data is old (`marks.rs` in the core).
+//! A copy of a whole data folder looks like the original. So a node that starts without
+//! `--bootstrap` then asks the others whether its data is old (`marks.rs` in the core).
 //!
-//! After the last two the node takes writes at once, but its copies count for reads only when it has finished
-//! refilling.
+//! After the last two the node takes writes at once, but its copies count for reads only when it
+//! has finished refilling.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -33,18 +33,18 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::trees::WithTrees;
 use std::sync::Arc;
 
-/// Bits of a random node id that stay 0. The id then fits into a JSON number (53 bits) and is short enough to
-/// type.
+/// Bits of a random node id that stay 0. The id then fits into a JSON number (53 bits) and is short
+/// enough to type.
 const UNUSED_ID_BITS: u32 = 16;
 
-/// Opens the disk and starts the core on it. `bootstrap` says that the node is new. The returned effects are
-/// committed but not performed yet.
+/// Opens the disk and starts the core on it. `bootstrap` says that the node is new. The returned
+/// effects are committed but not performed yet.
 ///
 /// `incarnation` is used if the disk is empty or rolled back. No two starts may share it.
 /// `latest` is the highest id of a client session that can have begun by now.
 ///
-/// A damaged record shows only when it is read. The first attempt then leaves the file `suspect`, so the
-/// second one repairs the store before it starts.
+/// A damaged record shows only when it is read. The first attempt then leaves the file `suspect`,
+/// so the second one repairs the store before it starts.
 pub fn start(
     config: &NodeConfig,
     protocol: &Arc<Config>,
@@ -79,8 +79,8 @@ fn attempt(
         Some(Record::Identity { node, .. }) => Some(node),
         _ => None,
     };
-    // Without this check, a store that cannot be read would look empty, and the node would start as a new
-    // one.
+    // Without this check, a store that cannot be read would look empty, and the node would start as
+    // a new one.
     disk.check()?;
     // Only an operator can know whether a newer copy exists.
     if protocol.settings().reap && disk.is_older && !is_empty {
@@ -94,7 +94,8 @@ fn attempt(
              one that `dynamo admin status` shows, or start with --bootstrap if the node is new"
         ),
     };
-    // An empty store counts if `promised` shows that this node has acknowledged commits.
+    // An empty store counts as an existing node if `promised` shows that it has acknowledged
+    // commits.
     ensure!(
         !bootstrap || (is_empty && !disk.is_older),
         "the data folder {folder} holds a node already; start without --bootstrap"
@@ -119,7 +120,7 @@ fn attempt(
     Ok((node, effects))
 }
 
-/// Why a node does not run on `what` if tombstones are removed.
+/// The error for old data (`what`) in a cluster that removes tombstones.
 pub(super) fn with_old_data(what: &str) -> Error {
     anyhow!(
         "{what} is a restored copy or has lost acknowledged writes, and with reap = \"on\" it could bring deleted \

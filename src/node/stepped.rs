@@ -1,5 +1,5 @@
-//! A node in stepped mode: the same socket, disk and core as every node, but nothing happens unless the caller
-//! says so. Replays of traces use it.
+//! A node in stepped mode: the same socket, disk and core as every node, but nothing happens unless
+//! the caller says so. Replays of traces use it.
 //!
 //! Only the process itself can start this mode. No datagram switches it on.
 
@@ -37,16 +37,16 @@ pub enum Step {
     /// Handle an input that no datagram brings: a timer or an operator's command.
     Handle(Input),
     Flush,
-    /// Keep so many MiB of the disk free from now on.
+    /// Keep this many MiB of the disk free from now on.
     Reserve(u64),
 }
 
 pub struct Stepped(Server);
 
 impl Stepped {
-    /// Starts a node on its data folder. `protocol` replaces the configuration that follows from `config`, because
-    /// that of a scenario can have decisions which no file can name. The folder decides which kind of [`Start`]
-    /// it is; incarnation and sessions are those of `start`.
+    /// Starts a node on its data folder. `protocol` replaces the configuration that follows from
+    /// `config`, because that of a scenario can have decisions which no file can name. The folder
+    /// decides which kind of [`Start`] it is; incarnation and sessions are those of `start`.
     pub fn open(config: &NodeConfig, protocol: Arc<Config>, start: Start) -> Result<Stepped> {
         let socket = Socket::listen(config)?;
         let is_first = matches!(start, Start::Bootstrap { .. });
@@ -65,7 +65,8 @@ impl Stepped {
         Ok(self.0.socket.plain.udp.local_addr()?)
     }
 
-    /// Takes one step, with the same commit and the same messages as an iteration of the event loop.
+    /// Takes one step, with the same commit and the same messages as an iteration of the event
+    /// loop.
     pub fn take(&mut self, step: Step) -> Result<()> {
         match step {
             Step::Receive(ambient) => {
@@ -107,7 +108,8 @@ impl Stepped {
         self.0.shell.node().digest()
     }
 
-    /// Runs an iteration with the next datagram, or without one when the node may have to send a piece again.
+    /// Runs an iteration with the next datagram, or without one when the node may have to send a
+    /// piece again.
     fn receive(&mut self) -> Result<()> {
         let datagram = self.wait()?;
         Ok(self.0.iterate_without_timers(|server| {

@@ -1,4 +1,4 @@
-//! Stops a node from another thread. It first answers the clients whose requests it has taken.
+//! Stops a node from another thread. The node first answers the requests that it has accepted.
 
 use mio::Waker;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ pub struct Stopper {
 }
 
 impl Stopper {
-    /// Stops the server after its current turn.
+    /// Stops the server after its current iteration.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::SeqCst);
         // If this fails, the loop notices at its next datagram or timer.

@@ -1,15 +1,18 @@
-//! The commit watermark: the number of the last commit that the node has acknowledged. It shows that the store was rolled
-//! back, by damage to its log or by a restore of the store without the rest of the data folder.
+//! The commit watermark: the number of the last commit that the node has acknowledged. It shows
+//! that the store was rolled back, by damage to its log or by a restore of the store without the
+//! rest of the data folder.
 //!
-//! Every batch of the store carries a numbered [`Commit`]. After each durable commit, and before any datagram
-//! that depends on it leaves, the node writes the number to the file `promised` beside the store. A store that
-//! ends before the watermark lacks acknowledged writes. The node then starts as `Start::Restored`: it keeps its
-//! objects and hints, begins a new incarnation, and counts for reads only after refilling.
+//! Every batch of the store carries a numbered [`Commit`]. After each durable commit, and before
+//! any datagram that depends on it leaves, the node writes the number to the file `promised` beside
+//! the store. A store that ends before the watermark lacks acknowledged writes. The node then
+//! starts as `Start::Restored`: it keeps its objects and hints, begins a new incarnation, and
+//! counts for reads only after refilling.
 //!
-//! The file is synced only when a new generation of the log begins. A crash of the process cannot lose it. After a power
-//! cut it can only be older, which raises no alarm.
+//! The file is synced only when a new generation of the log begins. A crash of the process cannot
+//! lose it. After a power cut it can only be older, which raises no alarm.
 //!
-//! A restore of the whole folder rolls this file back too. The other nodes detect that by the node's rollback counter.
+//! A restore of the whole folder rolls this file back too. The other nodes detect that by the
+//! node's rollback counter.
 
 use dynamo_shell::log::{Commit, Life};
 use std::fs::{self, File};
@@ -22,8 +25,8 @@ const FILE: &str = "promised";
 /// The content of the file `promised`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Watermark {
-    /// The file does not exist or is empty: the folder is new, its first start was interrupted, or an operator
-    /// deleted the file.
+    /// The file does not exist or is empty: the folder is new, its first start was interrupted, or
+    /// an operator deleted the file.
     Nothing,
     /// The file is damaged, so the store may be older than what the node acknowledged.
     Unknown,
@@ -86,7 +89,8 @@ impl WatermarkFile {
 
     /// Whether the file, and probably the whole data folder, was deleted.
     pub(super) fn is_deleted(&self) -> io::Result<bool> {
-        // Once somebody has read the times of a file, Linux writes its inode again with the next change.
+        // Ask only for the link count: once the timestamps of a file were read, Linux writes its
+        // inode again with the next change.
         #[cfg(target_os = "linux")]
         {
             use rustix::fs::{AtFlags, StatxFlags, statx};
@@ -116,13 +120,13 @@ impl WatermarkFile {
     }
 }
 
-/// Forgets what the node has acknowledged. Its next start then takes the store for an older one.
+/// Forgets what the node has acknowledged. Its next start then treats the store as rolled back.
 pub(super) fn forget(folder: &Path) -> io::Result<()> {
     fs::remove_file(folder.join(FILE))
 }
 
-/// Generation and number; `None` if the checksum is wrong. The four numbers after them have no meaning: earlier versions
-/// kept times there.
+/// Generation and number; `None` if the checksum is wrong. The four numbers after them have no
+/// meaning: earlier versions kept times there.
 fn decode(bytes: &[u8]) -> Option<[u64; 2]> {
     let (content, sum) = bytes.split_last_chunk()?;
     let [life, number, ..] = numbers::<6>(content).filter(|_| *sum == checksum(content))?;

@@ -1,17 +1,25 @@
-//! What all plots share: SVG on white, and colours. [`balance`] measures and plots how evenly a ring spreads keys.
+//! The SVG canvas and the colours that all plots share. The module `balance` measures and plots how
+//! evenly a ring spreads keys, for `dynamo ring --balance`.
 
+#![warn(missing_docs)]
+
+#[doc(hidden)]
 pub mod balance;
 
 use anyhow::anyhow;
 use plotters::coord::Shift;
 use plotters::prelude::*;
 
-/// Three colours that colour-blind readers can tell apart (Okabe and Ito).
+/// The first of three colours that colour-blind readers can tell apart (Okabe and Ito).
 pub const BLUE: RGBColor = RGBColor(0x00, 0x72, 0xb2);
+/// The second colour.
 pub const VERMILION: RGBColor = RGBColor(0xd5, 0x5e, 0x00);
+/// The third colour.
 pub const GREEN: RGBColor = RGBColor(0x00, 0x9e, 0x73);
 
+/// An area of an SVG to draw on.
 pub type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
+/// The result of drawing on an [`Area`].
 pub type Drawn<'a> = Result<(), Box<dyn std::error::Error + 'a>>;
 
 /// Lets `draw` draw on a white area of `size` pixels, and returns the SVG.

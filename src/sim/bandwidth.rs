@@ -1,5 +1,6 @@
-//! The bandwidth of links. Each node has one link to a switch, with a queue in each direction. A datagram waits for
-//! those before it, and a full queue drops it. Clients have links without a limit.
+//! The bandwidth of links. Each node has one link to a switch, with a queue in each direction. A
+//! datagram waits for those before it, and a full queue drops it. Clients have links without a
+//! limit.
 
 use super::places::Place;
 use super::queue::Time;
@@ -28,7 +29,8 @@ impl Bandwidth {
         Bandwidth { bytes_per_ms: mbit * 125.0, outgoing: idle.clone(), incoming: idle }
     }
 
-    /// When a datagram has passed both links; `None` if a queue is full. It waits in both queues at the same time.
+    /// When a datagram has passed both links; `None` if a queue is full. It waits in both queues at
+    /// the same time.
     pub(super) fn pass(
         &mut self,
         (from, to): (Place, Place),

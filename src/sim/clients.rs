@@ -1,5 +1,5 @@
-//! Simulated clients. Each has one request at a time, and remembers what it read and wrote, so that its
-//! answers can be judged.
+//! Simulated clients. Each has one request at a time, and remembers what it read and wrote, so that
+//! its answers can be checked.
 
 use super::judge::name_of;
 use super::load::Task;
@@ -13,8 +13,8 @@ use dynamo_protocol::versions::Context;
 use dynamo_shell::wire::codec::Frame;
 use std::collections::BTreeMap;
 
-/// A client needs at least a microsecond between two requests. Without it, requests that take no time would
-/// repeat for ever at one point in time.
+/// A client needs at least a microsecond between two requests. Without it, requests that take no
+/// time would repeat for ever at one point in time.
 const LEAST_THINKING_MS: f64 = 0.001;
 
 #[derive(Debug, Default)]
@@ -48,7 +48,7 @@ struct Memory {
     /// The latest read and its context, until the session has written over it.
     context: Option<(Context, Vec<Write>)>,
     read: Vec<Write>,
-    /// The session's acknowledged writes that `read` covers. In `own`, those that it does not cover.
+    /// The session's acknowledged writes that `read` covers. The others are in `own`.
     read_own: Vec<Write>,
     own: Vec<Write>,
 }
@@ -206,8 +206,8 @@ impl World {
         self.outcome.get_ms.record(self.now.ms() - waiting.called.ms());
         let memory = self.clients[client as usize].memory.entry(key).or_default();
         let history = &self.judge.history;
-        // `read_own` holds the writes that the previous read covers. If this read does not cover that one,
-        // they must be compared with it one by one.
+        // `read_own` holds the writes that the previous read covers. If this read does not cover
+        // that one, they must be compared with it one by one.
         if !history.covers(key, &returned, &memory.read) {
             memory.own.append(&mut memory.read_own);
         }

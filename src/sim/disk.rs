@@ -1,5 +1,5 @@
-//! A simulated disk: uncommitted, buffered and durable records, what a crash leaves of them, and the changes of
-//! objects for the judge.
+//! A simulated disk: uncommitted, buffered and durable records, what a crash leaves of them, and
+//! the changes of objects for the oracle.
 
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
@@ -10,8 +10,8 @@ use std::ops::Bound::{Excluded, Unbounded};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disk {
     visible: BTreeMap<RecordKey, Record>,
-    /// For each buffered write, the record that is still on disk (`None` if there is none). A crash restores
-    /// these.
+    /// For each buffered write, the record that is still on disk (`None` if there is none). A crash
+    /// restores these.
     durable: BTreeMap<RecordKey, Option<Record>>,
     /// `visible` and `durable` as the last commit left them, as far as they have changed since.
     committed: BTreeMap<RecordKey, (Option<Record>, Option<Option<Record>>)>,
@@ -23,7 +23,7 @@ pub(super) struct Disk {
     changes: Vec<Change>,
     /// Whether a crash restores the disk as it was at the last flush, like a backup.
     goes_back: bool,
-    /// Whether a replay has filled it. A crash makes room.
+    /// Whether a replay has marked the disk as full. A crash clears this.
     pub(super) is_full: bool,
 }
 
@@ -78,7 +78,7 @@ impl Disk {
         !self.committed.is_empty()
     }
 
-    /// The writes since the last commit count from now on.
+    /// Commits the writes since the last commit.
     pub(super) fn commit(&mut self) {
         self.committed.clear();
         (self.has_news, self.must_sync) = (false, false);
@@ -89,7 +89,7 @@ impl Disk {
         self.committed.keys().map(|name| (name, self.visible.get(name)))
     }
 
-    /// A crash after which a log has recovered these records.
+    /// Applies a crash, after which the log has recovered these records.
     pub(super) fn recover(&mut self, mut records: BTreeMap<RecordKey, Record>) {
         self.committed.values_mut().for_each(|(_, durable)| *durable = None);
         self.durable.clear();
@@ -109,7 +109,7 @@ impl Disk {
             }
             self.set(name, record);
         }
-        // Nobody has seen the writes that were not committed.
+        // Drop the changes of uncommitted writes: no other node has seen them.
         self.changes.clear();
         (self.has_news, self.must_sync, self.is_full) = (false, false, false);
         for (name, record) in std::mem::take(&mut self.durable) {

@@ -10,7 +10,7 @@ use dynamo_shell::wire::codec::Datagram;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 
-/// One node of the world, for one iteration.
+/// One simulated node, borrowed for one event-loop iteration.
 pub(super) struct Machine<'a> {
     world: &'a mut World,
     node: u32,
@@ -28,7 +28,8 @@ impl Machine<'_> {
         &self.world.hosts[self.node as usize]
     }
 
-    /// Passes datagrams to the shell. As in the UDP node, answers that rest on no write do not wait for the commit.
+    /// Passes datagrams to the shell. As in the UDP node, answers that depend on no write do not
+    /// wait for the commit.
     pub(super) fn receive(&mut self, datagrams: &[(SocketAddr, Vec<u8>)]) {
         datagrams.iter().for_each(|(from, datagram)| self.shell().receive(*from, datagram));
         if !self.host().node().store().has_uncommitted() {

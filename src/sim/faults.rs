@@ -1,5 +1,5 @@
-//! Draws the faults of a run from its seed before it begins. So the list can be printed, and the shrinker can
-//! leave out parts of it.
+//! Draws the faults of a run from its seed before it begins. So the list can be printed, and the
+//! shrinker can leave out parts of it.
 
 use super::load::exponential;
 use super::network::{pick, uniform};
@@ -21,7 +21,8 @@ impl Lengths {
         Ok(Lengths(lengths))
     }
 
-    /// All faults of a run in the order of their begin: those that the setup names, and the random ones.
+    /// All faults of a run in the order of their begin: those that the setup names, and the random
+    /// ones.
     pub(super) fn plan(&self, setup: &Setup, random: &mut Xoshiro256PlusPlus) -> Vec<Event> {
         let Faults { crashes, partitions, clogs, slowness, events } = &setup.faults;
         let [mut down_for, mut split_for, mut clogged_for, mut slow_for] = self.0.clone();
@@ -88,8 +89,8 @@ fn random_crashes(
     plan
 }
 
-/// The times at which a random fault begins while clients send requests. The gaps are exponential with the
-/// mean `every_ms`.
+/// The times at which a random fault begins while clients send requests. The gaps are exponential
+/// with the mean `every_ms`.
 fn times(setup: &Setup, every_ms: f64, random: &mut Xoshiro256PlusPlus) -> Vec<f64> {
     let end = setup.load.duration_ms as f64;
     let next = |at: &f64, random: &mut Xoshiro256PlusPlus| at + exponential(every_ms, random);

@@ -1,4 +1,4 @@
-//! A simulated machine: the node that ships, with a simulated clock, network and disk under it.
+//! A simulated machine: the production node, with a simulated clock, network and disk.
 
 use super::disk::Disk;
 use super::driver::Machine;
@@ -32,7 +32,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// The most datagrams of one turn, as in the real driver.
+/// The maximum number of datagrams of one iteration, as in the real driver.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
 /// Datagrams that fit into the buffer of a node's socket. Others are lost.
@@ -47,9 +47,9 @@ pub(super) struct Host {
     pub(super) process: u32,
     /// Datagrams that have arrived, with their senders.
     pub(super) inbox: VecDeque<(SocketAddr, Vec<u8>)>,
-    /// Whether a turn is under way.
+    /// Whether an iteration is under way.
     is_busy: bool,
-    /// Whether it removes a tombstone.
+    /// Whether the current iteration removes a tombstone.
     reaps: bool,
     /// The earliest event that will wake the node.
     woken: Option<Time>,
@@ -63,10 +63,10 @@ pub(super) struct Host {
 /// Added to all clocks, so that a clock that is behind never shows a negative time.
 const BEGINNING_US: i64 = 1_000 * MAX_SKEW_MS as i64;
 
-/// The first of the streams of random numbers that nodes draw from.
+/// The number of the first random stream for nodes.
 const NODES: u64 = 16;
 
-/// What a simulated node knows before its start, with the default timers and queues.
+/// The startup settings of a simulated node, with the default timers and queues.
 pub(super) fn about(config: &Arc<Config>, id: NodeId, nodes: u32) -> About {
     let address = |id: u64| (NodeId(id), Place::Node(id as u32).address());
     let (name, address_of_me) = (id.to_string(), address(id.0).1.to_string());
@@ -93,7 +93,7 @@ impl Host {
         self.faults == 0
     }
 
-    /// One of the faults that keep the node down is over. Returns whether it was the last.
+    /// Ends one of the faults that keep the node down. Returns whether it was the last one.
     pub(super) fn recovers(&mut self) -> bool {
         self.faults -= 1;
         self.faults == 0
@@ -172,7 +172,7 @@ impl World {
         self.order(node, Input::Verify { life: incarnation, latest });
     }
 
-    /// A turn with an input that no datagram brings.
+    /// An iteration with an input that no datagram brings.
     pub(super) fn order(&mut self, node: u32, input: Input) {
         self.hosts[node as usize].is_busy = true;
         let Ok(()) = Machine::new(self, node).iterate_without_timers(|machine| {
@@ -206,7 +206,7 @@ impl World {
         self.begin_turn(node);
     }
 
-    /// Begins a turn with all that has arrived, unless one is under way.
+    /// Begins an iteration with all that has arrived, unless one is under way.
     fn begin_turn(&mut self, node: u32) {
         let host = &mut self.hosts[node as usize];
         if std::mem::replace(&mut host.is_busy, true) {
@@ -234,7 +234,7 @@ impl World {
         });
     }
 
-    /// Begins the commit of a turn. `reaps` says that it removes a tombstone.
+    /// Begins the commit of an iteration. `reaps` says that it removes a tombstone.
     pub(super) fn begin_commit(&mut self, node: u32, reaps: bool) {
         let host = &mut self.hosts[node as usize];
         host.reaps = reaps;
@@ -249,7 +249,8 @@ impl World {
         self.queue.push(self.now.after_ms(ms), committed);
     }
 
-    /// The turn is on disk: what rests on it leaves, and the next turn begins if something has arrived.
+    /// The iteration is on disk: what rests on it leaves, and the next iteration begins if
+    /// something has arrived.
     pub(super) fn committed(&mut self, node: u32) {
         self.look_at_disk(node, self.hosts[node as usize].reaps);
         let host = &mut self.hosts[node as usize];
@@ -272,8 +273,8 @@ impl World {
         }
     }
 
-    /// Stops a node. Its last turn is on disk whole or not at all; what was buffered is lost. With `erases`, the disk
-    /// is lost too. The node stays down until all its faults are over.
+    /// Stops a node. Its last iteration is on disk whole or not at all; what was buffered is lost.
+    /// With `erases`, the disk is lost too. The node stays down until all its faults are over.
     pub(super) fn crash(&mut self, node: u32, erases: bool) {
         let host = &mut self.hosts[node as usize];
         if host.is_up() {
@@ -331,7 +332,8 @@ impl World {
         }
     }
 
-    /// Shows the judge the changes on a disk. `reaps` says that they come from the removal of a tombstone.
+    /// Shows the judge the changes on a disk. `reaps` says that they come from the removal of a
+    /// tombstone.
     fn look_at_disk(&mut self, node: u32, reaps: bool) {
         let changes = self.hosts[node as usize].disk_mut().take_changes();
         self.written += changes.len() as u64;
@@ -356,13 +358,13 @@ impl World {
         host.log.iter_mut().for_each(SimulatedLog::flush);
     }
 
-    /// Schedules the node's timers anew, after it has missed some.
+    /// Schedules the node's timers again, after it has missed some.
     pub(super) fn reset_alarm(&mut self, node: u32) {
         self.hosts[node as usize].woken = None;
         self.set_alarm(node);
     }
 
-    /// Schedules an event for the node's next turn, unless an earlier one is scheduled.
+    /// Schedules an event for the node's next iteration, unless an earlier one is scheduled.
     fn set_alarm(&mut self, node: u32) {
         let Host { shell, woken, process, .. } = &mut self.hosts[node as usize];
         let next = shell.next_deadline().map(|next| Time::after_start(next).max(self.now));

@@ -1,6 +1,7 @@
-//! Judges a run while it happens. Compares each answer to a client and each change of a disk with the true
-//! history (crate `dynamo-judge`). A write is *covered* by itself and by every write that overwrote it. The
-//! *frontier* of a key is its acknowledged writes that no acknowledged write has overwritten.
+//! Judges a run while it happens. Compares each answer to a client and each change of a disk with
+//! the true history (crate `dynamo-judge`). A write is *covered* by itself and by every write that
+//! overwrote it. The *frontier* of a key is its acknowledged writes that no acknowledged write has
+//! overwritten.
 //!
 //! | property | judged when | violated if |
 //! |---|---|---|
@@ -60,10 +61,11 @@ pub(super) struct Judge {
     pub(super) history: History,
     /// The write of each request, by session and sequence number. Both count from 1.
     writes: Vec<Vec<Option<Write>>>,
-    /// The write that each dot named first. Never iterate over this map: its order is random, and runs must
-    /// be deterministic.
+    /// The write that each dot named first. Never iterate over this map: its order is random, and
+    /// runs must be deterministic.
     dots: HashMap<(u32, Dot), RequestId>,
-    /// Whether a put replaces everything that was acknowledged before it, as under last-writer-wins.
+    /// Whether a put replaces everything that was acknowledged before it, as under
+    /// last-writer-wins.
     is_register: bool,
     pub(super) wrongs: BTreeMap<Property, Violation>,
 }
@@ -118,8 +120,8 @@ impl Judge {
         *session.get(sequence.checked_sub(1)? as usize)?
     }
 
-    /// Judges a change of a disk. `reaps` says that it comes from the removal of a tombstone. Returns the key
-    /// if the merge of all its copies must be judged too.
+    /// Checks a change of a disk. `reaps` says that it comes from the removal of a tombstone.
+    /// Returns the key if the merge of all its copies must be checked too.
     pub(super) fn changed(&mut self, change: &Change, reaps: bool, now: Time) -> Option<u32> {
         let key = number_of(&change.key)?;
         if let Some(object) = change.removed.as_ref().filter(|_| reaps) {
@@ -179,8 +181,8 @@ impl Judge {
         }
     }
 
-    /// Judges the answer to a get: it is compared with the session's previous read of the key, and with the
-    /// session's own acknowledged writes. Returns whether it is regular.
+    /// Checks the answer to a get: it is compared with the session's previous read of the key, and
+    /// with the session's own acknowledged writes. Returns whether it is regular.
     pub(super) fn answered(
         &mut self,
         (key, begun): (u32, &Begun),
@@ -224,7 +226,8 @@ mod tests {
     use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::versions::{Actor, Epoch, Incarnation};
 
-    /// No setup can make a node use a dot twice. Only the model checker can inject such a bug into the core.
+    /// No setup can make a node use a dot twice. Only the model checker can inject such a bug into
+    /// the core.
     #[test]
     fn a_dot_that_names_two_writes_is_reported() {
         let (client, node) = (ClientId(1), NodeId(0));

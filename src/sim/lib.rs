@@ -1,9 +1,10 @@
-//! A seeded simulator: runs the node that ships ([`dynamo_shell::Shell`]) with simulated time, network, disks,
-//! clients and faults. It has one thread and handles one event after the other. The same setup and seed give
-//! the same run, bit for bit, on every machine.
+//! A seeded simulator: runs the node that ships ([`dynamo_shell::Shell`]) with simulated time,
+//! network, disks, clients and faults. It has one thread and handles one event after the other. The
+//! same setup and seed give the same run, bit for bit, on every machine.
 //!
-//! A run has two phases. While clients send requests, faults happen. Then all faults end, and the replicas
-//! must converge. Every answer and every change of a disk is checked against the true history at once.
+//! A run has two phases. While clients send requests, faults happen. Then all faults end, and the
+//! replicas must converge. Every answer and every change of a disk is checked against the true
+//! history at once.
 //!
 //! | module | purpose |
 //! |---|---|

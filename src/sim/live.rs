@@ -1,5 +1,5 @@
-//! A simulated cluster that a page shows and breaks: time passes when [`Live::advance`] is called, and
-//! requests and faults come from outside. The same calls give the same cluster.
+//! A simulated cluster that the web page controls: time passes when [`Live::advance`] is called,
+//! and requests and faults come from outside. The same calls give the same result.
 
 use super::host::Host;
 use super::load::Load;
@@ -23,7 +23,8 @@ pub use super::world::Finished;
 
 const BY_HAND: usize = usize::MAX;
 
-/// The most events that wait for a paused node. Further messages are lost, as with a full socket buffer.
+/// The maximum number of events that wait for a paused node. Further messages are lost, as with a
+/// full socket buffer.
 const MAX_HELD: usize = 4096;
 
 pub struct Live {
@@ -31,17 +32,18 @@ pub struct Live {
     paused: BTreeMap<u32, Vec<Happening>>,
     far: Vec<bool>,
     ring: LatestRing,
-    /// Whether all copies were equal after so many changes of the disks.
+    /// A cached result: the number of disk changes so far, and whether all copies were equal then.
     equal: (u64, bool),
 }
 
-/// The ring of the latest layout that a node has known. To place all partitions takes a moment, so this is done once
-/// for each layout.
+/// The ring of the newest layout that any node has known. It is cached, because placing all
+/// partitions is slow.
 #[derive(Clone, Debug, Default)]
 pub struct LatestRing(Option<(u64, Arc<Ring>)>);
 
 impl LatestRing {
-    /// The ring, after a look at the memberships that nodes know now. `None` if there never was one.
+    /// Updates the ring from the memberships that the nodes know now, and returns it. `None` if
+    /// there never was one.
     pub fn look<'a>(
         &mut self,
         known: impl IntoIterator<Item = &'a Arc<Membership>>,
@@ -64,11 +66,11 @@ pub struct NodeState {
     pub is_far: bool,
     /// Whether it has lost its disk, and still copies from the others.
     pub is_refilling: bool,
-    /// The nodes that it takes for failed.
+    /// The nodes that its failure detector suspects.
     pub suspects: Vec<NodeId>,
     /// The hints that it keeps for others.
     pub hints: usize,
-    /// The copies that it has of its own, if they were counted.
+    /// The number of copies that it owns, if they were counted.
     pub copies: Option<u64>,
 }
 
@@ -117,7 +119,7 @@ impl Live {
         let Some((now, happening)) = self.world.queue.pop_until(end) else { return false };
         self.world.now = now;
         match happening.node().and_then(|node| self.paused.get_mut(&node)) {
-            // The node's timers are set anew when it goes on.
+            // Drop the wake-up: the node's timers are set again when it resumes.
             Some(_) if matches!(happening, Happening::Wake { .. }) => {}
             Some(held) if held.len() < MAX_HELD => held.push(happening),
             Some(_) => {}
@@ -147,7 +149,7 @@ impl Live {
         }
     }
 
-    /// Lets a paused node go on. It finds everything that has arrived.
+    /// Resumes a paused node. It receives everything that has arrived meanwhile.
     pub fn resume(&mut self, node: u32) {
         if let Some(held) = self.paused.remove(&node) {
             held.into_iter().for_each(|event| self.world.queue.push(self.world.now, event));
@@ -173,8 +175,8 @@ impl Live {
         std::mem::take(&mut self.world.by_hand)
     }
 
-    /// Starts `load.clients` clients that send `count` requests together. An earlier load ends. The keys and the
-    /// timeout stay those of the cluster's setup.
+    /// Starts `load.clients` clients that send `count` requests together. An earlier load ends. The
+    /// keys and the timeout stay those of the cluster's setup.
     pub fn load(&mut self, load: &Asked, count: u64) -> Result<()> {
         let world = &mut self.world;
         let mut setup = Setup::clone(&world.setup);
@@ -210,7 +212,8 @@ impl Live {
         known(&self.world).any(|membership| membership.change().is_some())
     }
 
-    /// Starts a node, and lets it join the cluster. The change takes its time: nodes tell each other by gossip.
+    /// Starts a node, and lets it join the cluster. The change takes its time: nodes tell each
+    /// other by gossip.
     pub fn join(&mut self) -> Result<(), String> {
         self.must_be_settled()?;
         let world = &mut self.world;
@@ -285,7 +288,7 @@ impl Live {
         self.world.hosts[node as usize].is_up()
     }
 
-    /// The first `most` messages on their way.
+    /// The first `most` messages in flight.
     pub fn flights(&self, most: usize) -> Vec<Flight> {
         let now = self.world.now.ms();
         let flight = |(arrives, happening): (Time, &Happening)| match happening {
@@ -303,7 +306,8 @@ impl Live {
         self.world.queue.waiting().filter_map(flight).take(most).collect()
     }
 
-    /// Whether the owners of every key have equal copies, no hint is left and no request is pending.
+    /// Whether the owners of every key have equal copies, no hint is left and no request is
+    /// pending.
     pub fn agree(&mut self) -> bool {
         let is_quiet = |host: &Host| host.node().hints() == 0 && !host.node().is_refilling();
         if self.world.are_waiting() || !self.world.hosts.iter().all(is_quiet) {
@@ -317,7 +321,7 @@ impl Live {
 
     fn are_equal(&mut self) -> bool {
         let ring = self.ring();
-        // Of each key a copy, and how many owners have an equal one.
+        // For each key: one copy, and the number of owners that have an equal one.
         let mut known: BTreeMap<&Key, (&Object, usize)> = BTreeMap::new();
         for host in &self.world.hosts {
             for (key, object) in host.node().store().copies() {

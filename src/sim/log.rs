@@ -1,7 +1,8 @@
 //! The node's real log on simulated files (`log = true` in `[machines]`).
 //!
-//! Every commit goes to the log. A crash tears the pages that were not synced, and the node restarts with the records that
-//! the log recovers. Between crashes the node reads its records from memory (`disk.rs`).
+//! Every commit goes to the log. A crash tears the pages that were not synced, and the node
+//! restarts with the records that the log recovers. Between crashes the node reads its records from
+//! memory (`disk.rs`).
 
 use super::disk::Disk;
 use super::network::uniform;
@@ -54,8 +55,8 @@ impl SimulatedLog {
         self.log.flush().expect(NEVER_FAILS);
     }
 
-    /// Cuts the power: half of the pages that were not synced are zeros. Returns the number of these pages, and the
-    /// records that the log recovers.
+    /// Cuts the power: half of the pages that were not synced are zeros. Returns the number of
+    /// these pages, and the records that the log recovers.
     pub(super) fn crash(
         &mut self,
         random: &mut Xoshiro256PlusPlus,

@@ -73,8 +73,8 @@ impl World {
         }
     }
 
-    /// Whether the cluster has converged: no request is pending, no hint is left, no node is refilling, and
-    /// the owners of every key have equal copies.
+    /// Whether the cluster has converged: no request is pending, no hint is left, no node is
+    /// refilling, and the owners of every key have equal copies.
     pub(super) fn agree(&self) -> bool {
         let is_whole = |host: &Host| !host.node().is_refilling();
         !self.are_waiting()
@@ -83,14 +83,14 @@ impl World {
             && self.differing().next().is_none()
     }
 
-    /// Whether all nodes have heard of each other again. What a node says to one that it takes for dead, or that has still
-    /// to tell it about its disk, may come to nothing like a lost message.
+    /// Whether all nodes are in contact again. Until then, a message may be dropped like a lost
+    /// one: if its receiver is suspected, or has not finished the rollback check of a disk.
     pub(super) fn are_in_touch(&self) -> bool {
         let mut nodes = self.hosts.iter().map(Host::node);
         nodes.all(|node| node.suspects().next().is_none() && !node.is_checking())
     }
 
-    /// Now that all is well, each node must answer a put and a get.
+    /// After convergence, checks that each node answers a put and a get.
     pub(super) fn ask_everybody(&mut self) {
         let value = Some(Value::from("the last one"));
         let put = Operation::Put { context: None, value };
@@ -114,7 +114,7 @@ impl World {
         }
     }
 
-    /// Shows the judge the merge of all copies of a key, hints included.
+    /// Passes the merge of all copies of a key, hints included, to the oracle.
     pub(super) fn merge_all(&mut self, key: u32) {
         let name = name_of(key);
         let list = self.config.ring().preference_list(&name);

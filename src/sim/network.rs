@@ -74,8 +74,8 @@ impl Network {
             Some((_, class)) => class,
             None => &mut self.usual,
         };
-        // Draw the same random numbers whether the message is lost or not. Then removing one fault does not
-        // change everything that follows, and the shrinker can find smaller runs.
+        // Draw the same random numbers whether the message is lost or not. Then removing one fault
+        // does not change everything that follows, and the shrinker can find smaller runs.
         let clogged = self.clogs.iter().filter(|(link, _)| *link == (from, to));
         let free = clogged.map(|(_, until)| *until).max().unwrap_or(now);
         let mut copy = |chance: f64| {

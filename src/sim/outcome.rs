@@ -1,4 +1,5 @@
-//! Results of runs. They contain only counts, so the sum over many runs does not depend on their order.
+//! Results of runs. They contain only counts, so the sum over many runs does not depend on their
+//! order.
 
 use super::setup::Property;
 use crate::pbs::Histogram;
@@ -95,8 +96,8 @@ pub const AGES_MS: [f64; 16] = [
     10_000.0,
 ];
 
-/// Answered gets by the time between the key's latest acknowledgement and the call, and how many of them were
-/// not regular. Gets of keys without an acknowledged write do not count.
+/// Answered gets by the time between the key's latest acknowledgement and the call, and how many of
+/// them were not regular. Gets of keys without an acknowledged write do not count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Staleness {
     /// All gets, by the classes of [`AGES_MS`].

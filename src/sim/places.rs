@@ -9,7 +9,7 @@ use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use dynamo_shell::wire::seal::{Role, Seal, Secret, Secrets};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// Where a datagram begins or ends.
+/// The source or destination of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
     Node(u32),
@@ -30,7 +30,7 @@ impl Place {
         SocketAddr::new(Ipv4Addr::new(first, b, c, d).into(), 7400)
     }
 
-    /// The place with this address. No other addresses exist here.
+    /// The node or client with this address. The simulation has no other addresses.
     pub(super) fn of(address: SocketAddr) -> Place {
         let IpAddr::V4(ip) = address.ip() else { return Place::Client(NO_CLIENT) };
         let [first, b, c, d] = ip.octets();
@@ -43,7 +43,7 @@ impl Place {
 #[derive(Debug)]
 pub(super) struct Line {
     endpoint: Endpoint,
-    /// When pieces of a large request are due. An event will come then.
+    /// The time of the scheduled wake-up that sends further pieces of a large request.
     woken: Option<Time>,
 }
 
@@ -58,7 +58,7 @@ pub(super) fn secrets(roles: &[Role]) -> Secrets {
     Secrets::new(all.collect()).expect("one of each role")
 }
 
-/// The seed of a seal: no secret, but another one for each process.
+/// The seed for a process's encryption state. It is not secret, but differs for each process.
 pub(super) fn seed_of(sender: u64, process: u32) -> [u8; 32] {
     let bytes = (u128::from(sender) << 32 | u128::from(process)).to_le_bytes();
     std::array::from_fn(|place| bytes[place % bytes.len()])
@@ -127,7 +127,8 @@ impl World {
         }
     }
 
-    /// When a datagram has passed the links of its sender and its receiver; `None` if a full queue drops it.
+    /// When a datagram has passed the links of its sender and its receiver; `None` if a full queue
+    /// drops it.
     fn pass_links(&mut self, ends: (Place, Place), bytes: usize) -> Option<Time> {
         let Some(bandwidth) = &mut self.bandwidth else { return Some(self.now) };
         let passed = bandwidth.pass(ends, bytes, self.now);
@@ -139,7 +140,7 @@ impl World {
         passed
     }
 
-    /// Lets a datagram travel: once, twice, or into nowhere.
+    /// Sends a datagram through the network, which delivers it once, twice or never.
     pub(super) fn carry(&mut self, from: Place, datagram: Datagram) {
         let Datagram { to, leg, bytes } = datagram;
         let Some(passed) = self.pass_links((from, Place::of(to)), bytes.len()) else { return };

@@ -42,16 +42,16 @@ impl Add<Duration> for Time {
     }
 }
 
-/// Events in the order of their times. Events at the same time come in the order in which they were pushed,
-/// so that runs are deterministic.
+/// Events in the order of their times. Events at the same time come in the order in which they were
+/// pushed, so that runs are deterministic.
 #[derive(Debug)]
 pub(super) struct Queue<E> {
     order: BinaryHeap<Reverse<(Time, u64, u32)>>,
-    /// The events themselves. The heap only moves their places.
+    /// The events themselves. The heap only moves their indexes.
     events: Vec<Option<E>>,
     free: Vec<u32>,
-    /// Events that are pushed in the order of their times. Keeping them out of the heap makes it much
-    /// smaller.
+    /// Events that are pushed in the order of their times. Keeping them out of the heap makes it
+    /// much smaller.
     line: VecDeque<(Time, u64, E)>,
     pushed: u64,
 }
@@ -74,8 +74,8 @@ impl<E> Queue<E> {
         self.pushed += 1;
     }
 
-    /// Schedules `event` at `time`, which must not be before the last time given to this function. For
-    /// timeouts of equal length.
+    /// Schedules `event` at `time`, which must not be before the last time given to this function.
+    /// For timeouts of equal length.
     pub(super) fn push_in_line(&mut self, time: Time, event: E) {
         assert!(self.line.back().is_none_or(|(last, ..)| *last <= time));
         self.line.push_back((time, self.pushed, event));

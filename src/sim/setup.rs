@@ -1,5 +1,5 @@
-//! The file format of `dynamo simulate`: cluster, network, machines, clients and faults. All times are in
-//! milliseconds. `models/simulations/faults.toml` is an example with most of the keys.
+//! The file format of `dynamo simulate`: cluster, network, machines, clients and faults. All times
+//! are in milliseconds. `models/simulations/faults.toml` is an example with most of the keys.
 
 use super::load::Contact;
 pub use dynamo_judge::Property;
@@ -11,13 +11,13 @@ use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
-/// The most nodes: the limit of a ring.
+/// The maximum number of nodes: the limit of a ring.
 pub const MAX_NODES: u32 = dynamo_protocol::ring::MAX_MEMBERS as u32;
 
-/// The most clients of a simulation.
+/// The maximum number of clients of a simulation.
 pub const MAX_CLIENTS: u32 = 100_000;
 
-/// The most keys of a simulation.
+/// The maximum number of keys of a simulation.
 pub const MAX_KEYS: u32 = 10_000_000;
 
 /// The largest difference between a clock and the true time.
@@ -77,7 +77,8 @@ pub struct Network {
     pub latency: Latency,
     /// The probability that a message is lost.
     pub loss: f64,
-    /// Losses and duplicates go on after the other faults, so the replicas must come to agree in spite of them.
+    /// Whether losses and duplicates continue after the other faults have ended. The replicas must
+    /// converge in spite of them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stays_lossy: bool,
     /// The probability that a message arrives twice, with independent latencies.
@@ -113,13 +114,15 @@ pub struct Link {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Machines {
-    /// The processing time of one datagram. A node takes all that have arrived, then commits, then answers.
+    /// The processing time of one datagram. A node takes all that have arrived, then commits, then
+    /// answers.
     pub processing: Spec,
     /// How long the disk needs for a commit. A crash meanwhile leaves all of it or nothing.
     pub commit: Spec,
     /// The largest difference between a node's clock and the true time, in either direction.
     pub clock_skew_ms: u64,
-    /// How many KiB of large messages may wait to be sent by a node. With more, it refuses requests.
+    /// How many KiB of large messages may wait to be sent by a node. With more, it refuses
+    /// requests.
     pub queue_kib: usize,
     /// The longest time until a buffered write is on disk.
     pub flush_ms: u64,
@@ -134,8 +137,8 @@ pub struct Machines {
 pub struct Load {
     /// Number of clients. Each has one request at a time.
     pub clients: u32,
-    /// Requests a second, from any free client (open loop). Without it, each client continues as soon as its
-    /// request is answered (closed loop).
+    /// Requests a second, from any free client (open loop). Without it, each client continues as
+    /// soon as its request is answered (closed loop).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<f64>,
     /// How long a client waits between two requests, in a closed loop.
@@ -159,8 +162,8 @@ pub struct Load {
     pub value_bytes: u32,
     /// How clients choose an operation.
     pub mix: Mix,
-    /// Replaces the mix by probes, for comparison with PBS: a client puts a new key, waits one of these times
-    /// after the acknowledgement, and gets the key.
+    /// Replaces the mix by probes, for comparison with PBS: a client puts a new key, waits one of
+    /// these times after the acknowledgement, and gets the key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub probes_ms: Vec<f64>,
 }
@@ -182,8 +185,8 @@ pub enum Choice {
     Zipf(f64),
 }
 
-/// The weights of the operations. Operations that a file leaves out have the weight 0, unless it leaves out
-/// the whole table.
+/// The weights of the operations. Operations that a file leaves out have the weight 0, unless it
+/// leaves out the whole table.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Mix {
@@ -243,13 +246,13 @@ pub struct Crashes {
     pub every_ms: f64,
     /// How long a node is down.
     pub lasts: Spec,
-    /// The most nodes that are down at the same time.
+    /// The maximum number of nodes that are down at the same time.
     #[serde(default = "one")]
     pub at_a_time: u32,
     /// The probability that the node also loses its disk.
     #[serde(default)]
     pub erase: f64,
-    /// The most disks that are lost in the whole run.
+    /// The maximum number of disks that are lost in the whole run.
     #[serde(default)]
     pub disk_losses: u32,
 }
@@ -305,7 +308,7 @@ pub struct Event {
     /// Messages from the first node to the second wait until the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clog: Option<(u32, u32)>,
-    /// This node needs so many milliseconds more for each input.
+    /// This node needs this many extra milliseconds for each input.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow: Option<(u32, f64)>,
 }

@@ -5,14 +5,15 @@ use super::world::Prepared;
 use anyhow::Result;
 use dynamo_shell::latency::Spec;
 
-/// How many seeds are tried with each change. A change alters all random choices, so the same seed rarely
-/// fails again.
+/// How many seeds are tried with each change. A change alters all random choices, so the same seed
+/// rarely fails again.
 const SEEDS: u64 = 64;
 
 type Case = (Setup, u64);
 
-/// Removes and reduces parts of `setup` as long as some run still violates `property`. Returns `None` if the
-/// run of `seed` does not violate it. `goes_on` is asked before each try, and can stop the search.
+/// Removes and reduces parts of `setup` as long as some run still violates `property`. Returns
+/// `None` if the run of `seed` does not violate it. `goes_on` is asked before each try, and can
+/// stop the search.
 ///
 /// # Errors
 /// One sentence if the setup cannot be simulated.

@@ -1,5 +1,5 @@
-//! A simulated cluster in which nothing happens by itself: the caller chooses every step. Replays of traces use
-//! it. The nodes are those of every simulation; clocks and chance are not used.
+//! A simulated cluster in which nothing happens by itself: the caller chooses every step. Replays
+//! of traces use it. The nodes are those of every simulation; clocks and chance are not used.
 
 use super::disk::Disk;
 use super::host::about;
@@ -28,7 +28,7 @@ pub struct Stepped {
     config: Arc<Config>,
     /// The disk of each node, or the node that runs on it.
     nodes: Vec<Result<Box<Shell<Disk>>, Disk>>,
-    /// The other ends of all datagrams.
+    /// The protocol endpoints of all peers and clients, by address.
     ends: BTreeMap<SocketAddr, Endpoint>,
     /// What the nodes have sent, the oldest first.
     pub messages: VecDeque<Sent>,
@@ -38,12 +38,12 @@ pub struct Stepped {
 /// A message that a node has sent: sender, receiver, the sender's view, and the message.
 pub type Sent = (NodeId, NodeId, View, Message);
 
-/// Where all clients are.
+/// The address of all clients.
 const CLIENTS: Place = Place::Client(0);
 
 impl Stepped {
-    /// A cluster of `nodes` nodes that have not been started. With `goes_back`, a crash restores a disk as it was
-    /// at its last flush.
+    /// A cluster of `nodes` nodes that have not been started. With `goes_back`, a crash restores a
+    /// disk as it was at its last flush.
     pub fn new(config: Arc<Config>, nodes: u32, goes_back: bool) -> Result<Stepped> {
         Ok(Stepped {
             config,

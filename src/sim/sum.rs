@@ -1,5 +1,5 @@
-//! The file format of a sweep's results: setup, seeds and outcome. `dynamo merge` combines the files of the
-//! shards of one sweep.
+//! The file format of a sweep's results: setup, seeds and outcome. `dynamo merge` combines the
+//! files of the shards of one sweep.
 
 use super::outcome::{Outcome, Violation};
 use super::setup::{Property, Setup};
@@ -50,7 +50,8 @@ impl Sum {
         Seeds { seed: self.seed, runs: self.runs, shard: Shard::WHOLE }.check()
     }
 
-    /// Adds other shards of the same sweep. Fails if they belong to another sweep, or are included already.
+    /// Adds other shards of the same sweep. Fails if they belong to another sweep, or are included
+    /// already.
     pub fn merge(&mut self, other: &Sum) -> Result<()> {
         ensure!(self.setup == other.setup, "it has another setup; merge only files of one sweep");
         let sweep = |sum: &Sum| (sum.seed, sum.runs, sum.of);

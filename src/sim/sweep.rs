@@ -9,7 +9,7 @@ use std::str::FromStr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// The most runs of a sweep.
+/// The maximum number of runs of a sweep.
 pub const MAX_RUNS: u64 = 1_000_000_000;
 
 /// The seeds of a sweep, and the shard of them that runs here.
@@ -72,9 +72,9 @@ impl Seeds {
     }
 }
 
-/// Runs all seeds and adds up their results. The sum depends only on setup and seeds, not on the number of
-/// threads. `goes_on` gets the number of finished runs after each, and can stop the sweep. Returns the
-/// results so far, and whether they are complete.
+/// Runs all seeds and adds up their results. The sum depends only on setup and seeds, not on the
+/// number of threads. `goes_on` gets the number of finished runs after each, and can stop the
+/// sweep. Returns the results so far, and whether they are complete.
 pub fn sweep(
     setup: &Setup,
     seeds: Seeds,
@@ -90,9 +90,9 @@ pub fn sweep(
     Ok(spread(seeds.here(), threads, Outcome::default, work, add, goes_on))
 }
 
-/// Spreads jobs over threads. Each thread begins a part of its own, and `add` puts the parts together. `work`
-/// returns how much it has done; `goes_on` gets the sum, and can stop all threads. Returns the whole, and
-/// whether all jobs are done.
+/// Spreads jobs over threads. Each thread builds its own partial result, and `add` merges them.
+/// `work` returns how much it has done; `goes_on` gets the total, and can stop all threads. Returns
+/// the merged result, and whether all jobs are done.
 pub(crate) fn spread<J: Send, P: Send>(
     jobs: impl Iterator<Item = J> + Send,
     threads: NonZeroUsize,

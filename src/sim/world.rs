@@ -67,22 +67,24 @@ pub(super) struct World {
     pub(super) hints: BTreeSet<(u32, u32, NodeId)>,
     /// When the latest write of each key was acknowledged.
     pub(super) acknowledged: Vec<Option<Time>>,
-    /// For the get of each probe and each node: whether the node's copy had the value when it was first read.
+    /// For the get of each probe and each node: whether the node's copy had the value when it was
+    /// first read.
     pub(super) fresh: BTreeMap<(RequestId, NodeId), bool>,
     pub(super) asked: u64,
     /// The number of tasks after which the clients stop.
     pub(super) requests: Option<u64>,
     pub(super) has_ended: bool,
-    /// The last number given out for an incarnation.
+    /// The last incarnation number that was assigned.
     pub(super) given: u64,
     pub(super) plan: Vec<Event>,
     pub(super) outcome: Outcome,
     pub(super) counters: Counters,
-    /// Clients before this one have stopped for good: a later load has its own (`live.rs`).
+    /// Clients with a lower number have stopped permanently: a later load starts its own
+    /// (`live.rs`).
     pub(super) retired: u32,
     /// Sends requests without a client (`live.rs`).
     pub(super) console: Line,
-    /// The answers to them.
+    /// The answers to the requests of `console`.
     pub(super) by_hand: Vec<(RequestId, Answer)>,
     /// The number of changes of all disks.
     pub(super) written: u64,
@@ -108,17 +110,17 @@ pub struct Finished {
 /// The number that stands for no client: the answer goes to [`World::by_hand`].
 pub(super) const NO_CLIENT: u32 = (1 << 24) - 1;
 
-/// A separate stream of random numbers for each purpose. Then a change in one part, such as one fault less,
-/// does not alter the choices of the others.
+/// A separate stream of random numbers for each purpose. Then a change in one part, such as one
+/// fault less, does not alter the choices of the others.
 pub(super) struct Randoms {
     pub(super) load: Xoshiro256PlusPlus,
     pub(super) network: Xoshiro256PlusPlus,
     pub(super) nodes: Xoshiro256PlusPlus,
 }
 
-/// An event. `Worked`: a node has spent the processing time of a turn with `count` datagrams. `Committed`: the turn is on
-/// disk. `Wake`: something may be due. `Probe`: the get of a probe is due. Events of an earlier process of a node are
-/// ignored.
+/// An event. `Worked`: a node has spent the processing time of an iteration with `count` datagrams.
+/// `Committed`: the iteration is on disk. `Wake`: something may be due. `Probe`: the get of a probe
+/// is due. Events of an earlier process of a node are ignored.
 #[derive(Debug)]
 pub(super) enum Happening {
     Begin { client: u32 },
@@ -136,7 +138,7 @@ pub(super) enum Happening {
 }
 
 impl Happening {
-    /// The node that has to run for it.
+    /// The node that must be running for this event to happen.
     pub(super) fn node(&self) -> Option<u32> {
         match self {
             Happening::Datagram { datagram, .. } => match Place::of(datagram.to) {
@@ -278,7 +280,7 @@ impl World {
         self.outcome.settled_ms.record(self.now.ms() - mended.ms());
         self.count_actors();
         if self.setup.network.stays_lossy {
-            // Lets the transfers end that losses have slowed down.
+            // Stop losing datagrams, so that the transfers that losses have slowed down can finish.
             self.network.become_reliable();
             let calm = self.now.after_ms(MAX_AGE.as_millis() as f64);
             while self.step(calm) {}

@@ -1,4 +1,4 @@
-//! Forms: their fields, and the form in which a reader describes a cluster to the checker.
+//! Forms: their fields, and the form in which a user describes a cluster to the checker.
 
 use crate::{Query, Refusal};
 use dynamo_models::promises::words::MOST_FAULTS;
@@ -19,7 +19,7 @@ pub(crate) enum Control<'a> {
     Number(u32, u32),
     /// A choice between names, each with a text that explains it.
     Choice(&'a [(&'a str, &'a str)]),
-    /// A text of so many characters at most.
+    /// A text of at most this many characters.
     Text(u32),
 }
 use Control::{Choice, Number, Text};
@@ -54,7 +54,7 @@ impl Field<'_> {
         }
     }
 
-    /// The number that a question has for this field.
+    /// The number that a query has for this field.
     pub(crate) fn number(&self, query: &Query) -> Result<u32, Refusal> {
         let Field(name, _, Number(least, most), usual) = self else { unreachable!("no number") };
         let value = query.number(name)?.or(usual.parse().ok()).unwrap_or_default();
@@ -64,7 +64,7 @@ impl Field<'_> {
     }
 }
 
-/// The settings in the form, with their labels. The others change no promise.
+/// The settings in the form, with their labels. Other settings do not affect any guarantee.
 const FIELDS: &[(&str, &str)] = &[
     ("n", "N: copies of a key"),
     ("r", "R: copies that a read waits for"),

@@ -1,6 +1,6 @@
-//! Lessons: the reader breaks a promise, and then mends it. Exercises: the reader finds the cheapest settings that keep
-//! some promises. The checker judges both, with every single fault and in every order of events. `lessons.toml` has
-//! their texts and tasks.
+//! Lessons, in which the user breaks a guarantee and then restores it, and exercises, in which the
+//! user finds the cheapest settings that keep some guarantees. The checker evaluates both, with
+//! every single fault and every order of events. `lessons.toml` has their texts and tasks.
 
 use crate::form::{Control, Field, setting};
 use crate::promises::{covered, item};
@@ -60,7 +60,8 @@ const DELETES: [(&str, &str, (&str, bool)); 3] = [
     ("tombstone", "The tombstone stays until every replica has it", ("B4", true)),
 ];
 
-/// The cost of settings: the copies that a read and a write wait for, and one more if a read also waits for its repair.
+/// The cost of settings: the copies that a read and a write wait for, and one more if a read also
+/// waits for its repair.
 fn cost(r: u8, w: u8, read_repair: ReadRepair) -> u8 {
     r + w + u8::from(read_repair == ReadRepair::Blocking)
 }
@@ -92,7 +93,7 @@ pub(crate) fn list() -> Markup {
     }
 }
 
-/// The number of the lesson that a question names, the lesson, and the number of its task.
+/// The number of the lesson that a query names, the lesson, and the number of its task.
 fn asked(query: &Query) -> Result<(usize, &'static Lesson, usize), Refusal> {
     let number: usize = query.parsed("number")?.unwrap_or(1);
     let lesson = number.checked_sub(1).and_then(|place| all().nth(place));
@@ -100,7 +101,7 @@ fn asked(query: &Query) -> Result<(usize, &'static Lesson, usize), Refusal> {
     Ok((number, lesson, query.parsed("task")?.unwrap_or(1).clamp(1, lesson.task.len())))
 }
 
-/// A lesson at one of its tasks, with the settings that the reader has chosen.
+/// A lesson at one of its tasks, with the settings that the user has chosen.
 pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     let (number, lesson, task) = asked(query)?;
     let cluster = lesson.cluster(query);
@@ -136,7 +137,8 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// What the checker has found: whether the task is done, whether only the cost is in the way, and the answers.
+/// The checker's result: whether the task is solved, whether only its cost is too high, and the
+/// answers.
 type Judged = (bool, bool, Markup);
 
 /// Whether the chosen settings reach the goal of the task.
@@ -171,7 +173,8 @@ pub(crate) fn judge(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     })
 }
 
-/// Whether all `promises` are kept, or one is broken, as it is `wanted`, at the cost of `least` if it counts.
+/// Checks the chosen settings: whether all `promises` hold or one is broken, as `wanted` says. If
+/// `least` is given, the cost must not exceed it.
 fn promised(
     cluster: &Cluster,
     promises: &[Promise],
@@ -196,7 +199,7 @@ fn promised(
     Ok((is_reached && is_cheap, is_reached && !is_cheap, findings))
 }
 
-/// Judges the lesson about deletes with the worlds of the museum.
+/// Checks the lesson about deletes, with scenarios from the museum.
 fn deleted(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, Refusal> {
     let chosen = query.get(DELETE).unwrap_or("tombstone");
     let known = DELETES.iter().find(|(value, ..)| *value == chosen);
@@ -224,7 +227,7 @@ fn deleted(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, R
 }
 
 impl Lesson {
-    /// The reader chooses some settings, the lesson has the others.
+    /// The cluster of a lesson: the user chooses some settings, and the lesson fixes the others.
     fn cluster(&self, query: &Query) -> Result<Cluster, Refusal> {
         let begin = Query::parse(&format!("?{}", self.begin));
         let chosen = self.fields.iter().filter_map(|key| Some((key, query.get(key)?)));
@@ -232,8 +235,8 @@ impl Lesson {
     }
 }
 
-/// The least cost of a cluster of three copies that keeps these promises under any single fault, as the table of
-/// theorems knows it.
+/// The least cost of a cluster of three copies that keeps these guarantees under any single fault,
+/// as the table of theorems knows it.
 fn least(promises: &[Promise]) -> Option<u8> {
     let keeps = |row: &&table::Row| {
         let mut all = promises.iter().map(|promise| row.broken_by(promise.property()));

@@ -1,19 +1,20 @@
-//! The page of `dynamo web`: what a cluster promises, the runs that break a promise, lessons, clusters to break, the
-//! museum and all results.
+//! The page of `dynamo web`: what a cluster guarantees, the runs that break a guarantee, lessons,
+//! clusters to break, the museum and all results.
 //!
-//! The page is hypertext. Whatever it shows is the answer to a *question*, and a question is the part of a link
-//! behind the `#`, such as `promises?n=3&r=2&w=2`. [`answer`] turns a question into HTML. So each state of the
-//! page is a link, and there is one interface for both engines that do the work:
+//! The page is hypertext. Whatever it shows is the answer to a *query*, and a query is the part of
+//! a link behind the `#`, such as `promises?n=3&r=2&w=2`. [`answer`] turns a query into HTML. So
+//! each state of the page is a link, and there is one interface for both engines that do the work:
 //!
 //! - the server of `dynamo web`, which gets the question as `POST /ask`;
 //! - a WebAssembly module in a worker (`wasm/`), in a page that is one file and needs no server.
 //!
-//! An answer may contain elements with `data-ask="QUESTION"`. The script of the page (`page/lab.js`) replaces each
-//! of them by the answer to its question. So quick parts of an answer appear at once, and slow ones when they are
-//! found. The script knows nothing about Dynamo.
+//! An answer may contain elements with `data-ask="QUESTION"`. The script of the page
+//! (`page/lab.js`) replaces each of them by the answer to its query. So quick parts of an answer
+//! appear at once, and slow ones when they are found. The script knows nothing about Dynamo.
 //!
-//! Some texts are *commands*: they start a cluster, do something to one, or open a file. A command begins with `!`. The page sends it
-//! only when the reader presses a button, never because a link says so: a page of another site may open any link.
+//! Some texts are *commands*: they start a cluster, do something to one, or open a file. A command
+//! begins with `!`. The page sends it only when the user presses a button, never because a link
+//! says so: a page of another site may open any link.
 //!
 //! To add a part to the page, add an arm to [`answer`].
 
@@ -41,7 +42,7 @@ use cluster::Clusters;
 use dynamo_models::explore::{Limits, Progress};
 use maud::{Markup, Render, html};
 
-/// What an answer may cost, and who hears how it goes.
+/// The context of an answer: search limits, a progress callback, and the running clusters.
 pub struct Work<'a> {
     /// The limits of each search.
     pub limits: Limits,
@@ -51,8 +52,8 @@ pub struct Work<'a> {
     pub clusters: &'a Clusters,
 }
 
-/// The answer to a question, as HTML. A question that cannot be answered gets the reason, and the field of the form
-/// that is to blame.
+/// The answer to a query, as HTML. A query that cannot be answered gets the reason, and the field
+/// of the form that is to blame.
 pub fn answer(question: &str, work: &mut Work<'_>) -> String {
     let query = Query::parse(question);
     let answered = match query.about() {
@@ -96,7 +97,7 @@ fn refused(refusal: &Refusal) -> Markup {
     html! { p.refusal role="alert" data-field=[refusal.field.as_deref()] { (refusal.message) } }
 }
 
-/// A verdict as an item of a list, with what leads on from there.
+/// A verdict as an item of a list, with links to the next steps.
 fn verdict(class: &str, word: &str, text: impl Render, next: Markup) -> Markup {
     html! { li class=(class) { p { b { (word) } " " (text) } (next) } }
 }

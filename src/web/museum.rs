@@ -60,7 +60,7 @@ fn capital(sentence: &str) -> String {
     first.into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
-/// What a reader loses when a property is broken, in one sentence.
+/// What a user loses when a property is broken, in one sentence.
 pub(crate) fn consequence(property: Property) -> &'static str {
     match property {
         Property::NoLostWrite => "a client was told that its write is stored, and it is lost.",

@@ -38,7 +38,7 @@ pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// The question that most people answer wrongly.
+/// The opening quiz, which most people answer wrongly.
 fn riddle() -> Markup {
     let run = Query::new("run").with("n", 3).with("r", 2).with("w", 2).with("quorum", "strict");
     let run = run.with("promise", Promise::MonotonicReads);
@@ -112,7 +112,7 @@ pub(crate) fn covered(faults: u8, notes: Markup) -> Markup {
     }
 }
 
-/// What stands in the place of an answer while it is searched.
+/// The placeholder text while an answer is being searched.
 fn question_of(promise: Promise) -> &'static str {
     match promise {
         Promise::NoLostWrite => "Does an acknowledged write survive a fault?",
@@ -132,7 +132,7 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     let promise: Option<Promise> = query.parsed("promise")?;
     let promise = promise.ok_or_else(|| Refusal::new("No promise is named."))?;
     let mut find = |promise| Answer::find(&cluster, promise, faults, work.limits, work.report);
-    // If faults alone lose a write, the loss of one more disk adds nothing to say.
+    // If faults alone already lose a write, `durable-f` (one more lost disk) adds nothing.
     if promise == Promise::DurableF && find(Promise::NoLostWrite)?.holds() == Some(false) {
         return Ok(html! {});
     }

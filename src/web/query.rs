@@ -1,4 +1,4 @@
-//! Questions as links write them: `promise?n=3&r=2&promise=regular`.
+//! Queries in the syntax of links: `promise?n=3&r=2&promise=regular`.
 
 use dynamo_models::promises::enough_nodes;
 use dynamo_models::scenario::{Cluster, MAX_NODES, Settings};
@@ -8,19 +8,19 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// A question: what it is about, and its fields. It prints as a link writes it.
+/// A query: its subject and its fields. It prints in the syntax of a link.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
     about: String,
     fields: BTreeMap<String, String>,
 }
 
-/// Why a question has no answer.
+/// Why a query has no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     /// The field of the form that is to blame, if one is.
     pub field: Option<String>,
-    /// The reason, for the reader of the page.
+    /// The reason, for the user of the page.
     pub message: String,
 }
 
@@ -52,13 +52,13 @@ fn sentence(text: &str) -> String {
 }
 
 impl Query {
-    /// A question about this subject, without fields.
+    /// A query about this subject, without fields.
     pub fn new(about: &str) -> Query {
         Query { about: about.into(), fields: BTreeMap::new() }
     }
 
-    /// Parses the part of a link behind `#`. Any text is a question; [`crate::answer`] refuses those that it does
-    /// not know.
+    /// Parses the part of a link behind `#`. Any text is a query; [`crate::answer`] refuses those
+    /// that it does not know.
     pub fn parse(text: &str) -> Query {
         let (about, fields) = text.split_once('?').unwrap_or((text, ""));
         let fields = form_urlencoded::parse(fields.as_bytes()).into_owned().collect();
@@ -86,35 +86,36 @@ impl Query {
         value.map_err(|error| Refusal::of(field, sentence(&format!("{field}: {error}"))))
     }
 
-    /// The value of a field that must be a whole number; `None` if it is missing, but not if it is empty.
+    /// The value of a field that must be a whole number; `None` if it is missing, but not if it is
+    /// empty.
     pub fn number(&self, field: &str) -> Result<Option<i64>, Refusal> {
         let Some(value) = self.fields.get(field) else { return Ok(None) };
         let number = value.trim().parse().ok();
         number.map(Some).ok_or_else(|| Refusal::of(field, "Write a whole number."))
     }
 
-    /// The same question with one more field, or with another value for it.
+    /// The same query with one more field, or with another value for it.
     #[must_use]
     pub fn with(mut self, field: &str, value: impl fmt::Display) -> Query {
         self.fields.insert(field.into(), value.to_string());
         self
     }
 
-    /// The same question without some fields.
+    /// The same query without some fields.
     #[must_use]
     pub fn without(mut self, fields: &[&str]) -> Query {
         self.fields.retain(|field, _| !fields.contains(&field.as_str()));
         self
     }
 
-    /// Another question with the same fields.
+    /// Another query with the same fields.
     #[must_use]
     pub fn ask(&self, about: &str) -> Query {
         Query { about: about.into(), fields: self.fields.clone() }
     }
 
-    /// The cluster that the fields describe. Without `nodes` it has N nodes, and if quorums are sloppy enough to show
-    /// what fallbacks do.
+    /// The cluster that the fields describe. Without `nodes` it has N nodes, and if quorums are
+    /// sloppy enough to show what fallbacks do.
     pub fn cluster(&self) -> Result<Cluster, Refusal> {
         let nodes = self.number("nodes")?;
         if let Some(nodes) = nodes.filter(|nodes| !(1..=i64::from(MAX_NODES)).contains(nodes)) {
@@ -137,7 +138,7 @@ impl Query {
         Ok(Cluster { nodes, settings, policy: Policy::default() })
     }
 
-    /// The same question about another cluster: N, R, W, and what else differs from the defaults.
+    /// The same query about another cluster: N, R, W, and what else differs from the defaults.
     #[must_use]
     pub fn of_cluster(self, cluster: &Cluster) -> Query {
         let keys: Vec<&str> = SETTINGS.iter().map(|setting| setting.key).chain(["nodes"]).collect();

@@ -1,4 +1,5 @@
-//! Results that take long: the table of theorems, and the reports of the repository. They are part of the page.
+//! Precomputed results that are built into the page: the table of theorems, and the repository's
+//! reports.
 
 use crate::run::fault_names;
 use crate::{Query, Refusal};
@@ -11,7 +12,7 @@ use dynamo_reports::FILES as REPORTS;
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{Event, Options, Parser, Tag};
 
-/// The promises in the table, with the headings of their columns.
+/// The guarantees in the table, with the headings of their columns.
 const COLUMNS: [(Promise, &str); 7] = [
     (Promise::NoLostWrite, "A write stays"),
     (Promise::DurableF, "also if one more disk is lost"),
@@ -90,7 +91,7 @@ fn rows(rows: &[&table::Row]) -> Markup {
     }
 }
 
-/// `yes`, or what breaks the promise, with a link to the run.
+/// `yes`, or what breaks the guarantee, with a link to the run.
 fn cell(row: &table::Row, promise: Promise, cluster: &Query) -> Markup {
     let property: Property = promise.property();
     let heading = COLUMNS.iter().find(|(known, _)| *known == promise).map(|(_, heading)| heading);
@@ -107,7 +108,7 @@ fn cell(row: &table::Row, promise: Promise, cluster: &Query) -> Markup {
         _ => format!("not after {all}"),
     };
     let run = cluster.ask("run").with("promise", promise).with("faults", fault_names(first));
-    // The table has no anti-entropy, which would mend what it shows.
+    // Turn anti-entropy off: the table was computed without it, and it would repair the divergence.
     let run = if promise == Promise::Converges { run.with("anti-entropy", "off") } else { run };
     html! { td.broken data-head=[heading] { a href={ "#" (run) } { (text) } } }
 }
@@ -142,7 +143,7 @@ pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
     });
     let mut out = String::new();
     pulldown_cmark::html::push_html(&mut out, events);
-    // A heading without text tells a screen reader nothing.
+    // A heading without text tells a screen user nothing.
     let out = out.replace("<th></th>", "<td></td>");
     Ok(html! {
         p { a href="#results" { "All results" } }

@@ -1,4 +1,5 @@
-//! The scenarios of `dynamo check`, with their verdicts, and the exhibits of the museum: they are part of the page.
+//! The scenarios of `dynamo check`, with their verdicts, and the exhibits of the museum: they are
+//! part of the page.
 
 use crate::run::reaching;
 use crate::{Query, Refusal, Work};
@@ -127,7 +128,8 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
     })
 }
 
-/// The *sometimes* properties of a scenario: the mechanisms that it demands, each with a link to its shortest run.
+/// The *sometimes* properties of a scenario: the mechanisms that it demands, each with a link to
+/// its shortest run.
 fn examples(name: &str, report: &Report) -> Markup {
     let demanded = &report.model.scenario().reaches;
     let link =

@@ -9,7 +9,7 @@ use std::num::NonZeroUsize;
 
 /// Trials of one curve. The 95 % interval of each point is then less than one percent wide.
 const SAMPLES: u64 = 1 << 16;
-/// The times for which the probability is told, in milliseconds.
+/// The times for which the probability is printed, in milliseconds.
 const TIMES: [f64; 4] = [0.0, 1.0, 10.0, 100.0];
 /// The size of the plot.
 const WIDTH: f64 = 560.0;
@@ -18,7 +18,7 @@ const HEIGHT: f64 = 220.0;
 const LEFT: f64 = 44.0;
 const BELOW: f64 = 34.0;
 
-/// The curve for N, R, W and delays of the question, with a sentence.
+/// The curve for N, R, W and delays of the query, with a sentence.
 pub(crate) fn curve(query: &Query) -> Result<Markup, Refusal> {
     let cluster = query.cluster()?;
     let name = query.get("delays").unwrap_or(DELAYS);
@@ -51,7 +51,8 @@ pub(crate) fn curve(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// A sentence such as `A read finds the latest write in 43.7 % of cases if it follows at once, in 92.6 % after 10 ms.`
+/// A sentence such as `A read finds the latest write in 43.7 % of cases if it follows at once, in
+/// 92.6 % after 10 ms.`
 fn told(outcome: &Outcome) -> String {
     let mut shares = outcome.consistent().map(|(t, p)| match t {
         0.0 => format!("{:.1} % of cases if it follows at once", 100.0 * p.p),
@@ -62,7 +63,8 @@ fn told(outcome: &Outcome) -> String {
     format!("A read finds the latest write in {first}, in {}.", others.join(", in "))
 }
 
-/// The share of reads that are consistent, over the time since the write. The page's styles give it its colours.
+/// The share of reads that are consistent, over the time since the write. The page's styles give it
+/// its colours.
 fn plot(outcome: &Outcome) -> Markup {
     let end = outcome.visibility.quantile(0.999).ms.max(1e-3);
     let x = |t: f64| LEFT + t / end * (WIDTH - LEFT - 12.0);

@@ -1,5 +1,6 @@
-//! Drives a real browser over the Chrome DevTools protocol, through a pipe. The crates that do this generate the whole
-//! protocol, which takes minutes to compile; these tests need nine commands of it.
+//! Drives a real browser over the Chrome DevTools protocol, through a pipe. The crates that do this
+//! generate the whole protocol, which takes minutes to compile; these tests need nine commands of
+//! it.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -25,7 +26,7 @@ pub(crate) fn installed() -> Option<PathBuf> {
         .find(|file| file.is_file())
 }
 
-/// A page in a browser of its own, which ends with this value.
+/// A page in its own browser. Dropping the value stops the browser.
 pub(crate) struct Page {
     browser: Child,
     input: ChildStdin,
@@ -123,7 +124,7 @@ impl Page {
         self.wait("location.hash.slice(1) === (shown ?? '')");
     }
 
-    /// Leaves the page, so that the next address loads it anew.
+    /// Leaves the page, so that the next address loads it again.
     pub(crate) fn leave(&mut self) {
         self.navigate("about:blank");
         self.wait("typeof engine === 'undefined'");
@@ -167,7 +168,7 @@ impl Page {
     /// Clicks the first element that fits the selector and contains the text.
     #[track_caller]
     pub(crate) fn click(&mut self, selector: &str, text: &str) {
-        // A link goes where it leads only by its own method; what is drawn in a picture has none.
+        // Prefer `click()`, which follows links. SVG elements lack it, so they get a mouse event.
         self.wait(&format!(
             "(() => {{ const one = [...document.querySelectorAll({selector:?})].find((one) => one.textContent.includes({text:?})); \
              if (one?.click) one.click(); else one?.dispatchEvent(new MouseEvent('click', {{ bubbles: true }})); \

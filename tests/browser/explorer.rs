@@ -1,4 +1,5 @@
-//! Stateright's Explorer as `dynamo explore` opens it: at first sight it shows what `dynamo check` says.
+//! Tests that the Explorer of `dynamo explore` shows the verdicts of `dynamo check` without
+//! scrolling.
 
 use crate::chromium::{DESKTOP, Page};
 use serde_json::Value;
@@ -12,7 +13,8 @@ const SCENARIOS: [(&str, Option<&str>); 3] = [
     ("hint --property no-lost-write --property converges --property available-writes", None),
 ];
 
-/// A function for the page: the first element that fits a selector, if the reader sees it without scrolling.
+/// A function for the page: the first element that fits a selector, if the reader sees it without
+/// scrolling.
 const IN_SIGHT: &str = "window.inSight = (selector) => [...document.querySelectorAll(selector)].find((one) => { \
     const box = one.getBoundingClientRect(), frame = one.closest('.hscroll')?.getBoundingClientRect(); \
     return box.height > 0 && box.bottom > (frame?.top ?? 0) && box.bottom <= Math.min(innerHeight, frame?.bottom ?? innerHeight); })";
@@ -44,7 +46,7 @@ impl Explorer {
 }
 
 impl Drop for Explorer {
-    /// Ends it like Ctrl-C, so that it removes its folder.
+    /// Stops it like Ctrl-C, so that it removes its folder.
     fn drop(&mut self) {
         let _ = Command::new("kill").args(["-INT", &self.process.id().to_string()]).status();
         let _ = self.process.wait();
@@ -71,7 +73,8 @@ pub(crate) fn actors() {
     expect_cycle(&mut page, "actor");
 }
 
-/// A livelock, opened by the address without a path. The names of the nodes stay in sight above its long diagram.
+/// A livelock, opened by the address without a path. The names of the nodes stay in sight above its
+/// long diagram.
 fn expect_cycle(page: &mut Page, encoding: &str) {
     let explorer = Explorer::start("reap-livelock", encoding);
     explorer.show(page, explorer.link.split('#').next().unwrap());

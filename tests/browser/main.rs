@@ -1,5 +1,6 @@
-//! Tests of the page of `dynamo web` in a real browser, with both engines, and of the Explorer. Where there is no
-//! Chromium, or no target `wasm32-unknown-unknown` for the page without a server, they count as ignored.
+//! Tests of the page of `dynamo web` in a real browser, with both engines, and of the Explorer.
+//! Where there is no Chromium, or no target `wasm32-unknown-unknown` for the page without a server,
+//! they count as ignored.
 
 mod chromium;
 mod explorer;
@@ -12,7 +13,8 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::RwLock;
 
-/// One test measures how long the page is held up. It has the machine alone; the others share it.
+/// One test measures how long the page is unresponsive. It takes this lock exclusively; the others
+/// share it.
 static MACHINE: RwLock<()> = RwLock::new(());
 
 fn main() {

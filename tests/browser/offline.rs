@@ -7,7 +7,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// Scenarios with more states are asked only if `WHOLE` is set, as in `WHOLE=1 cargo test --test browser`.
+/// Scenarios with more states are checked only if `WHOLE` is set, as in
+/// `WHOLE=1 cargo test --test browser`.
 const MOST_STATES: u64 = 2_000;
 
 /// The largest file, in bytes.
@@ -39,8 +40,8 @@ pub(crate) fn everything() {
     });
 }
 
-/// The module finds the same verdicts, counts and lengths as the native checker, whose results are in the golden file
-/// of the suite.
+/// The module finds the same verdicts, counts and lengths as the native checker, whose results are
+/// in the golden file of the suite.
 fn verdicts(page: &mut Page, root: &Path) {
     let golden = fs::read_to_string(root.join("models/tests/golden/suite.txt")).unwrap();
     let golden: BTreeMap<&str, &str> =

@@ -26,7 +26,7 @@ impl Served {
 }
 
 impl Drop for Served {
-    /// Ends it like Ctrl-C, so that its nodes end and their data is removed.
+    /// Stops it like Ctrl-C, so that its nodes exit and their data is removed.
     fn drop(&mut self) {
         let id = self.process.id().to_string();
         let _ = Command::new("kill").args(["-INT", &id]).status();
@@ -43,7 +43,8 @@ pub(crate) fn tour() {
     tour::parts(&mut page, &served.address);
 }
 
-/// Nothing may hold up the reader for a tenth of a second. Other programs can: so one of three attempts must be clean.
+/// No task may block the page for 100 ms. Other programs on the machine can cause that too, so one
+/// of three attempts must pass.
 pub(crate) fn large() {
     let _alone = crate::MACHINE.write();
     let served = Served::start();
@@ -57,7 +58,7 @@ pub(crate) fn large() {
             "window.tasks = []; new PerformanceObserver((list) => tasks.push(...list.getEntries().map((one) => one.duration)))\
              .observe({ entryTypes: ['longtask'] })",
         );
-        // The canary: a task that does hold up the page is seen.
+        // Show that the check can fail: it detects a task that does block the page.
         page.value("setTimeout(() => { const end = performance.now() + 150; while (performance.now() < end); })");
         page.wait("tasks.some((duration) => duration >= 150)");
         page.value("tasks.length = 0");

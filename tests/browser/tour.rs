@@ -2,7 +2,8 @@
 
 use crate::chromium::{DESKTOP, Look, PHONE, Page};
 
-/// Changes R, sees a promise break, opens its run, steps, branches, and opens the link of what is shown.
+/// Changes R, sees a guarantee break, opens its run, steps, branches, and opens the link of what is
+/// shown.
 pub(crate) fn promises(page: &mut Page, address: &str) {
     page.go_to(&format!("{address}#promises?n=3&r=2&w=2&quorum=strict"));
     page.settle();
@@ -60,7 +61,8 @@ fn run(page: &mut Page, address: &str) {
     page.wait("document.querySelector('.refusal')?.textContent.includes('another version')");
 }
 
-/// Saves the run that is open as a trace file, and gives it back to the page: dropped, and damaged through the button.
+/// Saves the run that is open as a trace file, and gives it back to the page: dropped, and damaged
+/// through the button.
 fn file(page: &mut Page) {
     let told =
         "[...document.querySelectorAll('.story .jump')].map((one) => one.textContent).join()";
@@ -86,7 +88,8 @@ fn file(page: &mut Page) {
     page.wait("document.querySelector('.notice')?.textContent.includes('After step 1, n0 is in another state')");
 }
 
-/// Founds the cluster of the "Dynamo Simulator", loads it, fails two nodes, and sees the hints come and go.
+/// Founds the cluster of the "Dynamo Simulator", loads it, fails two nodes, and sees the hints come
+/// and go.
 pub(crate) fn cluster(page: &mut Page, address: &str, nodes_are: &str) {
     page.go_to(&format!("{address}#cluster"));
     page.settle();
@@ -173,7 +176,8 @@ fn siblings(page: &mut Page) {
     );
 }
 
-/// axe-core 4.14.1 by Deque Systems (MPL-2.0), as its package on npm has it: it finds what keeps people from reading a page.
+/// axe-core 4.14.1 by Deque Systems (MPL-2.0), unchanged from npm. It checks the accessibility of a
+/// page.
 const AXE: &str = include_str!("axe.min.js");
 
 /// Checks what the page shows now with axe-core.
@@ -185,7 +189,7 @@ fn is_accessible(page: &mut Page, part: &str) {
     assert_eq!(found, "", "{part}");
 }
 
-/// Opens every part of the page on a phone and on a desk, in the dark and in the light.
+/// Opens every part of the page at phone and desktop size, in dark and light mode.
 pub(crate) fn parts(page: &mut Page, address: &str) {
     let looks =
         [DESKTOP, Look { is_dark: true, ..DESKTOP }, PHONE, Look { is_dark: false, ..PHONE }];

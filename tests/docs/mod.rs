@@ -1,9 +1,9 @@
-//! The documents are true: their commands print what the pages show, their links lead somewhere, and the two
-//! long ones stay short.
+//! The documents are true: their commands print what the pages show, their links lead somewhere,
+//! and the two long ones stay short.
 //!
-//! Each `console` block of README.md and docs/ is run, all blocks of a page in one folder that is empty at first.
-//! In what a block shows, a line `…` stands for any lines, and `…` within a line for any text. A comment on the
-//! line before a block says more about it:
+//! Each `console` block of README.md and docs/ is run, all blocks of a page in one folder that is
+//! empty at first. In what a block shows, a line `…` stands for any lines, and `…` within a line
+//! for any text. A comment on the line before a block says more about it:
 //!
 //! | comment | meaning |
 //! |---|---|
@@ -14,8 +14,8 @@
 //! | `<!-- changes PATH -->` | the block is a diff, and each line that it removes is in this file once |
 //! | `<!-- quotes PATH -->` | the block is the whole text of this file |
 //!
-//! A command that ends with ` &` goes on while the rest of the page runs. Ports 7400 to 7409 of a page are others
-//! here, so that a cluster of yours is left alone.
+//! A command that ends with ` &` goes on while the rest of the page runs. Ports 7400 to 7409 of a
+//! page are others here, so that a cluster of yours is left alone.
 
 #![cfg(feature = "lab")]
 #![allow(unreachable_pub, reason = "a test has no users")]
@@ -110,8 +110,8 @@ fn readme_and_architecture_are_short() {
     }
 }
 
-/// The whole suite would take a minute. Its verdicts are tested elsewhere, so the scenario files are enough
-/// to know the output of `dynamo check`.
+/// The whole suite would take a minute. Its verdicts are tested elsewhere, so the scenario files
+/// are enough to know the output of `dynamo check`.
 #[test]
 fn the_manual_counts_the_suite() {
     let page = fs::read_to_string(root().join("docs/check.md")).unwrap();
@@ -146,7 +146,8 @@ fn every_property_is_explained() {
     }
 }
 
-/// The names of counters stand in the code as `.count("NAME")`, and as the values of `of_note` and `counter_of`.
+/// The names of counters appear in the code as `.count("NAME")`, and as the values of `of_note` and
+/// `counter_of`.
 #[test]
 fn every_counter_is_explained() {
     let page = fs::read_to_string(root().join("docs/formats.md")).unwrap();

@@ -81,7 +81,8 @@ impl Reader {
     fn run(&mut self, command: &str, is_right: impl Fn(&str) -> bool) -> Result<(), String> {
         let mut command =
             command.replace("dynamo cluster", &format!("dynamo cluster --port {}", self.port));
-        // The commands in the background are no jobs of the shell: `%1` is the first of them.
+        // The commands in the background are not jobs of the shell, so translate `%1`, `%2` and so
+        // on here.
         for (job, child) in (1..).zip(&self.running) {
             command = command.replace(&format!("%{job}"), &child.id().to_string());
         }
@@ -150,7 +151,8 @@ fn terminal() -> (File, File) {
     (File::from(outer), inner)
 }
 
-/// Ten free ports in a row with four digits each, so that tables have the same width as in the pages.
+/// Ten free ports in a row with four digits each, so that tables have the same width as in the
+/// pages.
 fn ten_free_ports() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = std::process::id() as u16 % 200;

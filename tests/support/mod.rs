@@ -30,7 +30,7 @@ pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
-/// The nodes of a cluster, one process each. Their data is deleted with this value.
+/// The nodes of a cluster, one process each. Dropping the value deletes their data.
 pub struct Cluster {
     /// Before `folder`: the processes must be killed before their data is deleted.
     processes: Vec<Option<NodeProcess>>,
@@ -56,7 +56,7 @@ impl Cluster {
         Cluster::start_changed(plan, &|_| ())
     }
 
-    /// The same after a change of configurations or program.
+    /// Starts a new cluster, after `change` has edited its configurations or its program.
     pub fn start_changed(plan: &Plan, change: &dyn Fn(&mut Cluster)) -> Cluster {
         // Another process may take a port before the node does. Then try other ports.
         (0..10).find_map(|_| Cluster::try_start(plan, change)).expect("free ports")
@@ -110,7 +110,7 @@ impl Cluster {
         Bulk::connect(&self.addresses(), self.secrets().as_ref(), PATIENCE).unwrap()
     }
 
-    /// A verb that asks these nodes, in their folder.
+    /// A `dynamo` command that talks to these nodes and runs in their folder.
     pub fn command(&self, words: &str) -> Command {
         let nodes = Vec::from_iter(self.addresses().iter().map(ToString::to_string)).join(",");
         let mut command = Command::new(DYNAMO);
@@ -234,7 +234,7 @@ impl Cluster {
         kib.unwrap_or(0) * 1024
     }
 
-    /// Starts a node that has ended, and waits until it answers.
+    /// Starts a node that has exited, and waits until it answers.
     pub fn restart(&mut self, node: usize) {
         self.spawn(node, &[]);
         assert!(self.came_up(node), "{}", self.log(node));
@@ -244,7 +244,7 @@ impl Cluster {
         self.processes[node].take().expect("it runs").kill().unwrap();
     }
 
-    /// Waits until a node has ended by itself, and returns its exit code.
+    /// Waits until a node has exited by itself, and returns its exit code.
     pub fn ended(&mut self, node: usize) -> Option<i32> {
         let mut process = self.processes[node].take().expect("it was started");
         process.await_exit(PATIENCE).unwrap().expect("the node exits").code()
@@ -298,12 +298,13 @@ pub fn free_tcp_address() -> SocketAddr {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
-/// Nodes with N=3 and R=W=2 that wait long for each other, so that a loaded machine fails no request.
+/// Nodes with N=3 and R=W=2 that wait long for each other, so that a loaded machine fails no
+/// request.
 pub fn patient(nodes: u16) -> Plan {
     Plan { nodes, request_timeout_ms: 2_500, ..Plan::default() }
 }
 
-/// A process that is killed with this value.
+/// A child process that is killed on drop.
 pub struct Running(pub Child);
 
 impl Drop for Running {

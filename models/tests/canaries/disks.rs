@@ -50,8 +50,8 @@ fn same_incarnation(model: &ClusterModel, state: &State, action: &Action) -> Sta
     }
 }
 
-/// A2: a refill page for an earlier life of a node is accepted by a later life, because both have one
-/// incarnation.
+/// A2: a node accepts a refill page that was meant for it before its disk loss, because its
+/// incarnation is unchanged.
 #[test]
 fn a_page_for_an_earlier_life_hides_a_write() {
     let toml = LOST_DISK.edit("losses = 1", "losses = 2");
@@ -75,8 +75,8 @@ fn one_page_is_enough(model: &ClusterModel, state: &State, action: &Action) -> S
     }
 }
 
-/// One page, N-W+1, is not enough: the lost disk had accepted a put that otherwise only its coordinator holds
-/// so far.
+/// One page, N-W+1, is not enough: the lost disk had accepted a put that otherwise only its
+/// coordinator holds so far.
 #[test]
 fn a_lost_disk_that_hears_n_minus_w_plus_one_hides_a_write() {
     let toml = LOST_DISK
@@ -96,7 +96,8 @@ fn first_n1_then_n0(state: &State, action: &Action) -> bool {
     }
 }
 
-/// Broken mechanism: a refilling node treats the page of a node that has lost its disk like any other page.
+/// Broken mechanism: a refilling node treats the page of a node that has lost its disk like any
+/// other page.
 fn pages_of_lost_disks_count(model: &ClusterModel, state: &State, action: &Action) -> State {
     if let Action::Deliver(envelope) = action
         && let Message::SameLayout(SameLayout::RefillPage {
@@ -120,8 +121,8 @@ fn pages_of_lost_disks_count(model: &ClusterModel, state: &State, action: &Actio
     model.step(state, action)
 }
 
-/// n1 accepts the put and loses its disk. It fetches the copies of n2 before the put arrives there, and the
-/// copies of n0 after n0 has lost its disk too.
+/// n1 accepts the put and loses its disk. It fetches the copies of n2 before the put arrives there,
+/// and the copies of n0 after n0 has lost its disk too.
 #[test]
 fn another_lost_disk_hides_a_write_if_nothing_is_fetched_again() {
     let toml = LOST_DISK
@@ -168,7 +169,8 @@ no-false-concurrency = "holds"
     World::new(toml).canary(keep_no_sessions);
 }
 
-/// Broken mechanism: a node that has lost its buffer continues the counters that it finds on its disk.
+/// Broken mechanism: a node that has lost its buffer continues the counters that it finds on its
+/// disk.
 fn trust_counters(model: &ClusterModel, state: &State, action: &Action) -> State {
     let Action::Recover(node) = action else { return model.step(state, action) };
     let unbuffered = with_disk(state, *node, |disk| {
@@ -183,8 +185,8 @@ fn trust_counters(model: &ClusterModel, state: &State, action: &Action) -> State
     model.step(&unbuffered, action)
 }
 
-/// A2: the counter on disk is older than the last dots, because they were lost with the buffer. So a dot is
-/// used twice.
+/// A2: the counter on disk is older than the last dots, because they were lost with the buffer. So
+/// a dot is used twice.
 #[test]
 fn a_counter_from_before_the_buffer_was_lost_names_two_values_alike() {
     let toml = r#"

@@ -25,7 +25,7 @@ timeouts = 1
 no-lost-write = "holds"
 "#;
 
-/// Broken mechanism: the home confirms a hint before it is durable.
+/// Broken mechanism: the owner confirms a hint before it is durable.
 fn acknowledge_too_early(model: &ClusterModel, state: &State, action: &Action) -> State {
     match action {
         Action::Deliver(sent)
@@ -37,15 +37,15 @@ fn acknowledge_too_early(model: &ClusterModel, state: &State, action: &Action) -
     }
 }
 
-/// D1: a fallback releases a hint that its home does not have on disk yet.
+/// D1: a fallback releases a hint that the owner does not have on disk yet.
 #[test]
 fn a_hint_acknowledged_before_it_is_durable_is_lost_in_a_crash() {
     let toml = HINTS
         .edit("[[client]]", "durability = \"buffered\"\n[[client]]")
         .edit("[expect]", "crashes = 1\n[expect]")
         .edit(", \"put k@1\"]", "]");
-    // The client puts only while n1 suspects n0. So n0 has the value from the handoff only, and a crash of n0
-    // shows whether the confirmed hint was durable.
+    // The client puts only while n1 suspects n0. So n0 has the value from the handoff only, and a
+    // crash of n0 shows whether the confirmed hint was durable.
     let hinted = |state: &State, action: &Action| match action {
         Action::Crash(at) => *at == node(0),
         Action::Call { .. } if state.run.clients[0].done == 1 => {

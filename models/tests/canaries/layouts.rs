@@ -49,15 +49,15 @@ regular = "holds"
 converges = "holds"
 "#;
 
-/// The same world with only these properties.
+/// The same scenario with only these properties.
 fn asking(toml: &str, properties: &[&str]) -> String {
     let (world, _) = toml.split_once("[expect]").expect("the scenario expects something");
     let lines = properties.iter().map(|property| format!("{property} = \"holds\"\n"));
     lines.fold(format!("{world}[expect]\n"), |toml, line| toml + &line)
 }
 
-/// Broken mechanism: a node serves messages that were sent under another view, even if they depend on who owns
-/// a key.
+/// Broken mechanism: a node serves messages that were sent under another view, even if they depend
+/// on who owns a key.
 fn serve_any_view(model: &ClusterModel, state: &State, action: &Action) -> State {
     if let Action::Deliver(envelope) = action
         && envelope.message.is_bound()
@@ -71,7 +71,8 @@ fn serve_any_view(model: &ClusterModel, state: &State, action: &Action) -> State
     model.step(state, action)
 }
 
-/// E6: a coordinator that has not heard of the new layout accepts a put that the new owner never fetches.
+/// E6: a coordinator that has not heard of the new layout accepts a put that the new owner never
+/// fetches.
 #[test]
 fn a_node_that_serves_other_views_loses_what_it_takes_later() {
     let toml =
@@ -79,7 +80,8 @@ fn a_node_that_serves_other_views_loses_what_it_takes_later() {
     World::new(&toml).canary(serve_any_view);
 }
 
-/// Broken mechanism: the copies of a new owner count before it has fetched those of the other owners.
+/// Broken mechanism: the copies of a new owner count before it has fetched those of the other
+/// owners.
 fn count_at_once(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     let nodes = 0..after.nodes.len() as u64;
@@ -94,7 +96,7 @@ fn count_at_once(model: &ClusterModel, state: &State, action: &Action) -> State 
     })
 }
 
-/// n2 agrees to join and hears nothing more. When it returns it is an owner.
+/// n2 agrees to join and then receives no more messages. When it returns it is an owner.
 const FORGOTTEN: &str = r#"
 format = 1
 title = "A node that has not heard how its join went on returns"
@@ -123,8 +125,8 @@ fn is_proposed(known: &Membership) -> bool {
     known.change().is_some_and(|change| change.stage == Stage::Proposed)
 }
 
-/// The put comes first. n2 hears that the change is proposed, and nothing more until the new layout is in
-/// force.
+/// The put comes first. n2 hears that the change is proposed, and nothing more until the new layout
+/// is in force.
 fn without_telling_n2(state: &State, action: &Action) -> bool {
     match action {
         Action::Order { .. } => state.run.clients[0].done == 1,
@@ -186,8 +188,8 @@ fn hears_nothing(state: &State, action: &Action) -> bool {
     }
 }
 
-/// Broken mechanism, once the put is answered: if a message passes between two nodes with different layouts,
-/// the older layout wins.
+/// Broken mechanism, once the put is answered: if a message passes between two nodes with different
+/// layouts, the older layout wins.
 fn the_older_wins(model: &ClusterModel, state: &State, action: &Action) -> State {
     let Action::Deliver(envelope) = action else { return model.step(state, action) };
     let (older, newer) = (known(state, envelope.from), known(state, envelope.to));
@@ -331,8 +333,8 @@ fn fetch_from_one(model: &ClusterModel, state: &State, action: &Action) -> State
     }
 }
 
-/// E2: a new owner fetches from only one of the old owners. The museum's world for this bug is too large for a
-/// test. Here the put comes before the change, and the get after it.
+/// E2: a new owner fetches from only one of the old owners. The museum's scenario for this bug is
+/// too large for a test. Here the put comes before the change, and the get after it.
 #[test]
 fn a_new_owner_that_fetches_from_one_old_owner_loses_a_write() {
     World::new(REPLACE).only(before_and_after).canary(fetch_from_one);

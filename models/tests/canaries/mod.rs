@@ -1,9 +1,11 @@
-//! Canaries for safety mechanisms that the museum cannot break. Each canary is a small world. The protocol
-//! keeps a property there and reaches the mechanism; with the mechanism broken, the property is refuted. The
-//! tests break it from outside: they change messages, timers and records between the model and the nodes.
+//! Canaries: tests that break one safety mechanism, and expect the checker to notice. They cover
+//! the mechanisms that the museum cannot break. Each canary is a small scenario. The protocol keeps
+//! a property there and reaches the mechanism; with the mechanism broken, the property is refuted.
+//! The tests break it from outside: they change messages, timers and records between the model and
+//! the nodes.
 //!
-//! If a setting or a decision of the core can break the mechanism, write an exhibit of the museum instead: a
-//! file of 25 lines.
+//! If a setting or a decision of the core can break the mechanism, write an exhibit of the museum
+//! instead: a file of 25 lines.
 
 mod disks;
 mod hints;

@@ -40,7 +40,8 @@ fn a_value_still_in_flight_returns_when_the_tombstone_is_gone() {
     World::new(DELETED).canary(never_wait);
 }
 
-/// Broken mechanism: only the first round counts. Every question of a later round is answered with yes at once.
+/// Broken mechanism: only the first round counts. Every request of a later round is answered with
+/// yes at once.
 fn ask_once(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     let asks: Vec<_> = sent(state, &after).collect();
@@ -107,8 +108,8 @@ fn a_tombstone_reaped_after_one_round_lets_a_value_return() {
     World::new(MISSED).only(misses_the_tombstone).canary(ask_once);
 }
 
-/// Keeps the space small: only n2 may suspect a node, and messages that do not matter here are delivered at
-/// once.
+/// Keeps the space small: only n2 may suspect a node, and messages that do not matter here are
+/// delivered at once.
 fn reads_between(state: &State, action: &Action) -> bool {
     let at_once = |sent: &Envelope| match sent.message {
         Message::SameLayout(SameLayout::ReapYes { .. })
@@ -130,11 +131,12 @@ fn reads_between(state: &State, action: &Action) -> bool {
     }
 }
 
-/// B3: an older copy passes through a node between its first and its second yes. The node has noticed this and
-/// says no.
+/// B3: an older copy passes through a node between its first and its second yes. The node has
+/// noticed this and says no.
 ///
-/// This rule has no canary here. Without it, the copy would have to move twice in each round to escape all
-/// three, and that world is too large to explore. `src/protocol/tests/node/reap.rs` tests the rule alone.
+/// This rule has no canary here. Without it, the copy would have to move twice in each round to
+/// escape all three, and that scenario is too large to explore. `src/protocol/tests/node/reap.rs`
+/// tests the rule alone.
 #[test]
 fn a_value_that_moves_between_the_rounds_does_not_return() {
     let toml = MISSED

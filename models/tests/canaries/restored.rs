@@ -1,5 +1,5 @@
-//! Canaries for disks that return to an earlier state: a backup was restored, or the end of a log was cut
-//! off.
+//! Canaries for disks that return to an earlier state: a backup was restored, or the end of a log
+//! was cut off.
 
 use super::{Edit as _, World};
 use dynamo_models::scenario::Scenario;
@@ -10,7 +10,8 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use std::collections::BTreeSet;
 
-/// Broken mechanism: the node does not notice that its disk was restored, and continues its old life.
+/// Broken mechanism: the node does not notice that its disk was restored, and keeps its old
+/// incarnation.
 fn goes_on_as_before(model: &ClusterModel, state: &State, action: &Action) -> State {
     let mut after = model.step(state, action);
     if let Action::Recover(id) = action {
@@ -34,7 +35,7 @@ fn canary(toml: &str, properties: &[&str]) {
     World::new(&format!("{world}[expect]\n{expect}")).canary(goes_on_as_before);
 }
 
-/// Messages for an earlier life are recognised by its number.
+/// Messages for an earlier incarnation are recognised by its number, so that number must be unique.
 #[test]
 fn no_two_lives_of_a_node_have_the_same_number() {
     let toml = include_str!("../../scenarios/disks/restored-replica.toml");
@@ -63,7 +64,7 @@ fn a_coordinator_that_has_forgotten_its_dots_gives_them_twice() {
     canary(toml, &["no-lost-write", "unique-dots"]);
 }
 
-/// The same without anybody who tells the node: here it has to ask its neighbours.
+/// Here the restore is unnoticed, so the node has to ask its neighbours for its rollback counter.
 #[test]
 fn a_node_that_does_not_ask_for_its_mark_goes_on_with_an_old_disk() {
     let replica = include_str!("../../scenarios/disks/unnoticed-replica.toml");

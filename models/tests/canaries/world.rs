@@ -1,4 +1,5 @@
-//! Runs a canary: a small world that keeps its properties, and loses them when one mechanism is broken.
+//! Runs a canary: a small scenario that keeps its properties, and loses them when one mechanism is
+//! broken.
 
 use dynamo_models::explore::{Agreement, Duty, Exploration, Limits, Marks, Space, explore};
 use dynamo_models::hashed::Hashed;
@@ -10,7 +11,7 @@ use dynamo_protocol::message::Message;
 /// A step function with a broken mechanism.
 pub(crate) type Step = fn(&ClusterModel, &State, &Action) -> State;
 
-/// A small world. `may` restricts its actions, to keep the space small.
+/// A small scenario. `may` restricts its actions, to keep the space small.
 pub(crate) struct World {
     pub(crate) model: ClusterModel,
     may: fn(&State, &Action) -> bool,
@@ -23,7 +24,7 @@ impl World {
         World { model, may: |_, _| true }
     }
 
-    /// The same world with only those actions that `may` allows.
+    /// The same scenario with only those actions that `may` allows.
     pub(crate) fn only(self, may: fn(&State, &Action) -> bool) -> World {
         World { may, ..self }
     }
@@ -34,7 +35,8 @@ impl World {
         explore(&Stepped { world: self, step }, &asked, limits, &mut |_| true)
     }
 
-    /// Asserts that the protocol keeps every property in the whole space, and reaches every demanded mechanism.
+    /// Asserts that the protocol keeps every property in the whole space, and reaches every
+    /// demanded mechanism.
     pub(crate) fn holds(&self) {
         let done = self.explore(None);
         let title = &self.model.scenario().title;
@@ -59,14 +61,15 @@ impl World {
         }
     }
 
-    /// Asserts that the properties hold with the real step function, and are refuted with the broken one.
+    /// Asserts that the properties hold with the real step function, and are refuted with the
+    /// broken one.
     pub(crate) fn canary(&self, broken: Step) {
         self.holds();
         self.is_refuted_by(broken);
     }
 }
 
-/// A world with the real step function (`None`) or a broken one.
+/// A scenario with the real step function (`None`) or a broken one.
 struct Stepped<'a> {
     world: &'a World,
     step: Option<Step>,

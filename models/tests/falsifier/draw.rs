@@ -1,5 +1,5 @@
-//! Draws claims from the answers of `dynamo promises`, and scenarios from the terms of a claim. All that the terms
-//! leave open is random.
+//! Draws random claims from the answers of `dynamo promises`, and random scenarios that meet a
+//! claim's conditions.
 
 use dynamo_models::explore::Limits;
 use dynamo_models::promises::words::Answer;
@@ -13,10 +13,10 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 pub(super) use rand_xoshiro::Xoshiro256PlusPlus as Rng;
 
-/// The most states of each search for an answer that neither the table nor a rule has.
+/// The state limit of each search for an answer that neither the table nor a rule gives.
 const MAX_ANSWER_STATES: u64 = 10_000;
 
-/// The most answers that are searched for one claim.
+/// The maximum number of answers that are searched for one claim.
 const MAX_SEARCHES: u8 = 2;
 
 /// A property that is said to hold.
@@ -25,7 +25,7 @@ pub(super) struct Claim {
     pub(super) cluster: Cluster,
     pub(super) property: Property,
     pub(super) terms: Terms,
-    /// As in a scenario.
+    /// The number of nodes that may fail, as `f` in a scenario.
     pub(super) f: u8,
 }
 
@@ -51,7 +51,8 @@ pub(super) fn cluster(rng: &mut Rng) -> Cluster {
     Cluster { nodes, settings, policy: Policy::default() }
 }
 
-/// A claim about a random cluster. The kind of claim is drawn first, so that a rare "Yes" is tried as often as others.
+/// A claim about a random cluster. The kind of claim is drawn first, so that a rare "Yes" is tried
+/// as often as others.
 pub(super) fn claim(rng: &mut Rng) -> Claim {
     if rng.random_bool(0.05) {
         let cluster = cluster(rng);
@@ -78,10 +79,11 @@ pub(super) fn claim(rng: &mut Rng) -> Claim {
     }
 }
 
-/// The terms of a "Yes". A "No" that names all faults which break the promise is a "Yes" for the other faults.
+/// The conditions under which the guarantee holds. A "No" that lists all faults which break it
+/// counts as a "Yes" for the other faults.
 fn kept(cluster: &Cluster, promise: Promise, most: u8) -> Option<Terms> {
     let limits = super::limits(MAX_ANSWER_STATES);
-    // Remedies are not needed, and their searches end at once.
+    // The suggested remedies are not needed here, so their searches are stopped at once.
     let answer = match is_settled(cluster, promise, most) {
         true => {
             Answer::find(cluster, promise, most, Limits { states: Some(0), ..limits }, &mut |_| {

@@ -1,7 +1,8 @@
-//! Tries to refute each "Yes" of `dynamo promises` in random scenarios within its terms. A refutation fails the test,
-//! and prints a scenario for `dynamo check`.
+//! Tries to refute each "Yes" of `dynamo promises` in random scenarios within its terms. A
+//! refutation fails the test, and prints a scenario for `dynamo check`.
 //!
-//! `cargo test` takes a sample. `FALSIFY=0..10000 cargo test --test models falsifier::no_yes -- --nocapture` takes those seeds.
+//! `cargo test` takes a sample. `FALSIFY=0..10000 cargo test --test models falsifier::no_yes --
+//! --nocapture` takes those seeds.
 
 mod draw;
 mod zones;
@@ -27,10 +28,10 @@ use std::ops::Range;
 /// The seeds of the sample.
 const SAMPLE: Range<u64> = 0..80;
 
-/// The most states of one scenario, in the searches that can decide it.
+/// The state limit of one scenario, in the exhaustive searches.
 const MAX_STATES: u64 = 10_000;
 
-/// The most states of the search for a counterexample in a scenario that is not decided.
+/// The state limit of the partial search for a counterexample in an undecided scenario.
 const MAX_STATES_IN_PART: u64 = 40_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +58,8 @@ fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
         decide(&model, &[claim.property], strategy, &mut |_| true).verdict(claim.property);
     let is_safety = matches!(claim.property.subject(), Subject::Answer | Subject::Stores);
     if verdict == Verdict::Inconclusive && is_safety {
-        // A run with a lost disk is too long for these searches, but not for one that tries fewer orders.
+        // A run with a lost disk is too long for these searches, but not for one that tries fewer
+        // orders.
         let run = refute_in_part(&model, claim.property, limits(MAX_STATES_IN_PART));
         verdict = run.map_or(verdict, Verdict::Refuted);
     }
@@ -69,7 +71,8 @@ fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
     }
 }
 
-/// Whether the run meets the conditions that a script cannot enforce: that some requests do not fail.
+/// Whether the run meets the conditions that a script cannot enforce: that some requests do not
+/// fail.
 fn is_within(terms: &Terms, model: &ClusterModel, run: &[Action]) -> bool {
     let (mut state, mut failed) = (model.initial(), Vec::new());
     for action in run {
@@ -122,7 +125,7 @@ fn no_yes_is_refuted() {
     assert!(2 * all(Outcome::Holds) > seeds().count(), "most scenarios are decided");
 }
 
-/// Answers that were once given, with the conditions that they had.
+/// Wrong answers that earlier versions gave, with their conditions. The falsifier must refute them.
 fn false_claims() -> Vec<Claim> {
     use Condition::{ClocksAgree, GetsFirst, OneWriter};
     use Property::{Linearizable, MonotonicReads, NoLostWrite, ReadYourWrites, Regular};
@@ -136,7 +139,7 @@ fn false_claims() -> Vec<Claim> {
     let (last, clocks) = (Versioning::LastWriterWins, Versioning::VectorClock { limit: None });
     let sloppy = Settings { versioning: clocks, ..Settings::new(3, 2, 2) };
     let claims: [(u8, Settings, Property, &[Condition]); 6] = [
-        // A node that is no owner coordinates the get, and a disk is lost.
+        // A node that is not an owner coordinates the get, and a disk is lost.
         (3, strict(2, 1, 2, Versioning::Dotted), MonotonicReads, &[]),
         (3, strict(2, 1, 2, last), Linearizable, &[ClocksAgree]),
         // A forwarded put arrives late.

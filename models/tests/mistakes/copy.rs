@@ -1,5 +1,5 @@
-//! A copy of the workspace whose core contains all mistakes. An environment variable selects the one that a
-//! process makes.
+//! A copy of the workspace whose core contains all mistakes. An environment variable selects the
+//! one that a process makes.
 
 use crate::list::{CORE, Mistake, REDUCTIONS, SHELL};
 use crate::weave::{Place, find, weave};
@@ -46,7 +46,8 @@ pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
 pub(crate) struct Copy(PathBuf);
 
 impl Copy {
-    /// Copies the workspace and plants the mistakes, except those whose text no longer occurs exactly once.
+    /// Copies the workspace and plants the mistakes, except those whose text no longer occurs
+    /// exactly once.
     pub(crate) fn new(workspace: &Path, mistakes: &[Mistake]) -> Copy {
         let sources = sources(workspace);
         let numbered = (1..).zip(mistakes);
@@ -87,20 +88,22 @@ impl Copy {
         );
     }
 
-    /// Runs `dynamo check` with one mistake. Returns the unexpected verdicts if they are what its entry demands.
+    /// Runs `dynamo check` with one mistake. Returns the unexpected verdicts if they are what its
+    /// entry demands.
     pub(crate) fn check(&self, number: usize, mistake: &Mistake) -> Option<String> {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         runner.env("DYNAMO_SCENARIOS", mistake.scenarios.unwrap_or(1).to_string());
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
 
-    /// Simulates up to a thousand seeds with one mistake. Returns the first broken promise, if any.
+    /// Simulates up to a thousand seeds with one mistake. Returns the first violated property, if
+    /// any.
     pub(crate) fn simulate(&self, mistake: usize) -> Option<String> {
         run(&mut Command::new(self.0.join("target/release/examples/seeds")), mistake)
     }
 
-    /// Runs the core's tests with one mistake, the slow ones with random inputs last. Returns the first
-    /// failure, if any.
+    /// Runs the core's tests with one mistake, the slow ones with random inputs last. Returns the
+    /// first failure, if any.
     pub(crate) fn test(&self, mistake: usize) -> Option<String> {
         let slow = ["total::", "agree::", "cluster::"];
         let skipped: Vec<&str> = slow.iter().flat_map(|name| ["--skip", name]).collect();
@@ -115,8 +118,8 @@ impl Copy {
         })
     }
 
-    /// Compares the reduced spaces with the whole ones, with one mistake in a reduction. Returns the first failure, if
-    /// any.
+    /// Compares the reduced spaces with the whole ones, with one mistake in a reduction. Returns
+    /// the first failure, if any.
     pub(crate) fn reductions(&self, mistake: usize) -> Option<String> {
         // The quickest come first.
         ["abstraction", "packed", "symmetry", "verdicts", "messages"].into_iter().find_map(
@@ -147,7 +150,8 @@ pub(crate) const CORE_TESTS: [&[&str]; 2] = [
 /// The tests of the reductions, for cargo.
 pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "models"];
 
-/// Time limit for the suite, and for the core's tests, with one mistake: it may cause an endless loop.
+/// Time limit for the suite, and for the core's tests, with one mistake: it may cause an endless
+/// loop.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
 /// Runs a program with one mistake. Returns the reason if it fails or does not end.

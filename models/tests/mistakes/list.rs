@@ -37,7 +37,7 @@ impl Mistake {
 pub(crate) const CORE: &[&str] = &["src/protocol"];
 /// The folder of the rest of a node.
 pub(crate) const SHELL: &[&str] = &["src/shell"];
-/// Where the model leaves out states.
+/// The sources of the state-space reductions.
 pub(crate) const REDUCTIONS: &[&str] = &["models/world", "models/cluster_model.rs"];
 
 /// The check that is expected to notice a mistake first.

@@ -1,6 +1,7 @@
-//! Measures whether `dynamo check` notices mistakes in the core. The test plants the mistakes listed in this
-//! folder in a copy of the workspace, builds the copy once, and checks the default suite with one mistake at a
-//! time. If the suite misses a mistake, or no scenario can show it, the test runs the core's tests.
+//! Measures whether `dynamo check` notices mistakes in the core. The test plants the mistakes
+//! listed in this folder in a copy of the workspace, builds the copy once, and checks the default
+//! suite with one mistake at a time. If the suite misses a mistake, or no scenario can show it, the
+//! test runs the core's tests.
 //!
 //! ```text
 //! cargo test -p dynamo-models --test mistakes                      which entries are out of date
@@ -23,7 +24,8 @@ use weave::find;
 /// The check that noticed a mistake, and its message.
 type Found = Option<(Catcher, String)>;
 
-/// A mistake that cannot be planted would be noticed by nobody.
+/// A mistake whose text no longer matches the source cannot be planted, and would silently go
+/// untested.
 #[test]
 fn every_mistake_is_up_to_date() {
     let (workspace, all) = everything();
@@ -31,7 +33,7 @@ fn every_mistake_is_up_to_date() {
     assert!(outdated.is_empty(), "bring these up to date:\n{}", outdated.join("\n"));
 }
 
-/// A text that still occurs can have another type.
+/// The text of a mistake may still match although its type has changed.
 #[test]
 #[ignore = "compiles a copy of the core; `.ci/run` runs it"]
 fn every_mistake_compiles() {
@@ -117,8 +119,8 @@ fn outdated(workspace: &Path, all: &[Mistake]) -> Vec<String> {
     all.iter().filter_map(line).collect()
 }
 
-/// Checks the suite with each mistake that a scenario can show, one mistake for each core of the machine at a
-/// time.
+/// Checks the suite with each mistake that a scenario can show, one mistake for each core of the
+/// machine at a time.
 fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     let (next, found) = (AtomicUsize::new(0), Mutex::new(vec![None; asked.len()]));
     std::thread::scope(|scope| {
@@ -164,7 +166,8 @@ fn tell(mistake: &Mistake, found: &Found) {
     }
 }
 
-/// A table with the number of mistakes that were noticed, by mechanism and by the check that noticed them.
+/// A table with the number of mistakes that were noticed, by mechanism and by the check that
+/// noticed them.
 fn table(asked: &[(usize, &Mistake)], found: &[Found]) -> String {
     let mut counts: BTreeMap<&str, [usize; 4]> = BTreeMap::new();
     for ((_, mistake), found) in asked.iter().zip(found) {

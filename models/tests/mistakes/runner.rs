@@ -1,11 +1,12 @@
-//! Checks scenarios as `dynamo check` does, the smallest first and the generated ones last. Fails as soon as
-//! `DYNAMO_SCENARIOS` of them have an unexpected verdict: one by default. With `DYNAMO_PROPERTY` only that property counts.
-//! `DYNAMO_ONLY=written` and `DYNAMO_ONLY=generated` leave out the other scenarios.
+//! Checks scenarios as `dynamo check` does, the smallest first and the generated ones last. Fails
+//! as soon as `DYNAMO_SCENARIOS` of them have an unexpected verdict: one by default. With
+//! `DYNAMO_PROPERTY` only that property counts. `DYNAMO_ONLY=written` and `DYNAMO_ONLY=generated`
+//! leave out the other scenarios.
 //!
-//! This program is compiled in the copy of the workspace that contains the mistakes, as an example of
-//! `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are scenarios or folders;
-//! without arguments it checks the default suite. For named scenarios it also prints the setup, and the
-//! counterexamples of unexpected verdicts.
+//! This program is compiled in the copy of the workspace that contains the mistakes, as an example
+//! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are
+//! scenarios or folders; without arguments it checks the default suite. For named scenarios it also
+//! prints the setup, and the counterexamples of unexpected verdicts.
 
 use dynamo_models::check::{Options, Outcome, Report, Verdict, check};
 use dynamo_models::explore::Limits;
@@ -34,11 +35,12 @@ fn main() -> ExitCode {
     let enough = std::env::var("DYNAMO_SCENARIOS").map_or(1, |text| text.parse().expect("a number"));
     let only = std::env::var("DYNAMO_ONLY").unwrap_or_default();
     let written = scenarios.iter().filter(|_| only != "generated").filter_map(|(name, scenario)| {
-        // A mistake may make the space infinite. The limit also counts for each search ahead, which can be far larger.
+        // A mistake may make the space infinite. The limit also counts for each look-ahead search,
+        // which can be far larger.
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
-        // A mistake may also make a setup impossible. That says nothing about the promises.
+        // A mistake may also make a setup impossible. That says nothing about the properties.
         let report = check(scenario, &Options::from(limits), &mut |_| true).ok()?;
         println!("{name}: {} states", report.unique());
         if tells {
@@ -66,7 +68,7 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// What is not as expected, as far as it counts.
+/// The unexpected verdicts that count for this run.
 fn wrong(report: &Report) -> Vec<String> {
     let different = report.judgements.iter().filter(|j| j.outcome() == Outcome::Different);
     let verdicts = different.map(|j| format!("{}: {}", j.property, j.verdict.name()));

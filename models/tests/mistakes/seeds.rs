@@ -1,7 +1,8 @@
-//! Simulates setups that need all of a node, seed by seed, and stops at the first broken promise.
+//! Simulates setups that exercise the whole node, seed by seed, and stops at the first violated
+//! property.
 //!
-//! This program is compiled in the copy of the workspace that contains the mistakes, as an example of `dynamo-sim`. The
-//! variable `DYNAMO_MISTAKE` selects the mistake.
+//! This program is compiled in the copy of the workspace that contains the mistakes, as an example
+//! of `dynamo-sim`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
 use dynamo_sim::{Setup, run};
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! Plants mistakes in source text. Each becomes an expression such as `if crate::planted(7) { new } else { old
-//! }`.
+//! Plants mistakes in source text. Each becomes an expression such as
+//! `if crate::planted(7) { new } else { old }`.
 
 use crate::list::Mistake;
 use regex_lite::Regex;
@@ -25,7 +25,8 @@ pub(crate) fn find(sources: &Sources, number: usize, mistake: &Mistake) -> Resul
     let wanted = regex(&mistake.old);
     let mut places = Vec::new();
     for (file, (name, source)) in sources.iter().enumerate() {
-        // Most files lack one of the words, which is much faster to find out.
+        // Fast path: most files lack one of the words, which is much cheaper to test than the
+        // regular expression.
         let mut words = mistake.old.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let is_its_place = mistake.paths().iter().any(|path| name.starts_with(path));
         if !is_its_place || !words.all(|word| source.contains(word)) {
@@ -50,7 +51,8 @@ pub(crate) fn find(sources: &Sources, number: usize, mistake: &Mistake) -> Resul
     }
 }
 
-/// Whether the text after `before` is the end of a longer path. A comment may end with a full stop, too.
+/// Whether the text after `before` is the end of a longer path. A comment may end with a full stop,
+/// too.
 fn continues_a_path(before: &str) -> bool {
     let before = before.trim_end();
     let is_comment = before.lines().last().is_some_and(|line| line.trim_start().starts_with("//"));
@@ -86,7 +88,8 @@ fn regex(old: &str) -> Regex {
     Regex::new(&expression).expect("a valid expression")
 }
 
-/// The whole source, or only the functions with this name. A function ends where the next one begins.
+/// The whole source, or only the functions with this name. A function ends where the next one
+/// begins.
 fn parts(source: &str, function: Option<&str>) -> Vec<Range<usize>> {
     let Some(function) = function else { return std::iter::once(0..source.len()).collect() };
     let begins = Regex::new(r"\bfn\s+([[:word:]]+)").expect("a valid expression");

@@ -1,5 +1,6 @@
-//! The abstraction allows all that the real cluster does. Verdicts are too coarse for most mistakes in it, because another run
-//! breaks the same property. So this compares what can be seen whenever no client waits.
+//! The abstraction must allow every behaviour of the real cluster. Comparing verdicts would miss
+//! most mistakes in it, because another run violates the same property. So this test compares the
+//! observable state whenever no client is waiting.
 
 use super::{passes, random, world};
 use crate::is_whole;
@@ -13,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 /// For each observation, the faults with which it is made.
 type Observed = BTreeMap<u64, BTreeSet<FaultCounts>>;
 
-/// Adds the copies and hints of all nodes, the clients' answers and memories, and what each put replaced.
+/// Adds the copies and hints of all nodes, the clients' answers and memories, and what each put
+/// replaced.
 fn observe(observed: &mut Observed, state: &State) {
     let (clients, ghost) = (&state.run.clients, &state.run.ghost);
     if clients.iter().any(|client| client.waiting.is_some()) {
@@ -44,8 +46,8 @@ fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
     Some(all)
 }
 
-/// Asserts that the abstraction misses no observation, and that the core meets its premises. `None` if the scenario has more
-/// than `most` states; otherwise the number of observations.
+/// Asserts that the abstraction misses no observation, and that the core meets its premises. `None`
+/// if the scenario has more than `most` states; otherwise the number of observations.
 fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     let [_, model] = passes(scenario);
     let (whole, abstraction) = (model.packed(), Abstraction::of(&model).expect("it is covered"));
@@ -69,7 +71,7 @@ fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     Some(real.len())
 }
 
-/// These worlds show the mistakes of `mistakes/reductions.toml`.
+/// These scenarios detect the planted mistakes of `mistakes/reductions.toml`.
 #[test]
 fn the_abstraction_misses_no_observation() {
     let sloppy = "nodes=3 n=2 r=1 w=2 read-repair='off' anti-entropy='off'";

@@ -5,8 +5,8 @@ use crate::suite_up_to;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::world::{ClusterModel, State};
 
-/// Messages that can never matter again, such as answers to finished requests, are removed from the network.
-/// Without that, it only takes longer until nothing is in flight.
+/// Messages that can never matter again, such as answers to finished requests, are removed from the
+/// network. No verdict may depend on that.
 #[test]
 fn no_verdict_of_the_suite_depends_on_messages_that_never_matter() {
     let (mut compared, mut changes) = (Compared::default(), 0);
@@ -26,7 +26,7 @@ fn no_verdict_of_the_suite_depends_on_messages_that_never_matter() {
     assert!(compared.reduced * 3 < compared.whole * 2);
 }
 
-/// Removes answers that a node still waits for.
+/// A wrong reduction: removes answers that a node still waits for.
 fn bury_answers(state: &mut State) {
     state.network.retain(|envelope| !envelope.message.is_answer());
 }

@@ -1,6 +1,7 @@
-//! Reductions do not change verdicts. There are three: the abstraction, no messages that can never matter, and one order for
-//! clients that are alike. Each small world is explored with and without them. `packed` compares the model with its form for
-//! searches. Other tests show that a wrong reduction is noticed.
+//! Reductions do not change verdicts. There are three: the abstraction, the removal of irrelevant
+//! messages, and symmetry between equal clients. Each small scenario is explored with and without
+//! them. `packed` compares the model with its form for searches. Other tests show that a wrong
+//! reduction is noticed.
 
 mod abstraction;
 mod messages;
@@ -16,10 +17,10 @@ use dynamo_models::scenario::{FaultCounts, Property, Scenario};
 use dynamo_models::world::{Action, ClusterModel, State, Violated};
 use std::collections::BTreeMap;
 
-/// Worlds with more states are skipped.
+/// Scenarios with more states are skipped.
 const MOST_STATES: u64 = 10_000;
 
-/// The models of both passes over a world.
+/// The models of both passes over a scenario.
 fn passes(scenario: &Scenario) -> [ClusterModel; 2] {
     let model = ClusterModel::new(scenario).expect("a cluster");
     [model.clone(), model.with_history()]
@@ -55,7 +56,7 @@ fn found(model: &ClusterModel, done: &Exploration<Action>) -> Breaks {
     done.refuted.iter().map(found).collect()
 }
 
-/// Totals of the comparisons: worlds, states without and with the reduction, refutations.
+/// Totals of the comparisons: scenarios, states without and with the reduction, refutations.
 #[derive(Default)]
 struct Compared {
     worlds: usize,
@@ -65,8 +66,8 @@ struct Compared {
 }
 
 impl Compared {
-    /// Explores a small world with and without a reduction, and passes both results to `same`. `steps` is the
-    /// model that can replay the reduced traces.
+    /// Explores a small scenario with and without a reduction, and passes both results to `same`.
+    /// `steps` is the model that can replay the reduced traces.
     fn compare(
         &mut self,
         whole: &ClusterModel,
@@ -84,8 +85,8 @@ impl Compared {
         }
         let some = explored(reduced, &asked);
         let breaks = found(whole, &all);
-        // If all properties are refuted, an exploration ends early. The whole space may reach that point with
-        // fewer states.
+        // If all properties are refuted, an exploration ends early. The whole space may reach that
+        // point with fewer states.
         assert!(all.stopped.is_some() || some.progress.unique <= all.progress.unique);
         same(&breaks, &found(steps, &some));
         self.worlds += 1;
@@ -154,13 +155,14 @@ fn is_too_bold(
 ) -> bool {
     let asked: Vec<Property> = whole.asked().collect();
     let bold = Bold { model: whole.clone(), next, after };
-    // Some wrong reductions only show in larger worlds.
+    // Some wrong reductions only show in larger scenarios.
     let most = 3 * MOST_STATES;
     let all = explored_up_to(most, whole, &asked);
     found(whole, &all) != found(whole, &explored_up_to(most, &bold, &asked))
 }
 
-/// `cluster` holds settings with spaces between them, `scripts` steps with `,` and clients with `|` between them.
+/// Builds a scenario. `cluster` has settings separated by spaces. In `scripts`, `,` separates steps
+/// and `|` separates clients.
 fn world(cluster: &str, scripts: &str, more: &str) -> Scenario {
     let client =
         |script: &str| format!("[[client]]\nsteps = {:?}\n", Vec::from_iter(script.split(',')));

@@ -1,5 +1,6 @@
-//! The packed model is the cluster model: at each state it has the same actions in the same order, and each leads to the
-//! same state with the same verdicts. Small scenarios are compared at every state, large ones along seeded runs.
+//! The packed model is the cluster model: at each state it has the same actions in the same order,
+//! and each leads to the same state with the same verdicts. Small scenarios are compared at every
+//! state, large ones along seeded runs.
 
 use crate::{is_whole, suite_up_to};
 use dynamo_models::explore::{Limits, Marks, Space};
@@ -32,7 +33,8 @@ fn compare(
     actions.iter().zip(&twins).map(step).collect()
 }
 
-/// Compares up to `most` states. Takes a random one of the newest, so that runs get long. Returns their number.
+/// Compares up to `most` states. Takes a random one of the newest, so that runs get long. Returns
+/// their number.
 fn walk(name: &str, model: &ClusterModel, most: usize) -> usize {
     let (packed, mut random) = (model.packed(), Xoshiro256PlusPlus::seed_from_u64(0));
     let (mut seen, mut waiting) = (HashSet::new(), vec![(model.initial(), packed.initial())]);
@@ -61,8 +63,8 @@ fn the_packed_model_takes_the_steps_of_the_cluster_model() {
     assert!(compared > 80_000, "only {compared} states were compared");
 }
 
-/// No scenario of the suite refutes `unique-dots`, and the packed model has a filter of its own for it. In exhibit A2 a node
-/// without its disk gives a dot twice.
+/// No scenario of the suite refutes `unique-dots`, and the packed model has a filter of its own for
+/// it. In exhibit A2 a node without its disk gives a dot twice.
 #[test]
 fn the_packed_model_finds_a_dot_that_names_two_puts() {
     let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).expect("a museum");

@@ -11,18 +11,20 @@ use dynamo_models::world::{Action, ClusterModel, State};
 use dynamo_protocol::ids::Key;
 
 impl Compared {
-    /// Compares both passes over a small world, with and without symmetry reduction.
+    /// Compares both passes over a small scenario, with and without symmetry reduction.
     fn compare_symmetry(&mut self, name: &str, scenario: &Scenario) {
         for whole in passes(scenario) {
             let reduced = whole.clone().up_to_symmetry();
             assert!(reduced.is_symmetric(), "{name}");
-            // The unreduced model replays the reduced traces: each must be a valid counterexample there.
+            // The unreduced model replays the reduced traces: each must be a valid counterexample
+            // there.
             self.compare(&whole, &reduced, &whole, |all, some| assert_eq!(all, some, "{name}"));
         }
     }
 }
 
-/// Scripts of clients, some of whom are alike. The keys `b` and `c` have the same preference list as `a`.
+/// Scripts of clients, some of whom are alike. The keys `b` and `c` have the same preference list
+/// as `a`.
 const ALIKE: [&[&[&str]]; 9] = [
     &[&["put-blind a"], &["put-blind a"]],
     &[&["put-blind a@0"], &["put-blind a@0"], &["put-blind a@0"]],
@@ -92,7 +94,8 @@ fn faults(cluster: &Cluster) -> Vec<Faults> {
     faults
 }
 
-/// One in so many questions is asked. `mistakes/reductions.toml` says what they have to notice.
+/// One in this many scenarios is tested. `mistakes/reductions.toml` lists the mistakes that the
+/// sample must detect.
 const SAMPLE: usize = 7;
 
 #[test]
@@ -134,7 +137,8 @@ fn of_three_that_are_alike_a_sixth_is_explored() {
     );
 }
 
-/// Clients and keys are not interchangeable if something compares their names. Then the reduction must refuse.
+/// Clients and keys are not interchangeable if something compares their names. Then the reduction
+/// must refuse.
 #[test]
 fn symmetry_is_refused_where_names_have_an_order() {
     let cluster = clusters()[0];
@@ -182,8 +186,8 @@ fn symmetry_is_refused_where_names_have_an_order() {
         assert!(asked(ALIKE[0], cluster, no).0 && !asked(keys, cluster, no).0, "{cluster:?}");
     }
     assert!(!asked(&[&["put a sloppy"], &["put b sloppy"]], &cluster, no).0);
-    // Clients are not alike either if their steps differ, or if a third client uses the keys in which they
-    // differ.
+    // Clients are not alike either if their steps differ, or if a third client uses the keys in
+    // which they differ.
     let others: [&[&[&str]]; 5] = [
         &[&["put a@0"], &["put a@1"]],
         &[&["put a"], &["put-blind a"]],
@@ -228,8 +232,8 @@ fn symmetry_that_is_not_there_is_caught() {
     let no = Faults::default();
     let lost = Faults::of([(Fault::DiskLoss, 1)]);
     let worlds: [(&[&[&str]], Faults); 5] = [
-        // A node that has lost its disk refuses sessions up to the latest that had begun. So a client that
-        // starts late may be refused, except the last client.
+        // A node that has lost its disk refuses sessions up to the latest that had begun. So a
+        // client that starts late may be refused, except the last client.
         (ALIKE[1], lost),
         (ALIKE[3], lost),
         (ALIKE[5], lost),

@@ -1,4 +1,5 @@
-//! The searches of a large scenario, applied to small ones, give the verdicts of the unreduced search.
+//! The searches of a large scenario, applied to small ones, give the verdicts of the unreduced
+//! search.
 
 use super::{passes, random, world};
 use crate::{is_whole, museum, sampled, suite_up_to};
@@ -9,7 +10,7 @@ use dynamo_models::trace::Trace;
 use dynamo_models::world::{Abstraction, Action, ClusterModel};
 use std::collections::BTreeSet;
 
-/// The most states of an unreduced search. Larger scenarios are not compared.
+/// The maximum number of states of an unreduced search. Larger scenarios are not compared.
 fn most_states() -> u64 {
     if is_whole() { 300_000 } else { 10_000 }
 }
@@ -142,7 +143,8 @@ fn the_minimal_sets_of_faults_do_not_differ() {
     assert!(sets >= 10, "{sets}");
 }
 
-/// The canaries of the premises: with these bugs repair does more than merge, and no `holds` may come from the abstraction.
+/// Tests the check of the abstraction's premises: with these bugs repair does more than merge, so
+/// the abstraction must not report `holds`.
 #[test]
 fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
     let mut refused = BTreeSet::new();

@@ -1,5 +1,5 @@
-//! The keys for failure handling: fallbacks, handoff, anti-entropy, durability, reaping, lost disks and
-//! partitions, and the mechanisms that an exploration must reach.
+//! The keys for failure handling: fallbacks, handoff, anti-entropy, durability, reaping, lost disks
+//! and partitions, and the mechanisms that an exploration must reach.
 
 use super::{GOOD, parse, refused, step, three};
 use dynamo_models::check::{Report, check};
@@ -104,7 +104,8 @@ partitions = 1
     assert_eq!(parse(SLOPPY).expect("good").to_toml(), expected);
 }
 
-/// An implied value does not change the fingerprint, so files from before the key keep theirs.
+/// A default value does not change the fingerprint, so files that predate a key keep their
+/// fingerprint.
 #[test]
 fn defaults_are_no_part_of_the_hash_and_every_other_value_is() {
     let hash = |text: &str| parse(text).expect("good").content_hash();

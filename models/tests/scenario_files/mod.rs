@@ -251,7 +251,7 @@ fn the_standard_scenario_of_one_node_asks_that_node() {
 
 #[test]
 fn the_hash_is_of_the_content() {
-    // The implied values: those of every scenario before the defaults became those of a node's file.
+    // The values that older scenarios implied, before the defaults were aligned with a node's file.
     let older = edited("\"blocking\"", "\"blocking\"\nanti-entropy = \"off\"\npartitions = 64");
     let hash = parse(&older).expect("good").content_hash();
     let reordered = older
@@ -260,7 +260,8 @@ fn the_hash_is_of_the_content() {
         .replace("no-lost-write = \"holds\"\n", "")
         + "no-lost-write = \"holds\"\n";
     assert_eq!(parse(&reordered).expect("good").content_hash(), hash);
-    // Saved traces name their scenario by this hash. It may change only with the version of the file format.
+    // Saved traces name their scenario by this hash. It may change only with the version of the
+    // file format.
     assert_eq!(hash, "9ba5a2e59eafe9bf3bee80ab68a698edf683494f6d08ac95d472198010f7084f");
     for (from, to) in
         [("drops = 2", "drops = 1"), ("k@0", "k@1"), ("holds", "refuted"), ("free", "pinned")]

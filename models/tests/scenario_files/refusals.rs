@@ -2,8 +2,8 @@
 
 use super::{GOOD, edited, refused};
 
-/// Checks cases of the form `text in the valid file ⇒ its replacement ⇒ line and message of the error`. `⏎`
-/// stands for a line break.
+/// Checks cases of the form `text in the valid file ⇒ its replacement ⇒ line and message of the
+/// error`. `⏎` stands for a line break.
 fn check(cases: &str) {
     for case in cases.lines().filter(|case| !case.is_empty()) {
         let parts: Vec<String> = case.split(" ⇒ ").map(|part| part.replace('⏎', "\n")).collect();

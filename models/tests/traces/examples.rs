@@ -26,7 +26,8 @@ fn run_to(scenario: &Scenario, mechanisms: &[Mechanism]) -> Trace {
     }
 }
 
-/// Takes the run again on the model that is neither packed nor reduced. Returns the marks of each step after the setup.
+/// Replays the run on the model that is neither packed nor reduced. Returns the marks of each step
+/// after the setup.
 fn marks_of_steps(run: &Trace) -> Vec<Marks> {
     let model = ClusterModel::new(run.model.scenario()).expect("a cluster");
     let mut state = model.initial();
@@ -56,7 +57,8 @@ fn each_mechanism_of_the_suite_has_a_run_whose_last_step_is_the_first_to_reach_i
     assert!(missing.is_empty(), "the sample has no run to {missing:?}");
 }
 
-/// The fewest steps that reach all `mechanisms`, by a search that keeps whole states and shares no code with the engine.
+/// The fewest steps that reach all `mechanisms`, by a search that keeps whole states and shares no
+/// code with the engine.
 fn fewest_steps(scenario: &Scenario, mechanisms: &[Mechanism]) -> usize {
     let model = ClusterModel::new(scenario).expect("a cluster");
     let mut layer: HashSet<(State, Marks)> = HashSet::from([(model.initial(), Marks::default())]);

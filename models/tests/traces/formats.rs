@@ -1,5 +1,5 @@
-//! The formats of traces. `UPDATE=1 cargo test` writes the golden files again; read the difference before you
-//! commit it.
+//! The formats of traces. `UPDATE=1 cargo test` writes the golden files again; read the difference
+//! before you commit it.
 
 use super::{FAULTS, STALE, faulty, model, refuted, wander};
 use dynamo_models::scenario::Property;
@@ -92,8 +92,8 @@ fn well_formed(xml: &str) {
 
 type Clock = BTreeMap<String, u64>;
 
-/// Asserts that the log has two lines for each event, as ShiViz expects. Each process counts its own events, no
-/// clock goes back, and the clock of an arrival includes the sender.
+/// Asserts that the log has two lines for each event, as ShiViz expects. Each process counts its
+/// own events, no clock goes back, and the clock of an arrival includes the sender.
 fn clocks_grow(trace: &Trace) {
     let log = shiviz(trace);
     let lines: Vec<&str> = log.lines().collect();
@@ -121,6 +121,7 @@ fn the_last_event_knows_what_led_to_it() {
     let trace = refuted(STALE, Property::MonotonicReads);
     let log = shiviz(&trace);
     let last = log.lines().last().expect("a last line");
-    // The last answer follows the reader's own events, events on both replicas, and the writer's call.
+    // The last answer follows the reader's own events, events on both replicas, and the writer's
+    // call.
     assert_eq!(last, r#"c1 {"c0":1,"c1":4,"n0":2,"n1":1}"#);
 }

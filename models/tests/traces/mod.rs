@@ -81,7 +81,8 @@ fn follow(text: &str, beginnings: &[&str]) -> Trace {
     trace
 }
 
-/// A run with a duplicate, a drop, a crash, a lost message, a client that gives up, a restart and a timer.
+/// A run with a duplicate, a drop, a crash, a lost message, a client that gives up, a restart and a
+/// timer.
 fn faulty() -> Trace {
     follow(
         FAULTS,

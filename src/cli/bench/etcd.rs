@@ -1,4 +1,5 @@
-//! Requests to etcd, in gRPC without TLS. Only what they need of HTTP/2 is here: a library would bring an async runtime.
+//! A minimal gRPC client for etcd, without TLS. It implements only the parts of HTTP/2 that it
+//! needs, because a library would bring in an async runtime.
 
 use super::PREFIX;
 use super::stores::{Protocol, Request};
@@ -7,7 +8,7 @@ use anyhow::{Result, ensure};
 /// The largest value. A request must fit one frame of HTTP/2.
 pub const MAX_VALUE_BYTES: u32 = 16_000;
 
-/// The bytes that etcd may send before it hears that they were read.
+/// The HTTP/2 flow-control window: the bytes that etcd may send before it needs a window update.
 const CREDIT: u32 = 1 << 30;
 
 #[derive(Clone, Default)]

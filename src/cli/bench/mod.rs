@@ -1,7 +1,9 @@
-//! A load generator for this store, Redis and etcd. Each client is a thread with one request at a time.
+//! A load generator for this store, Redis and etcd. Each client is a thread with one request at a
+//! time.
 //!
-//! In an open loop every operation has its time on a fixed schedule, and its latency counts from then. So a store that stalls
-//! is charged for all that had to wait (no coordinated omission). A closed loop finds the highest rate, and hides stalls.
+//! In an open loop, operations follow a fixed schedule, and latency counts from the scheduled time.
+//! A stall therefore counts for every operation that it delays (no coordinated omission). A closed
+//! loop finds the highest rate, but hides stalls.
 
 pub mod etcd;
 pub mod plot;
@@ -22,14 +24,14 @@ use std::time::{Duration, Instant};
 use stores::Store;
 use workload::Ranks;
 
-/// All keys begin with it.
+/// The prefix of all keys that the benchmark writes.
 pub const PREFIX: &str = "dynamo-bench:";
 
 const MAX_SCAN: usize = 100;
 
 const WARM_UP_READS: usize = 16;
 
-/// The least time that an open loop gets for operations that are behind at its end.
+/// The minimum extra time in which an open loop may finish operations that are behind schedule.
 const MIN_GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, clap::Args, Serialize)]
@@ -62,7 +64,7 @@ pub struct Load {
     pub seed: u64,
 }
 
-/// The operations of one kind. Failed ones count in the latencies too.
+/// Counts and latencies of one kind of operation. The latencies include failed operations.
 pub struct Tally {
     pub latency_us: Histogram<u64>,
     pub failed: u64,
@@ -82,7 +84,8 @@ pub struct Outcome {
     pub unsent: u64,
 }
 
-/// The keys are spread over the order of all keys, so that popular ones are no neighbours.
+/// The key with this number. Keys are scattered over the key order, so that popular keys are not
+/// adjacent.
 fn key(number: u64) -> String {
     format!("{PREFIX}{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
@@ -95,7 +98,8 @@ pub struct Bench<'a> {
 }
 
 impl Bench<'_> {
-    /// Lets each client connect. One that knows the layout picks a node by the key, so it reads several.
+    /// Opens the connections before the measurement. Each client reads several keys, because a
+    /// partition-aware client picks the node by the key.
     pub fn warm_up(&self, clients: &mut [Box<dyn Store>]) -> Result<()> {
         let read = |store: &mut dyn Store| {
             (0..WARM_UP_READS)
@@ -160,7 +164,7 @@ impl Bench<'_> {
         Outcome { seconds: began.elapsed().as_secs_f64(), tallies, unsent }
     }
 
-    /// Returns false if it is interrupted.
+    /// Sleeps until `due`. Returns false after Ctrl-C.
     fn wait_until(&self, due: Instant) -> bool {
         while !self.stop.load(Relaxed) {
             let Some(left) = due.checked_duration_since(Instant::now()) else { return true };
@@ -177,7 +181,8 @@ impl Bench<'_> {
 struct Keys<'a> {
     load: &'a Load,
     ranks: Ranks,
-    /// Each run inserts other keys: a second blind put would be a sibling.
+    /// The number of the first inserted key. It differs between runs, because a second blind put of
+    /// a key would create a sibling.
     first_new: u64,
     inserted: AtomicU64,
 }
@@ -193,7 +198,8 @@ impl Keys<'_> {
         if operation == Operation::Insert {
             return key(self.first_new + self.inserted.fetch_add(1, Relaxed));
         }
-        // In workload D the latest keys are the most popular. The very latest may be on their way yet.
+        // In workload D the newest keys are the most popular. The very newest inserts may still be
+        // in flight.
         let new = if self.load.workload == Workload::D { self.inserted.load(Relaxed) } else { 0 };
         let rank = self.ranks.draw(random);
         key(if rank < new { self.first_new + new - 1 - rank } else { rank - new })
@@ -215,7 +221,7 @@ fn in_parallel<T: Send>(
 mod tests {
     use super::*;
 
-    /// Stalls at its first request.
+    /// A store that stalls at its first request.
     struct Stalling(Duration);
 
     impl Store for Stalling {
@@ -225,7 +231,7 @@ mod tests {
         }
     }
 
-    /// A lower bound, which no slow machine can break.
+    /// The test asserts only a lower bound on latency, so a slow machine cannot fail it.
     #[test]
     fn an_open_loop_charges_a_stall_to_all_that_had_to_wait() {
         let (workload, distribution) = (Workload::C, Distribution::Uniform);

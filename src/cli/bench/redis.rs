@@ -13,7 +13,7 @@ pub struct Redis {
 }
 
 impl Redis {
-    /// Each write waits for so many replicas.
+    /// Each write waits for this many replicas.
     pub fn new(replicas: u8) -> Redis {
         Redis { replicas, awaited: 0 }
     }

@@ -18,7 +18,8 @@ pub trait Store: Send {
     ) -> Result<()>;
 }
 
-/// This store. An update is a get and a put, because a put replaces only what was read.
+/// The client of this project's store. An update is a get and a put, because a put replaces only
+/// the values that were read.
 pub struct Dynamo {
     pub client: Client,
     pub bulk: Option<Bulk>,
@@ -70,15 +71,16 @@ pub enum Request<'a> {
     Scan(usize),
 }
 
-/// One connection to another store, without I/O.
+/// The sans-I/O wire protocol of a connection to Redis or etcd.
 pub trait Protocol: Clone + Send {
     fn request(&mut self, key: &str, request: Request<'_>) -> Result<Vec<u8>>;
 
-    /// Takes what has come from `input`, and appends what must be sent back to `reply`. Whether the request is answered.
+    /// Consumes received bytes from `input`, and appends the bytes to send back to `reply`. Returns
+    /// whether the request is answered.
     fn hear(&mut self, input: &mut Vec<u8>, reply: &mut Vec<u8>) -> Result<bool>;
 }
 
-/// Another store. After a failure it connects anew.
+/// A client of Redis or etcd. It reconnects after a failure.
 pub struct Remote<P> {
     address: SocketAddr,
     timeout: Duration,

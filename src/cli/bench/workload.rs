@@ -64,7 +64,7 @@ pub enum Distribution {
     Zipfian,
 }
 
-/// For each key, the most popular first, the weight of all keys up to it.
+/// The cumulative weights of the keys, from the most popular key on.
 pub(super) struct Ranks(Vec<f64>);
 
 impl Ranks {

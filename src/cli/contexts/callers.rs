@@ -1,4 +1,4 @@
-//! The processes that run this command, within the same terminal.
+//! Finds the ancestor processes of this command within its terminal session.
 
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -19,9 +19,9 @@ struct Stat {
     has_ended: bool,
 }
 
-/// The processes that run this command: its parent, the parent's parent, and so on up to the first process of
-/// the session (a terminal, a cron job, an SSH connection). Empty if the parent is invisible, as with `docker
-/// exec`.
+/// The processes that run this command: its parent, the parent's parent, and so on up to the first
+/// process of the session (a terminal, a cron job, an SSH connection). Empty if the parent is
+/// invisible, as with `docker exec`.
 pub(super) fn callers() -> Vec<Process> {
     let mut id = std::os::unix::process::parent_id();
     let Some(me) = Stat::of(std::process::id()) else {
@@ -37,8 +37,8 @@ pub(super) fn callers() -> Vec<Process> {
     callers
 }
 
-/// The first of `callers` that belong to one script or shell: those with the same program and arguments as
-/// the first, since a shell and its subshells look alike.
+/// The first of `callers` that belong to one script or shell: those with the same program and
+/// arguments as the first, since a shell and its subshells look alike.
 pub(super) fn script(callers: &[Process]) -> &[Process] {
     let program = |process: &Process| fs::read(format!("/proc/{}/cmdline", process.id)).ok();
     let nearest = callers.first().and_then(program);
@@ -46,13 +46,15 @@ pub(super) fn script(callers: &[Process]) -> &[Process] {
     &callers[..same]
 }
 
-/// This process. It may have been a shell or script that replaced itself by its last command (`exec`).
+/// This process. It may have been a shell or script that replaced itself by its last command
+/// (`exec`).
 pub(super) fn myself() -> Process {
     let id = std::process::id();
     Process { id, started: Stat::of(id).map_or(0, |stat| stat.started) }
 }
 
-/// Identifies the machine, its last boot and the container. Process ids have no meaning outside of them.
+/// Identifies the machine, its last boot and the container. Process ids have no meaning outside of
+/// them.
 pub(super) fn machine() -> String {
     let boot = fs::read("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let container = fs::read_link("/proc/self/ns/pid").unwrap_or_default();
@@ -67,13 +69,13 @@ impl Process {
         self.started == 0 || Stat::of(self.id).is_some_and(is_same)
     }
 
-    /// Its name in file names.
+    /// The name of the process in file names.
     pub(super) fn name(self) -> String {
         format!("{}-{}", self.id, self.started)
     }
 
-    /// The process with this [`Process::name`]; `None` if it is not a name, or if nothing shows whether the
-    /// process runs.
+    /// Parses a [`Process::name`]. `None` if the text is not such a name, or if there is no way to
+    /// find out whether the process runs.
     pub(super) fn named(name: &str) -> Option<Process> {
         let (id, started) = name.split_once('-')?;
         let process = Process { id: id.parse().ok()?, started: started.parse().ok()? };
@@ -86,8 +88,8 @@ impl Stat {
         Stat::parse(&fs::read_to_string(format!("/proc/{id}/stat")).ok()?)
     }
 
-    /// Parses a line as proc(5) describes it. The second field is the program's name in parentheses, which
-    /// may itself contain spaces and parentheses.
+    /// Parses a line as proc(5) describes it. The second field is the program's name in
+    /// parentheses, which may itself contain spaces and parentheses.
     fn parse(line: &str) -> Option<Stat> {
         let (_, rest) = line.rsplit_once(')')?;
         let fields: Vec<&str> = rest.split_whitespace().collect();

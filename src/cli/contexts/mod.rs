@@ -1,14 +1,15 @@
 //! Keeps the context of a key from `dynamo get` to the next `dynamo put`.
 //!
-//! A put may replace only what its own shell or script has read. So a context belongs to the program that ran
-//! the get. When that program has ended, the context belongs to its parent, and so on up to the first process
-//! of the terminal: `timeout 5 dynamo get cart` reads for the shell. Two scripts that run side by side in one
-//! terminal do not share contexts.
+//! A put may replace only what its own shell or script has read. So a context belongs to the
+//! program that ran the get. When that program has ended, the context belongs to its parent, and so
+//! on up to the first process of the terminal: `timeout 5 dynamo get cart` reads for the shell. Two
+//! scripts that run side by side in one terminal do not share contexts.
 //!
-//! The files are `$XDG_STATE_HOME/dynamo/contexts/TERMINAL/KEY/PROGRAM.json` (by default in
-//! `~/.local/state`): one small JSON file for each program that has read the key. A successful put or delete
-//! removes the file that it used. Every get removes the files of programs that have ended and the folders of
-//! closed terminals.
+//! The files are
+//! `$XDG_STATE_HOME/dynamo/contexts/TERMINAL/KEY/PROGRAM.json` (by default in `~/.local/state`):
+//! one small JSON file for each program that has read the key. A successful put or delete removes
+//! the file that it used. Every get removes the files of programs that have ended and the folders
+//! of closed terminals.
 
 mod callers;
 mod origin;
@@ -27,8 +28,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, fs, io};
 
-/// How long to keep the folders of other machines and containers. Nothing shows here whether their terminals
-/// are open.
+/// How long to keep the folders of other machines and containers. This process cannot see whether
+/// their terminals are still open.
 const FOREIGN_FOLDERS_STAY: Duration = Duration::from_secs(7 * 24 * 3600);
 
 pub struct Contexts {
@@ -42,7 +43,7 @@ pub struct Contexts {
 
 pub struct Loaded {
     pub context: Context,
-    /// The cluster that it was read from, if that is known.
+    /// The cluster that the context was read from, if known.
     pub cluster: Option<String>,
     stores: BTreeMap<String, u64>,
     file: PathBuf,
@@ -55,7 +56,7 @@ impl Loaded {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Kept {
+struct ContextFile {
     nodes: String,
     key: String,
     /// The context in postcard, as hexadecimal digits.
@@ -75,8 +76,8 @@ struct Kept {
 }
 
 impl Contexts {
-    /// The contexts of `key` in the cluster that `nodes` belong to: in `file` if the user named one, otherwise in the
-    /// user's state folder. With `is_kept` false nothing is kept.
+    /// The contexts of `key` in the cluster that `nodes` belong to: in `file` if the user named
+    /// one, otherwise in the user's state folder. With `is_kept` false nothing is kept.
     pub fn new(file: Option<&Path>, is_kept: bool, nodes: &[SocketAddr], key: &str) -> Contexts {
         let mut nodes: Vec<String> = nodes.iter().map(SocketAddr::to_string).collect();
         nodes.sort();
@@ -98,7 +99,8 @@ impl Contexts {
         self.file.is_some()
     }
 
-    /// Whether they are kept for the shell or script that runs this command, not in a file that the user named.
+    /// Whether the contexts belong to the calling shell or script, and not to a file that the user
+    /// named.
     pub fn are_of_callers(&self) -> bool {
         !self.callers.is_empty()
     }
@@ -117,7 +119,7 @@ impl Contexts {
             }
         };
         let broken = || format!("{} holds no context; remove it", file.display());
-        let kept: Kept = serde_json::from_str(&text).with_context(broken)?;
+        let kept: ContextFile = serde_json::from_str(&text).with_context(broken)?;
         if kept.key != self.key {
             bail!("{} holds the context of key {:?}; name another", file.display(), kept.key);
         }
@@ -141,8 +143,9 @@ impl Contexts {
         [&[myself()], script(&self.callers)].concat()
     }
 
-    /// The folders that may hold contexts of this terminal. A get names the folder after the first process of
-    /// the session, as far as it can see its callers, and another command may see more or fewer of them.
+    /// The folders that may hold contexts of this terminal. A get names the folder after the first
+    /// process of the session, as far as it can see its callers, and another command may see more
+    /// or fewer of them.
     fn folders(&self) -> Vec<PathBuf> {
         let callers = [&[myself()], &self.callers[..]].concat();
         callers.iter().filter_map(|terminal| self.folder(*terminal)).collect()
@@ -167,7 +170,7 @@ impl Contexts {
     pub(crate) fn store_with(&self, context: &Context, origin: Origin) -> Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let kept = Kept {
+        let kept = ContextFile {
             nodes: self.nodes.clone(),
             key: self.key.clone(),
             context: hex(&postcard::to_allocvec(context)?),
@@ -194,9 +197,9 @@ impl Contexts {
         Ok(())
     }
 
-    /// Forgets what this script or shell has read of the key. A get calls this first: if the get fails, the
-    /// next put must not replace what an earlier one returned. Also removes contexts that no program can use
-    /// any more.
+    /// Forgets what this script or shell has read of the key. A get calls this first: if the get
+    /// fails, the next put must not replace what an earlier one returned. Also removes contexts
+    /// that no program can use any more.
     pub fn forget(&self) {
         if self.callers.is_empty() {
             if let Ok(Some(old)) = self.load() {
@@ -220,7 +223,8 @@ impl Contexts {
 
     /// Forgets a context after a put has used it.
     pub fn clear(&self, Loaded { file, .. }: &Loaded) {
-        // If this fails, a later put names the same context again. That replaces nothing new.
+        // A failure is harmless: a later put passes the same context again, which replaces nothing
+        // new.
         let _ = fs::remove_file(file);
         if !self.callers.is_empty() {
             // Remove the folders of the key and the terminal if they are empty now.
@@ -229,8 +233,9 @@ impl Contexts {
     }
 }
 
-impl Kept {
-    /// The process that the context belongs to: the nearest that still runs. `None` if all have ended.
+impl ContextFile {
+    /// The process that the context belongs to: the nearest that still runs. `None` if all have
+    /// ended.
     fn owner(&self) -> Option<Process> {
         self.callers.iter().copied().find(|caller| caller.runs())
     }
@@ -241,13 +246,13 @@ impl Kept {
 }
 
 /// The contexts in a folder, the latest first.
-fn readings(folder: &Path) -> Vec<(PathBuf, Kept)> {
+fn readings(folder: &Path) -> Vec<(PathBuf, ContextFile)> {
     let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let read = |file: PathBuf| {
         let kept = serde_json::from_str(&fs::read_to_string(&file).ok()?).ok()?;
         Some((file, kept))
     };
-    let mut readings: Vec<(PathBuf, Kept)> = files.filter_map(read).collect();
+    let mut readings: Vec<(PathBuf, ContextFile)> = files.filter_map(read).collect();
     readings.sort_by_key(|(_, kept)| Reverse(kept.read_at));
     readings
 }

@@ -1,22 +1,23 @@
 //! The cluster that a context was read from.
 //!
-//! A cluster that is founded again from the same files has the same founding hash, and its vector clocks start at 1
-//! again. An old context would replace values there that nobody has read. So a context also names the stores of the
-//! nodes, each by the random number that it was created with.
+//! A cluster that is founded again from the same files has the same founding hash, and its vector
+//! clocks start at 1 again. An old context would replace values there that the user has not read.
+//! So a context also names the stores of the nodes, each by the random number that it was created
+//! with.
 
 use dynamo_node::wire::status::Status;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(crate) struct Origin {
-    /// The founding hash; `None` if no node has told it.
+    /// The founding hash; `None` if no node has reported it.
     pub(super) cluster: Option<String>,
-    /// The number of each store, by the name of its node. Nodes of earlier versions tell none.
+    /// The id of each node's store, by node name. Nodes of earlier versions do not report one.
     pub(super) stores: BTreeMap<String, u64>,
 }
 
 impl Origin {
-    /// Adds what a node has told. Ignores a node of another cluster than the first.
+    /// Records a node's status. Ignores nodes that belong to another cluster than the first one.
     pub(crate) fn learn(&mut self, status: &Status) {
         let Some(members) = &status.members else { return };
         let cluster = members.membership.cluster().to_string();
@@ -35,13 +36,14 @@ impl Origin {
         self.cluster == other.cluster && (has_no_stores || self.kept_stores(other).any(|is| is))
     }
 
-    /// Whether `other` is another cluster. One store that is still there is enough: a node may have lost its disk.
+    /// Whether `other` is a different cluster. One matching store id shows that it is the same
+    /// cluster: the other nodes may have lost their disks.
     pub(crate) fn is_other(&self, other: &Origin) -> bool {
         let is_compared = self.cluster != other.cluster || self.kept_stores(other).next().is_some();
         self.is_known() && other.is_known() && is_compared && !self.is_same(other)
     }
 
-    /// For each node that both name, whether it has the same store.
+    /// For each node in both origins, whether its store id is the same.
     fn kept_stores(&self, other: &Origin) -> impl Iterator<Item = bool> {
         self.stores.iter().filter_map(|(node, id)| Some(other.stores.get(node)? == id))
     }

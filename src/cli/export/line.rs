@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 const FORMAT: u64 = 1;
 
-/// Text if it is UTF-8.
+/// A key or value in JSON: written as text if it is valid UTF-8.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(untagged, expecting = "a key or value must be a string, or {\"base64\": \"...\"}")]
 pub enum Bytes {
@@ -145,7 +145,8 @@ impl Entry {
     /// The object for a cluster with this versioning.
     pub(super) fn object(&self, versioning: Versioning) -> Result<Object> {
         let Some(object) = self.exported()? else { return self.with_new_versions(versioning) };
-        // With new versions, a second import would not replace the values of the first.
+        // Refuse it: with newly made versions, a second import would not replace the values of the
+        // first.
         let other = "it is of another `versioning`; to import it once, remove each `context`";
         ensure!(versioning.admits(&object), other);
         Ok(object)
@@ -162,7 +163,8 @@ impl Entry {
         Ok(Some(object))
     }
 
-    /// Each value as a blind put of an actor that is its hash. So a second import adds nothing.
+    /// Gives each value a new version: a blind put by an actor whose id is the value's hash. A
+    /// second import creates the same versions, so it adds nothing.
     fn with_new_versions(&self, versioning: Versioning) -> Result<Object> {
         let (count, empty) = (self.values.len(), versioning.empty_object());
         let most = if versioning == Versioning::LastWriterWins { 1 } else { MAX_SIBLINGS };

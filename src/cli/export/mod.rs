@@ -1,4 +1,5 @@
-//! Exports a cluster to JSON lines, and imports them. Both hold one page in memory, and can go on after an interruption.
+//! Exports a cluster to JSON lines, and imports them. Both hold one page in memory, and can resume
+//! after an interruption.
 //!
 //! Each `step` does one page, so that the caller can show progress and stop.
 
@@ -16,9 +17,9 @@ use reader::Text;
 use std::io::BufRead;
 
 pub struct Export {
-    /// `None` when it is written.
+    /// The first line of the export; `None` once it is written.
     head: Option<Head>,
-    /// `None` when the end is written.
+    /// The keys that remain to be exported; `None` once the last line is written.
     span: Option<Span>,
     pub keys: u64,
 }
@@ -29,7 +30,8 @@ impl Export {
         Export { head: Some(head), span: Some(Span::of(Key::from(prefix))), keys: 0 }
     }
 
-    /// Goes on after the whole lines of an earlier export. Returns their length; what follows must be cut off.
+    /// Resumes after the complete lines of an earlier export. Returns their length in bytes; the
+    /// caller must truncate the file there.
     pub fn resume(&mut self, file: &mut dyn BufRead, cluster: &mut Bulk) -> Result<u64> {
         let (mut length, mut last) = (0, None);
         while let Some(span) = &mut self.span {
@@ -60,7 +62,8 @@ impl Export {
             }
             length += text.length as u64;
         }
-        // A cluster that was founded anew from the same files has the same name.
+        // Compare the last exported key too: a cluster that was founded again from the same files
+        // has the same name.
         if let Some((key, object)) = last {
             let now = cluster.scan(&Span { count: 1, ..Span::of(key.clone()) })?;
             let is_held = now.objects.get(&key).is_some_and(|now| now.includes(&object));
@@ -96,9 +99,9 @@ pub struct Import {
     first: u64,
     /// Lines that were read.
     pub lines: u64,
-    /// Keys since the last head or end.
+    /// The number of keys since the last head line or end line.
     keys: u64,
-    /// Whether a head has come, and its end has not.
+    /// Whether a head line was read, and its end line not yet.
     is_open: bool,
 }
 
@@ -107,7 +110,8 @@ impl Import {
         Import { file, versioning, first, lines: 0, keys: 0, is_open: false }
     }
 
-    /// The next objects, and whether more follow. If a line is wrong, the objects before it and the error.
+    /// Returns the next objects, and whether more follow. At an invalid line, returns the objects
+    /// before it and the error.
     pub fn step(&mut self) -> (Vec<(Key, Object)>, Result<bool>) {
         let (mut objects, mut bytes) = (Vec::new(), 0);
         for _ in 0..MAX_OBJECTS {

@@ -1,5 +1,5 @@
-//! Reads one line of an export. Parsed JSON can take 32 times the memory of its text, so a line that cannot be a key with its
-//! values is dropped while it is read.
+//! Reads one line of an export. Parsed JSON can take 32 times the memory of its text, so the reader
+//! checks size limits first, and drops an oversized line while reading it.
 
 use super::line::Line;
 use anyhow::{Context as _, Result, bail, ensure};
@@ -10,23 +10,24 @@ use std::io::{BufRead, Read as _};
 /// The longest line: the largest object that nodes can send, with room for escapes.
 const MAX_LINE_BYTES: usize = 256 << 20;
 
-/// The bytes that are read at once. A shorter line is not measured.
+/// The bytes that are read at once. A line shorter than this skips the size checks.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// Characters of one string, and of all strings of a line. Base64 takes four for three bytes.
+/// The limits on the characters of one string, and of all strings of a line. Base64 needs four
+/// characters for three bytes.
 const MAX_STRING: usize = 2 * MAX_VALUE_BYTES;
 const MAX_STRINGS: usize = MAX_PEER_FRAME_BYTES / 2 * 3;
 
-/// Bytes outside of strings, without white space.
+/// The limit on the bytes outside of strings, not counting white space.
 const MAX_STRUCTURE: usize = 1 << 20;
 
 /// A line that is not parsed yet.
 #[derive(Default)]
 pub(super) struct Text {
-    /// Empty if the line has too much of something.
+    /// Empty if the line exceeds a size limit.
     bytes: Vec<u8>,
     size: Size,
-    /// The bytes in the file; 0 at its end.
+    /// The length of the line in the file; 0 at the end of the file.
     pub(super) length: usize,
     pub(super) has_line_feed: bool,
 }
@@ -69,10 +70,10 @@ impl Text {
     }
 }
 
-/// How much a JSON text holds. An escape counts as one character.
+/// The sizes of the parts of a JSON text. An escape counts as one character.
 #[derive(Default)]
 struct Size {
-    /// The characters of the string that is open.
+    /// The length of the current string so far; `None` outside of a string.
     string: Option<usize>,
     longest: usize,
     strings: usize,

@@ -1,4 +1,4 @@
-//! Colours on a terminal, for what a reader looks for first: verdicts, faults and changed copies. `NO_COLOR` turns them off.
+//! Colours verdicts, faults and changed copies on a terminal. `NO_COLOR` turns colours off.
 
 use super::say;
 use anstream::{AutoStream, ColorChoice};

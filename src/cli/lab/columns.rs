@@ -23,8 +23,8 @@ pub(super) fn print(
     table.trim_fmt()
 }
 
-/// Breaks `text` into lines of at most [`WIDTH`] characters. It begins after `head`, and further lines align
-/// with it.
+/// Breaks `text` into lines of at most [`WIDTH`] characters. It begins after `head`, and further
+/// lines align with it.
 pub(super) fn paragraph(head: &str, text: &str) -> String {
     let indent = head.chars().count();
     let (mut lines, mut column) = (head.to_string(), indent);

@@ -20,13 +20,14 @@ use std::time::{Duration, Instant};
 
 const SOFTWARE_FAILURE: u8 = 101;
 
-/// Interval between looks at the server and for Ctrl-C.
+/// Interval between polls of the server thread and of Ctrl-C.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Walk through the states of a scenario in a web browser.
 ///
-/// This is the Explorer of Stateright. The command first checks the scenario like `dynamo check`. The page lists every
-/// verdict with a link to its run, and opens at the shortest counterexample. Only this machine can reach the page.
+/// This is the Explorer of Stateright. The command first checks the scenario like `dynamo check`.
+/// The page lists every verdict with a link to its run, and opens at the shortest counterexample.
+/// Only this machine can reach the page.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stopped by Ctrl-C, 64 bad usage or input, 101 the server has stopped by itself.
@@ -36,7 +37,8 @@ Examples:
   dynamo explore hint-handoff-off --property converges --port 0
   dynamo explore --n 3 --r 1 --w 1")]
 pub(crate) struct ExploreArgs {
-    /// A scenario of the default suite by its name, a scenario file, a trace file (.json), or a bug of the museum
+    /// A scenario of the default suite by its name, a scenario file, a trace file (.json), or a bug
+    /// of the museum
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
     scenario: Option<PathBuf>,
 
@@ -146,7 +148,8 @@ impl Results {
     }
 }
 
-/// Prints the link, and serves until Ctrl-C. The listener queues the requests that come before the server runs.
+/// Prints the link, and serves until Ctrl-C. The listener queues the requests that come before the
+/// server runs.
 fn serve<M: Encodes>(explorer: Explorer<M>, listener: TcpListener) -> anyhow::Result<ExitCode> {
     let print = std::panic::take_hook();
     // A panic in one of the checker's threads ends the command, too.
@@ -155,7 +158,8 @@ fn serve<M: Encodes>(explorer: Explorer<M>, listener: TcpListener) -> anyhow::Re
         eprintln!("error: the Explorer has stopped: see the panic above");
         std::process::exit(SOFTWARE_FAILURE.into());
     }));
-    // Stateright serves the files in `./ui` if there are any. Nobody has asked for those of the present folder.
+    // Stateright serves the files in `./ui` if there are any. Run it in an empty folder, so that it
+    // cannot expose the user's files.
     let empty = tempfile::tempdir().context("cannot make a folder")?;
     std::env::set_current_dir(empty.path())?;
     let (summary, address, path) = (explorer.summary(), listener.local_addr()?, explorer.path());

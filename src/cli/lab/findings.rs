@@ -1,4 +1,5 @@
-//! Runs long work in pieces. Each result is printed as soon as it is known, and saved for `--resume`.
+//! Runs long work in pieces. Each result is printed as soon as it is known, and saved for
+//! `--resume`.
 
 use super::check::progress::Meters;
 use super::{is_interrupted, say};

@@ -1,4 +1,5 @@
-//! `--minimise`: from a broken promise in a long run to the shortest run of the model that breaks it.
+//! `--minimise`: given a property that a long run violates, finds the shortest run of the model
+//! that violates it.
 
 use super::{interruptible, is_interrupted, say};
 use anyhow::{Context as _, Result};
@@ -16,10 +17,10 @@ use std::time::{Duration, Instant};
 /// How long the search may take.
 const MAX_TIME: Duration = Duration::from_secs(120);
 
-/// No small world has more faults of one kind than this.
+/// The maximum number of faults of one kind in a searched scenario.
 const MAX_FAULTS: u64 = 8;
 
-/// The most states of each small world. The search goes on with the next one.
+/// The state limit of each scenario. At the limit, the search moves to the next scenario.
 const MAX_STATES: u64 = 300_000;
 
 /// A real cluster of `nodes` nodes, cut down to the nodes that can store one key.
@@ -28,8 +29,8 @@ pub(super) fn small(nodes: u32, settings: Settings) -> Cluster {
     without_bystanders(Cluster { nodes, settings, policy: Policy::default() })
 }
 
-/// An incident in a cluster of `nodes` nodes. `operations` says which kinds there were, and `faults` how often each kind
-/// has happened.
+/// An incident in a cluster of `nodes` nodes. `operations` says which kinds there were, and
+/// `faults` how often each kind has happened.
 pub(super) fn incident(
     (nodes, settings): (u32, Settings),
     property: Property,
@@ -44,8 +45,8 @@ pub(super) fn incident(
     }
 }
 
-/// Writes the shortest run of the model that breaks the incident's promise to `file`, and shows it. Returns whether
-/// there is one within the limits, and says so if not.
+/// Writes the shortest run of the model that violates the incident's property to `file`, and shows
+/// it. Returns whether there is one within the limits, and says so if not.
 pub(super) fn minimise(incident: &Incident, file: &Path) -> Result<bool> {
     let progress = ProgressBar::new_spinner();
     let limits = Limits { states: Some(MAX_STATES), ..interruptible() };

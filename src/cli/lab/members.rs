@@ -1,4 +1,4 @@
-//! The members that a node's file names, for the questions of `--config`.
+//! The members in a node's configuration file, for the verbs that take `--config`.
 
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::ids::NodeId;

@@ -30,7 +30,7 @@ use dynamo_models::explore::{Limits, ProcessMemory};
 use std::num::NonZeroUsize;
 use std::process::ExitCode;
 
-/// Verbs that search for runs in which a promise breaks, and those that simulate.
+/// Verbs that search for counterexamples, and those that simulate.
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant)] // There is one in a process.
 pub(super) enum Ask {
@@ -91,10 +91,11 @@ impl Test {
     }
 }
 
-/// The exit code if a limit or Ctrl-C came first, or if a part could not be judged.
+/// The exit code if a limit or Ctrl-C came first, or if a part could not be checked.
 const INCONCLUSIVE: u8 = 2;
 
-/// The exit code of a judgement.
+/// The exit code of a check: failure if something is wrong, else inconclusive unless it is
+/// complete.
 fn judged(is_wrong: bool, is_whole: bool) -> ExitCode {
     match (is_wrong, is_whole) {
         (true, _) => ExitCode::FAILURE,

@@ -1,4 +1,5 @@
-//! `dynamo museum`: shows known bugs of Dynamo-like databases, and that this protocol does not have them.
+//! `dynamo museum`: shows known bugs of Dynamo-like databases, and that this protocol does not have
+//! them.
 
 use super::check::question::duration;
 use super::columns::paragraph;
@@ -15,7 +16,8 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// In a clone of the repository the files of this folder count. Elsewhere the program has them.
+/// In a clone of the repository, exhibits are read from this folder. Elsewhere the built-in copies
+/// are used.
 const FOLDER: &str = "models/museum";
 
 /// Show known bugs of stores like Dynamo, and that this protocol does not have them.

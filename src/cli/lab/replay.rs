@@ -1,4 +1,4 @@
-//! `dynamo replay`: takes the steps of a trace on other nodes than the model's.
+//! `dynamo replay`: replays a trace of the model in the simulator and on real nodes.
 
 use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
@@ -31,8 +31,8 @@ Examples:
   dynamo replay museum.json                      # from dynamo museum --json > museum.json
   dynamo replay hints --runs 1000 --on sim       # random runs")]
 pub(crate) struct ReplayArgs {
-    /// Files with traces (from `dynamo trace --save`, or from `--json` of check, museum and theorems), or
-    /// scenarios, of which random runs are taken
+    /// Files with traces (from `dynamo trace --save`, or from `--json` of check, museum and
+    /// theorems), or scenarios, of which random runs are taken
     #[arg(value_name = "TRACE|SCENARIO", required = true)]
     files: Vec<PathBuf>,
     /// Where to repeat them [default: everywhere]
@@ -101,8 +101,8 @@ pub(crate) fn run(args: ReplayArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(!all.iter().all(Replayed::is_equal), all.len() == count))
 }
 
-/// A run to replay, with the command that repeats a random one. Random runs are made one by one: many do not fit into the
-/// memory.
+/// A run to replay, with the command that repeats a random one. Random runs are made one by one:
+/// many do not fit into the memory.
 type Run = (Option<String>, Box<dyn FnOnce() -> TraceFile>);
 
 impl ReplayArgs {
@@ -236,7 +236,7 @@ impl Replayed {
     }
 }
 
-/// Shows a step that was equal, and waits for Enter if a person reads along.
+/// Prints a step that matched the model, and waits for Enter in interactive use.
 fn show(trace: &Trace, venue: Venue, step: usize) {
     let taken = &trace.steps[step - 1];
     tell(format_args!("{step}  {}", taken.text));
@@ -247,7 +247,7 @@ fn show(trace: &Trace, venue: Venue, step: usize) {
     }
 }
 
-/// How many traces were equal at each venue.
+/// How many traces matched the model in each environment.
 fn summary(all: &[Replayed], venues: &[Venue]) -> String {
     let mut table =
         table(["replayed on", "traces", "steps", "equal", "differ", "median ms a trace"]);

@@ -17,8 +17,8 @@ use std::time::{Duration, Instant};
 
 /// Write the results of the checker and the simulator as tables.
 ///
-/// The folder gets a Markdown file for each part. `dynamo web` shows the results that are in the repository, and plays
-/// every counterexample.
+/// The folder gets a Markdown file for each part. `dynamo web` shows the results that are in the
+/// repository, and plays every counterexample.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 everything is written, 2 a limit or Ctrl-C came first, 64 bad usage or input.
@@ -77,7 +77,8 @@ pub(crate) fn run(args: ReportArgs) -> anyhow::Result<ExitCode> {
     Ok(if is_whole && !is_interrupted() { ExitCode::SUCCESS } else { 2.into() })
 }
 
-/// Writes the files of the checker's parts, unless Ctrl-C comes first. Returns whether they are complete.
+/// Writes the files of the checker's parts, unless Ctrl-C comes first. Returns whether they are
+/// complete.
 fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     let started = Instant::now();
     let limits = Limits { states: args.max_states, time: args.timeout, ..interruptible() };
@@ -119,7 +120,7 @@ fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     Ok(is_whole)
 }
 
-/// Writes the page of figures that are simulated, unless Ctrl-C comes first.
+/// Writes the page with the simulated figures of earlier papers, unless Ctrl-C comes first.
 fn earlier_work(folder: &Path) -> anyhow::Result<()> {
     let started = Instant::now();
     let spinner = ProgressBar::new_spinner();

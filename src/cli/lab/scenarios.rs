@@ -1,5 +1,5 @@
-//! Finds the scenarios that the command line names. The default suite is part of the program; in a clone of the
-//! repository its files count.
+//! Finds the scenarios that the command line names. The default suite is part of the program; in a
+//! clone of the repository, the files on disk are used instead.
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use dynamo_lab::report::suite::FOLDER;
@@ -8,9 +8,9 @@ use dynamo_models::scenario::Scenario;
 use dynamo_protocol::names::nearest;
 use std::path::{Path, PathBuf};
 
-/// The files that `name` stands for: a file, the files of a folder, or a scenario or topic of the default
-/// suite by its name. If a scenario has the name of a topic, the name stands for the topic, and `TOPIC/NAME` for the
-/// scenario. [`load`] reads the files.
+/// The files that `name` stands for: a file, the files of a folder, or a scenario or topic of the
+/// default suite by its name. If a scenario has the name of a topic, the name stands for the topic,
+/// and `TOPIC/NAME` for the scenario. [`load`] reads the files.
 pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let files = match name.exists() {
         true => Scenario::files(name)?,
@@ -20,7 +20,8 @@ pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The one scenario that `name` stands for. Here a scenario takes precedence over the topic of the same name.
+/// The one scenario that `name` stands for. Here a scenario takes precedence over the topic of the
+/// same name.
 pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
     let files = files(name)?;
     let is_named = |file: &&PathBuf| name.as_os_str().eq_ignore_ascii_case(Scenario::name_of(file));
@@ -38,7 +39,7 @@ pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
     }
 }
 
-/// The topics of the suite with their scenarios and what each asks.
+/// The topics of the suite with their scenarios and their titles.
 pub(super) fn list() -> anyhow::Result<String> {
     let suite = in_suite(Path::new(FOLDER))?;
     let mut text = String::new();

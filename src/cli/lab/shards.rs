@@ -1,7 +1,8 @@
-//! Many questions as an array job: `--shard` takes a share of them, and `dynamo merge` puts the answers together.
+//! Splits work for an array job: `--shard` selects a share of the scenarios or configurations, and
+//! `dynamo merge` combines the results.
 //!
-//! Each line of `dynamo check --json` and `dynamo promises --json` then says which part of the whole it is. So a merge can
-//! tell what is missing, and refuses answers to other questions.
+//! With `--shard`, each line of `dynamo check --json` and `dynamo promises --json` names its place
+//! in the whole job. So a merge can report what is missing, and refuses results of another job.
 
 use super::{check, judged, promises, say, simulate};
 use anyhow::{Context as _, ensure};
@@ -34,18 +35,18 @@ pub(crate) struct MergeArgs {
     json: bool,
 }
 
-/// The place of an answer among all.
+/// The place of one result within the whole job.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Part {
-    /// A hash of this version and of all questions.
+    /// A hash of the program's version and of all items of the job.
     of: String,
     place: u64,
     count: u64,
     shards: u64,
 }
 
-/// The questions of a shard: every n-th one. Without a shard, all questions, and no parts. `name` gives everything that an
-/// answer depends on.
+/// Selects the items of a shard: every n-th one, each with its [`Part`]. Without a shard, returns
+/// all items and no parts. `name` must return everything that an item's result depends on.
 pub(super) fn share<T>(
     all: Vec<T>,
     shard: Option<Shard>,
@@ -66,7 +67,7 @@ const OUTCOMES: [(Outcome, &str); 3] = [
 ];
 
 impl Part {
-    /// Adds to an answer what a merge needs.
+    /// Adds the fields that `dynamo merge` needs to a result.
     pub(super) fn mark(&self, answer: &mut Value, outcome: Outcome) {
         answer["part"] = serde_json::json!(self);
         answer["outcome"] = OUTCOMES.iter().find(|it| it.0 == outcome).map(|it| it.1).into();
@@ -98,7 +99,8 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
                 whole.get_or_insert_with(|| part.clone()).of == part.of,
                 "{file} has other scenarios or configurations than the files before it, or is of another version"
             );
-            // A shard may have run twice. A conclusive answer stays, and of two such the worse one.
+            // A shard may have run twice. Prefer a conclusive result, and of two conclusive ones
+            // the worse.
             let weight = |outcome| (outcome != Outcome::Inconclusive, outcome);
             if answers.get(&part.place).is_none_or(|(old, _)| weight(*old) < weight(outcome)) {
                 answers.insert(part.place, (outcome, answer));

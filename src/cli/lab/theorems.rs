@@ -1,4 +1,5 @@
-//! `dynamo theorems`: the smallest sets of faults that break each property, for many configurations.
+//! `dynamo theorems`: the smallest sets of faults that break each property, for many
+//! configurations.
 
 use super::check::question::duration;
 use super::findings::{Findings, Work};

@@ -34,11 +34,14 @@ const TELLING: &[&str] = &[
 
 /// Fault-inject a real cluster under load, and check that no acknowledged write is lost.
 ///
-/// The command starts nodes on free ports. While clients read, write and delete, messages are lost, duplicated and
-/// delayed, and two nodes are killed, one of them with its data erased. Their clocks are wrong when they are back. After
-/// the first minute a node is killed, paused or cut off every 15 seconds. In runs of two minutes or more a new node joins. Then the faults end. Once all replicas are equal, every key is read from every node, and the journals of the
-/// nodes are compared with the protocol core (`dynamo audit`). With --disks three nodes run in this process: files are damaged, or the
-/// power fails, and the nodes start again. A seed repeats the plan, not the timing of the operating system.
+/// The command starts nodes on free ports. While clients read, write and delete, messages are lost,
+/// duplicated and delayed, and two nodes are killed, one of them with its data erased. Their clocks
+/// are wrong when they are back. After the first minute a node is killed, paused or cut off every
+/// 15 seconds. In runs of two minutes or more a new node joins. Then the faults end. Once all
+/// replicas are equal, every key is read from every node, and the journals of the nodes are
+/// compared with the protocol core (`dynamo audit`). With --disks three nodes run in this process:
+/// files are damaged, or the power fails, and the nodes start again. A seed repeats the plan, not
+/// the timing of the operating system.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 nothing is lost, 1 a write is lost, the replicas stay different or a node differs from the core, 2 Ctrl-C came first, 64 \
@@ -149,7 +152,7 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
     })
 }
 
-/// What is known of the promise that was broken.
+/// Describes the violated property and the faults of the run, as input for `--minimise`.
 fn incident_of(options: &Options, report: &Report) -> Incident {
     // While copies differ, a read that misses a write does not mean that the write is lost.
     let property = match report.wrongs.lost.is_empty() || report.rest_after_ms.is_none() {

@@ -1,4 +1,5 @@
-//! `dynamo trace`: the shortest counterexample of a property, or the shortest run to a mechanism, in the format of your choice.
+//! `dynamo trace`: the shortest counterexample of a property, or the shortest run to a mechanism,
+//! in the format of your choice.
 
 use super::check::Encoding;
 use super::check::progress::Meters;
@@ -50,7 +51,8 @@ pub(crate) struct TraceArgs {
     /// first that is]
     #[arg(long, value_name = "PROPERTY")]
     property: Option<Property>,
-    /// Show the shortest run that reaches these mechanisms, such as hint-delivered, and look for no counterexample
+    /// Show the shortest run that reaches these mechanisms, such as hint-delivered, and look for no
+    /// counterexample
     #[arg(long, value_name = "MECHANISM,...", value_delimiter = ',', conflicts_with_all = ["property", "from"])]
     reaches: Vec<Mechanism>,
     /// The model to search. Actors are searched by Stateright's checker
@@ -127,7 +129,8 @@ impl TraceArgs {
         })?)
     }
 
-    /// The run to all mechanisms of the scenario. If none is found, the run to the first mechanism that has one.
+    /// The shortest run that reaches all mechanisms of the scenario. If there is none, a run to the
+    /// first reachable mechanism.
     fn run_that_succeeds(&self, scenario: &Scenario) -> anyhow::Result<Found> {
         let all = listed(&scenario.reaches);
         eprintln!("Searching a run that succeeds: the shortest that reaches {all}.");
@@ -138,7 +141,7 @@ impl TraceArgs {
             }
             eprintln!("Searching a run to {mechanism} alone; --reaches names another mechanism.");
             match self.example(scenario, &[mechanism])? {
-                // A search that a limit has ended stays inconclusive.
+                // A search that a limit has stopped stays inconclusive.
                 Found::Holds => {}
                 other => found = other,
             }

@@ -19,8 +19,9 @@ const PERCENTILES: [(&str, f64); 4] = [("p50", 0.5), ("p99", 0.99), ("p99.9", 0.
 
 /// Measure throughput and latency of a cluster, or of a Redis or an etcd.
 ///
-/// It writes keys that begin with `dynamo-bench:`, and leaves them. Find the highest rate without --rate. Then measure
-/// latency with a lower --rate: only then does a stall count for all operations that had to wait.
+/// It writes keys that begin with `dynamo-bench:`, and leaves them. Find the highest rate without
+/// --rate. Then measure latency with a lower --rate: only then does a stall count for all
+/// operations that had to wait.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 all operations succeeded, 1 some did not, 64 bad usage or input.
@@ -36,7 +37,8 @@ pub(crate) struct BenchArgs {
     /// counts as succeeded
     #[arg(long)]
     no_fill: bool,
-    /// Send each request to an owner of its key, and follow changes of the layout. Otherwise each client keeps to one node
+    /// Send each request to an owner of its key, and follow changes of the layout. Otherwise each
+    /// client keeps to one node
     #[arg(long, conflicts_with_all = ["redis", "etcd"])]
     partition_aware: bool,
     /// Measure the Redis, or the `dynamo resp`, at this address

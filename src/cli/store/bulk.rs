@@ -17,7 +17,8 @@ use std::process::ExitCode;
 
 /// List the keys that have a value, in their order.
 ///
-/// The list has every key that was stored before and is not deleted meanwhile. It needs all but W-1 of the nodes.
+/// The list has every key that was stored before and is not deleted meanwhile. It needs all but W-1
+/// of the nodes.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 too few nodes answer, 64 bad usage or input.
@@ -164,12 +165,12 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Opens the file of an export after its last whole line.
+/// Opens an interrupted export for appending, after its last complete line.
 fn open(path: &Path, export: &mut Export, cluster: &mut Bulk) -> Result<File> {
     let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
     file.try_lock().ok().context("another export writes it")?;
     file.set_len(export.resume(&mut BufReader::new(&file), cluster)?)?;
-    // The name must outlive a power cut, too.
+    // Sync the folder too, so that the file's name survives a power cut.
     File::open(path.with_file_name("."))?.sync_all()?;
     Ok(file)
 }
@@ -221,7 +222,8 @@ pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Counts keys on a terminal. From now on Ctrl-C stops after a page, or at once if a pipe could block.
+/// A progress bar that counts keys. Also makes Ctrl-C stop after the current page, or at once if a
+/// pipe could block.
 fn progress(file: &Path) -> Result<ProgressBar> {
     if file != Path::new("-") {
         heed_interruptions()?;

@@ -11,7 +11,7 @@ use std::process::{ExitCode, ExitStatus};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-/// Interval between questions whether all nodes answer.
+/// Interval between checks whether all nodes answer.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -69,7 +69,7 @@ pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
 }
 
 impl ClusterArgs {
-    /// The plan in the folder, if there is one, changed by the flags.
+    /// The cluster's plan: the one saved in the folder, if any, overridden by the flags.
     fn plan(&self, living: Option<Plan>, folder: &Path) -> Result<Plan> {
         let mut plan = living.clone().unwrap_or_default();
         plan.nodes = self.nodes.unwrap_or(plan.nodes);
@@ -112,7 +112,8 @@ fn continues(living: &Plan, plan: &Plan) -> bool {
     fixed(living) == fixed(plan)
 }
 
-/// Waits until all nodes answer. Returns an exit code if the cluster cannot start or was interrupted.
+/// Waits until all nodes answer. Returns an exit code if the cluster cannot start or was
+/// interrupted.
 fn await_start(cluster: &mut LocalCluster, inbox: &Receiver<Event>) -> Result<Option<ExitCode>> {
     let deadline = Instant::now() + START_TIMEOUT;
     let mut failed = None;
@@ -177,7 +178,7 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
     Ok(())
 }
 
-/// Prints the nodes' output until Ctrl-C, or until all nodes have ended.
+/// Prints the nodes' output until Ctrl-C, or until all nodes have exited.
 fn serve(cluster: &mut LocalCluster, inbox: &Receiver<Event>, folder: &Path) -> ExitCode {
     for event in inbox {
         match event {

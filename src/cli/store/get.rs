@@ -14,20 +14,21 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// The exit code if a file or a pipe got nothing because of siblings.
+/// The exit code if a key has siblings, and the output is a file or a pipe that gets none of them.
 const CONFLICT: u8 = 2;
 
 /// Read a key.
 ///
-/// A file or a pipe gets the value byte for byte. A terminal gets one line per sibling, with control characters
-/// escaped.
+/// A file or a pipe gets the value byte for byte. A terminal gets one line per sibling, with
+/// control characters escaped.
 ///
-/// Several siblings are a conflict: writers did not know of each other's values. A terminal, --into and --json get
-/// all of them, and the next put replaces them all. A file or a pipe gets nothing, and the next put replaces nothing.
+/// Several siblings are a conflict: writers did not know of each other's values. A terminal, --into
+/// and --json get all of them, and the next put replaces them all. A file or a pipe gets nothing,
+/// and the next put replaces nothing.
 ///
-/// The context of what was read is kept for this shell or script, until its next put of the key. Other terminals
-/// and scripts do not use it. Commands with no shell or script in common, or that run side by side, each need
-/// --context FILE.
+/// The context of what was read is kept for this shell or script, until its next put of the key.
+/// Other terminals and scripts do not use it. Commands with no shell or script in common, or that
+/// run side by side, each need --context FILE.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 found, 1 no value or no quorum, 2 a file or a pipe got nothing because of siblings, 64 bad \
@@ -40,7 +41,8 @@ Examples:
 pub(crate) struct GetArgs {
     /// The key
     key: String,
-    /// Write each sibling to a file (1, 2, ...) in this new or empty folder, and print the files' names
+    /// Write each sibling to a file (1, 2, ...) in this new or empty folder, and print the files'
+    /// names
     #[arg(long, value_name = "FOLDER", conflicts_with = "json")]
     into: Option<PathBuf>,
     #[command(flatten)]
@@ -97,8 +99,8 @@ fn make_empty(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Says why a pipe gets nothing. No context is stored: a script that goes on would replace siblings that it has
-/// not seen.
+/// Says why a pipe gets nothing. No context is stored: a script that goes on would replace siblings
+/// that it has not seen.
 fn refuse(siblings: &[Written]) {
     tell(format_args!(
         "error: {} siblings, and a file or pipe takes one value; get them with --into FOLDER or --json",

@@ -1,4 +1,4 @@
-//! The verbs of a production node: they run nodes and ask them.
+//! The verbs of a production build: they run nodes and send requests to them.
 
 pub(super) mod admin;
 pub(super) mod bench;
@@ -21,7 +21,8 @@ fn percent(share: f64) -> String {
     format!("{:.2} %", 100.0 * share)
 }
 
-/// Lets this process open as many files as the system allows. Often it may open 1,024, and each client takes several.
+/// Raises the limit on open files to the maximum. The default is often 1,024, and each client needs
+/// several.
 fn allow_many_files() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);

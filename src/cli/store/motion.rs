@@ -35,7 +35,7 @@ pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId
     for (index, start) in starts.iter().enumerate() {
         let next = starts[(index + 1) % starts.len()];
         let length = next.0.wrapping_sub(start.0);
-        // A single range is the whole ring.
+        // A length of 0 means that a single range covers the whole ring.
         let share = if length == 0 { 1.0 } else { length as f64 / 2f64.powi(128) };
         let had = owners(old.preference_list_at(*start));
         let has = owners(new.preference_list_at(*start));

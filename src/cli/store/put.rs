@@ -19,9 +19,10 @@ use std::process::ExitCode;
 
 /// Write a key.
 ///
-/// The value is stored byte for byte. A put replaces only values that were read before it: by --replace, or by an
-/// earlier `dynamo get` in this shell or script. A concurrent write stays as a sibling. Without a read the put is
-/// blind: it replaces nothing, and its value becomes a sibling of the current ones.
+/// The value is stored byte for byte. A put replaces only values that were read before it: by
+/// --replace, or by an earlier `dynamo get` in this shell or script. A concurrent write stays as a
+/// sibling. Without a read the put is blind: it replaces nothing, and its value becomes a sibling
+/// of the current ones.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
@@ -48,8 +49,9 @@ pub(crate) struct PutArgs {
 
 /// Delete a key.
 ///
-/// A delete removes only values that were read before it: by --replace, or by an earlier `dynamo get` in this shell
-/// or script. Without a read the delete is blind: it removes nothing, prints a warning, and exits with 0.
+/// A delete removes only values that were read before it: by --replace, or by an earlier
+/// `dynamo get` in this shell or script. Without a read the delete is blind: it removes nothing,
+/// prints a warning, and exits with 0.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
@@ -76,8 +78,8 @@ pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
     write(&args.connect, &args.key, None, args.replace)
 }
 
-/// Writes `value`, or deletes the key. With `replace` the write covers a read of its own; otherwise it covers the last
-/// read of this shell or script.
+/// Writes `value`, or deletes the key. With `replace` the write covers a read of its own; otherwise
+/// it covers the last read of this shell or script.
 fn write(
     connect: &ConnectArgs,
     key: &str,
@@ -105,7 +107,8 @@ fn write(
     };
     match (&written, &loaded) {
         (Ok(_), Some(used)) => contexts.clear(used),
-        // An earlier read covers nothing that is left, and would keep the next blind write from warning.
+        // Drop the context of an earlier get: it covers no remaining value, and would suppress the
+        // warning of the next blind write.
         (Ok(_), None) if replace => contexts.forget(),
         _ => {}
     }

@@ -14,8 +14,9 @@ use std::time::Duration;
 
 /// Let redis-cli and the Redis libraries of any language use a cluster.
 ///
-/// The gateway speaks RESP 2 and 3: GET, SET, DEL, EXISTS, MGET and SCAN, and DYNAMO.GET, DYNAMO.SET and DYNAMO.DEL with
-/// contexts and siblings. It keeps no data, so run one beside each program. docs/clients.md says what differs from Redis.
+/// The gateway speaks RESP 2 and 3: GET, SET, DEL, EXISTS, MGET and SCAN, and DYNAMO.GET,
+/// DYNAMO.SET and DYNAMO.DEL with contexts and siblings. It keeps no data, so run one beside each
+/// program. docs/clients.md says what differs from Redis.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stopped by Ctrl-C, 1 it cannot listen, 64 bad usage or input.

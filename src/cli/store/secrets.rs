@@ -54,7 +54,7 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
         Ok(live.iter().map(Secret::line).collect::<String>())
     };
     let of_clients = lines(Role::Client)?;
-    // The members' file comes last: until it is written, the same command can be repeated.
+    // Write the members' file last: until it is written, the command can safely be repeated.
     for (file, text) in [(&client, &of_clients), (&member, &(lines(Role::Member)? + &of_clients))] {
         replace(&args.folder, file, text)
             .with_context(|| format!("cannot write {}", file.display()))?;
@@ -67,7 +67,8 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A warning if every user of this machine may read or change a file of secrets. Its group may: containers get secrets that way.
+/// A warning if every user of this machine may read or change a file of secrets. Group access is
+/// allowed: containers get secrets that way.
 pub(super) fn exposure(file: &Path) -> Option<String> {
     let (found, name) = (std::fs::metadata(file).ok()?, file.display());
     let is_exposed = found.is_file() && found.permissions().mode() & 0o006 != 0;

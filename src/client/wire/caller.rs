@@ -27,13 +27,14 @@ pub struct Caller {
     poll: Poll,
     events: Events,
     started: Instant,
-    /// Frames that came together with the last one.
+    /// Received frames that were not returned yet. One datagram can carry several.
     frames: VecDeque<(SocketAddr, Frame)>,
 }
 
 impl Caller {
-    /// Opens a socket that can reach `node`. If `node` is on loopback, the socket is too, so that other
-    /// machines cannot send to it. Nodes of another kind, such as IPv6 after IPv4, get a socket when they are first asked.
+    /// Opens a socket that can reach `node`. If `node` is on loopback, the socket is too, so that
+    /// other machines cannot send to it. Nodes of another kind, such as IPv6 after IPv4, get a
+    /// socket when they are first asked.
     pub fn towards(node: SocketAddr) -> Result<Caller> {
         Ok(Caller { can_open: true, ..Caller::bind((local_for(node), 0).into())? })
     }
@@ -53,7 +54,7 @@ impl Caller {
         Ok(caller)
     }
 
-    /// Opens a further socket, and returns its place.
+    /// Opens a further socket, and returns its index.
     fn open(&mut self, address: SocketAddr) -> Result<usize> {
         let mut socket = Socket::bind(address)?;
         self.poll.registry().register(&mut socket.udp, Token(0), Interest::READABLE)?;
@@ -61,7 +62,8 @@ impl Caller {
         Ok(self.sockets.len() - 1)
     }
 
-    /// The place of the socket that sends to `node`. It stays the same, because a node knows a client by its address.
+    /// The index of the socket that sends to `node`. It stays the same, because a node knows a
+    /// client by its address.
     fn socket_for(&mut self, node: SocketAddr) -> Result<usize> {
         let local = local_for(node);
         let reaches =
@@ -99,8 +101,8 @@ impl Caller {
         })
     }
 
-    /// Pings a node. Returns its id and its clock in milliseconds since 1970, or `None` if it does not answer
-    /// in time.
+    /// Pings a node. Returns its id and its clock in milliseconds since 1970, or `None` if it does
+    /// not answer in time.
     pub fn ping(&mut self, node: SocketAddr, timeout: Duration) -> Result<Option<(NodeId, u64)>> {
         let asked: u64 = rand::random();
         self.send(node, &Frame::Ping { nonce: asked })?;
@@ -124,8 +126,9 @@ impl Caller {
         })
     }
 
-    /// Sends an operator's command, and repeats it until the node answers. Returns the node's verdict, or
-    /// `None` if it does not answer in time. Repeating is safe: the node carries out each nonce once.
+    /// Sends an operator's command, and repeats it until the node answers. Returns the node's
+    /// verdict, or `None` if it does not answer in time. Repeating is safe: the node carries out
+    /// each nonce once.
     pub fn command(
         &mut self,
         node: SocketAddr,
@@ -147,15 +150,16 @@ impl Caller {
         Ok(None)
     }
 
-    /// Sends a frame and does not wait. Large frames need calls of [`Caller::receive`] to be sent to the end.
+    /// Sends a frame and does not wait. Large frames need calls of [`Caller::receive`] to be sent
+    /// to the end.
     pub fn send(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         self.queue(node, frame)?;
         self.flush();
         Ok(())
     }
 
-    /// Sends a frame as soon as [`Caller::receive`] has to wait, together with others to the same node. So one caller can
-    /// serve many sessions.
+    /// Sends a frame as soon as [`Caller::receive`] has to wait, together with others to the same
+    /// node. So one caller can serve many sessions.
     pub fn queue(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         match self.endpoint.queue(node, frame, self.started.elapsed()) {
             None => Ok(()),
@@ -180,7 +184,7 @@ impl Caller {
                         return Ok(Some(found));
                     }
                 }
-                // The handshake has taken one round trip of the time.
+                // The handshake has used up a round trip, so extend the deadline once.
                 None if !was_open && is_open(self) => {
                     (deadline, was_open) = (deadline + timeout, true)
                 }
@@ -189,8 +193,8 @@ impl Caller {
         }
     }
 
-    /// Returns the next frame with its sender, or `None` if none arrives before `deadline`. Ignores everything
-    /// that is not a valid frame.
+    /// Returns the next frame with its sender, or `None` if none arrives before `deadline`. Ignores
+    /// everything that is not a valid frame.
     pub fn receive(&mut self, deadline: Instant) -> Result<Option<(SocketAddr, Frame)>> {
         loop {
             if let Some(found) = self.frames.pop_front() {
@@ -202,7 +206,8 @@ impl Caller {
                 let datagram = &self.sockets[place].1.buffer[..length];
                 let frames = self.endpoint.receive(from, datagram, now);
                 self.frames.extend(frames.into_iter().map(|frame| (from, frame)));
-                // The caller may end once it has what it wants, and the sender would wait in vain.
+                // Send acknowledgements now: the caller may exit once it has its frame, and the
+                // sender would wait in vain.
                 if !self.frames.is_empty() && self.endpoint.owes_acknowledgements() {
                     self.flush();
                 }
@@ -226,7 +231,7 @@ impl Caller {
         }
     }
 
-    /// Reads from the first socket that has a datagram, and returns that socket's place.
+    /// Reads from the first socket that has a datagram, and returns that socket's index.
     fn read(&mut self) -> Result<(usize, Received)> {
         for (place, (_, socket)) in self.sockets.iter_mut().enumerate() {
             match socket.receive()? {
@@ -237,7 +242,8 @@ impl Caller {
         Ok((0, Received::Drained))
     }
 
-    /// Sends what waits. A datagram that the kernel does not take is lost, as any may be: the client turns to another node.
+    /// Sends the queued datagrams. One that the kernel refuses is lost, as any datagram may be: the
+    /// client then tries another node.
     fn flush(&mut self) {
         let now = self.started.elapsed();
         self.endpoint.release(now);

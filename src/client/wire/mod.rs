@@ -1,4 +1,5 @@
-//! The wire format ([`dynamo_shell::wire`]), the client's socket, and what needs this machine's clock or names.
+//! The wire format ([`dynamo_shell::wire`]), the client's socket, and the helpers that need the
+//! system clock or name resolution.
 
 pub mod caller;
 pub mod socket;
@@ -31,8 +32,8 @@ pub fn now_ms() -> u64 {
     now_us() / 1000
 }
 
-/// Parses an address: an IP address or host name, and a port. Prefers a host's IPv4 address, because nodes
-/// listen there by default.
+/// Parses an address: an IP address or host name, and a port. Prefers a host's IPv4 address,
+/// because nodes listen there by default.
 pub fn resolve(text: &str) -> Result<SocketAddr, String> {
     if let Ok(address) = text.parse() {
         return Ok(address);

@@ -9,8 +9,8 @@ use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr};
 
-/// The size of socket buffers to ask the kernel for. A few of the largest objects fit, whose datagrams arrive
-/// in a burst.
+/// The size of socket buffers to ask the kernel for. A few of the largest objects fit, whose
+/// datagrams arrive in a burst.
 const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]
@@ -24,7 +24,8 @@ pub struct Socket {
 pub enum Received {
     /// The sender, and the length of the datagram in [`Socket::buffer`].
     From(SocketAddr, usize),
-    /// A fault has kept the datagram, or an earlier one of ours was rejected.
+    /// Nothing to handle: an injected fault has held the datagram back, or the kernel reported that
+    /// an earlier datagram was rejected.
     Nothing,
     /// No datagram is left to read.
     Drained,
@@ -59,7 +60,8 @@ impl Socket {
                 Ok(Received::From(SocketAddr::new(from.ip().to_canonical(), from.port()), length))
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Received::Drained),
-            // An earlier datagram of ours was rejected (ICMP), or a signal arrived. The socket still works.
+            // An earlier datagram of ours was rejected (ICMP), or a signal arrived. The socket
+            // still works.
             Err(error) if is_transient(&error) => Ok(Received::Nothing),
             Err(error) => Err(error),
         }

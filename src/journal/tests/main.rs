@@ -51,7 +51,7 @@ struct Host {
 }
 
 impl Host {
-    /// Starts the node on `disk`, which has seen so many commits.
+    /// Starts the node on `disk`, which has seen this many commits.
     fn start(folder: &Path, (disk, commits): (Disk, u64), start: Start) -> Host {
         let address = String::new();
         let me = Member { id: NodeId(7), name: "n7".into(), weight: 1, zone: None, address };
@@ -67,7 +67,7 @@ impl Host {
 
     fn take(&mut self, input: Input) {
         self.effects.push(recorder::handle(&mut self.node, input));
-        // Two inputs a turn.
+        // Two inputs an iteration.
         if self.effects.len().is_multiple_of(2) {
             self.end_turn();
         }
@@ -78,7 +78,7 @@ impl Host {
         recorder::end_turn(&mut self.node, self.commits, self.commits).unwrap();
     }
 
-    /// Puts and gets, so many times.
+    /// Runs `count` puts and gets.
     fn work(&mut self, count: u64) {
         let first = 1000 * self.commits;
         for i in 1..=count {
@@ -95,7 +95,7 @@ impl Host {
         self.end_turn();
     }
 
-    /// Ends the node, which writes what its journal still holds in memory. Returns the effects of all inputs.
+    /// Stops the node, which flushes its journal. Returns the effects of all inputs.
     fn end(self) -> Vec<Effects> {
         self.effects
     }

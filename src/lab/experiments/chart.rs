@@ -13,8 +13,8 @@ const LEGEND_WIDTH: u32 = 200;
 /// The opacity of bars, so that a bar behind another one is visible.
 const OPACITY: f64 = 0.6;
 
-/// The colours that all plots share, and three more of Okabe and Ito's palette: orange, reddish purple and
-/// sky blue.
+/// The colours that all plots share, and three more of Okabe and Ito's palette: orange, reddish
+/// purple and sky blue.
 const COLOURS: [RGBColor; 6] = [
     BLUE,
     VERMILION,

@@ -1,4 +1,4 @@
-//! Answers the questions of a figure's table, and draws its plots.
+//! Computes the cells of a figure's table, and draws its plots.
 
 use super::chart::{Mark, Series};
 use super::{BOOK, Figure, Plot};
@@ -17,7 +17,8 @@ const SAMPLES: u64 = 1_000_000;
 /// The settings for all measurements.
 pub struct Lab<'a> {
     pub threads: NonZeroUsize,
-    /// The trials of a PBS study. If they are fewer than in the published report, so are all other samples.
+    /// The number of trials of a PBS study. A value below `SAMPLES` scales down all other samples
+    /// too.
     pub samples: u64,
     pub seed: u64,
     /// Called regularly with the name of the current figure. Returns false to stop.
@@ -47,7 +48,8 @@ impl Cell {
         Cell { text: text.into(), number: text.parse().ok() }
     }
 
-    /// The text has so many decimals, the number all of them. Without decimals, both have four significant digits.
+    /// A cell whose text is rounded to `decimals`; its number stays exact. Without `decimals`, both
+    /// have four significant digits.
     pub(super) fn of(number: f64, decimals: Option<usize>) -> Cell {
         match decimals {
             Some(decimals) => Cell { text: format!("{number:.decimals$}"), number: Some(number) },
@@ -99,8 +101,8 @@ impl<'a> Measurement<'a> {
             .collect()
     }
 
-    /// Answers a question such as `mean get .1`. What it does not name is the last word of the row's first cell,
-    /// or the number of the row.
+    /// Evaluates a cell's expression, such as `mean get .1`. Missing arguments default to the last
+    /// word of the row's first cell, or to the row's number.
     fn answer(&mut self, row: usize, column: usize, question: &str) -> Result<Cell> {
         let texts = self.rows[row].clone();
         let (question, decimals) = match question.split_once(" .") {
@@ -126,7 +128,8 @@ impl<'a> Measurement<'a> {
         self.number(&self.setup(&[], column)?, what, "")
     }
 
-    /// A number from the results of a setup. `of` is a latency, or the place of a probe or of a number of copies.
+    /// A number from the results of a setup. `of` is a latency, or the place of a probe or of a
+    /// number of copies.
     fn number(&mut self, setup: &Setup, what: &str, of: &str) -> Result<f64> {
         let place = of.parse().unwrap_or(0);
         let requests = setup.load.requests.unwrap_or(0) / u64::from(setup.load.clients);
@@ -141,7 +144,7 @@ impl<'a> Measurement<'a> {
                 let stale = |probe: &Probe| (probe.gets - probe.fresh) as f64;
                 self.simulate(setup)?.probes.iter().map(stale).sum()
             }
-            // Of a thousand gets, how many found so many new copies.
+            // The number of gets per thousand that found this many fresh copies.
             "copies" => {
                 let tally = &self.simulate(setup)?.fresh_copies.0;
                 let all = tally.iter().sum::<u64>().max(1) as f64;
@@ -176,7 +179,7 @@ impl<'a> Measurement<'a> {
         })
     }
 
-    /// What the cells of a row simulate in a column.
+    /// The simulator setup for a row (its `texts`) and a column.
     fn setup(&self, texts: &[&str], column: usize) -> Result<Setup> {
         let means = &BOOK.means;
         let mut setup = toml::Table::new();
@@ -226,7 +229,8 @@ impl<'a> Measurement<'a> {
                 self.figure.runs
             };
             let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-            // With less than a tenth of the samples hardly a seed is left out any more, so runs get shorter.
+            // Below a tenth of the full samples there are hardly any seeds left to drop, so shorten
+            // the runs instead.
             let shorter = |whole: u64| self.lab.scaled(10 * whole).max(200).min(whole);
             let mut sample = setup.clone();
             if setup.load.probes_ms.is_empty() {
@@ -276,7 +280,7 @@ impl<'a> Measurement<'a> {
         Ok(&self.raced[known.unwrap_or(self.raced.len() - 1)].1)
     }
 
-    /// The table. What is asked for and what is a number stands to the right.
+    /// The table, with computed columns and numbers aligned to the right.
     pub(super) fn sheet(&self) -> Sheet {
         let is_number = |column: &usize| {
             let mut cells = self.cells.iter().map(|row| &row[*column]);
@@ -329,13 +333,14 @@ impl<'a> Measurement<'a> {
     }
 }
 
-/// Failures of one node after the other, `failing` a second, or of `down` nodes for ever.
+/// The schedule of failures: `failing` nodes per second, one after the other, or `down` nodes
+/// permanently.
 fn failures(setup: &Setup, failing: u32, down: u32) -> Vec<Event> {
     /// No run takes longer than this, in seconds.
     const LONGEST_S: u32 = 120;
     let period = 1000.0 / f64::from(failing);
     let split = (0..LONGEST_S * failing).map(|time| {
-        // Each node fails once in as many times as there are nodes, in a mixed order.
+        // Visit the nodes in a mixed order, so that each fails once in every `nodes` failures.
         let node = (time * 5 + time / setup.nodes) % setup.nodes;
         Event { split: Some(vec![node]), ..Event::at(f64::from(time) * period, period) }
     });

@@ -1,5 +1,5 @@
-//! Repeats the figures and tables of earlier papers and reports, and shows the published values beside ours
-//! (`dynamo report seeds`). `figures.toml` says what each of them simulates, draws and says.
+//! Repeats the figures and tables of earlier papers and reports, and shows the published values
+//! beside ours (`dynamo report seeds`). `figures.toml` defines the setup, plots and text of each.
 
 mod chart;
 mod facts;
@@ -17,13 +17,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::LazyLock;
 
-static BOOK: LazyLock<Book> =
+static BOOK: LazyLock<FiguresFile> =
     LazyLock::new(|| toml::from_str(include_str!("figures.toml")).expect("the file fits"));
 
-/// The content of `figures.toml`, which explains it.
+/// The content of `figures.toml`. That file documents its format.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Book {
+struct FiguresFile {
     title: String,
     about: String,
     texts: BTreeMap<String, String>,
@@ -113,7 +113,8 @@ fn paragraphs(text: &str) -> String {
     paragraphs.collect::<Vec<_>>().join("\n\n")
 }
 
-/// Figure 8 of the Dynamo paper, as `dynamo ring --balance` measures it: fills the table, and returns the plot.
+/// Figure 8 of the Dynamo paper, as `dynamo ring --balance` measures it: fills the table, and
+/// returns the plot.
 fn efficiency(measurement: &mut Measurement) -> anyhow::Result<String> {
     let rings = measurement.lab.scaled(50) as u32;
     let study = Study { members: PAPER_MEMBERS, n: PAPER_N, partitions: 1024, rings, seed: 0 };
@@ -150,7 +151,7 @@ mod tests {
     use std::collections::BTreeSet;
     use std::num::NonZeroUsize;
 
-    /// With few samples.
+    /// Settings with few samples, for fast tests.
     fn lab() -> Lab<'static> {
         let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
         Lab { samples: 50_000, ..Lab::new(threads, &|_| true) }

@@ -1,4 +1,5 @@
-//! Counts the parts of a history that the verdicts do not cover, or that are read by an assumption.
+//! Counts the parts of a history that the verdicts do not cover, or whose meaning had to be
+//! assumed.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,7 +22,7 @@ impl Cause {
         self.words().0
     }
 
-    /// The name, what is counted, and what follows from it.
+    /// The caveat's name, a description of what is counted, and its consequence for the verdicts.
     fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Cause::Nemesis => ("nemesis", "Events of the nemesis", "They are not checked"),

@@ -1,4 +1,4 @@
-//! The common part of JSON and EDN.
+//! A data model that covers both JSON and EDN.
 
 use clojure_reader::edn::Edn;
 use serde_json::Value;
@@ -7,7 +7,7 @@ use serde_json::Value;
 pub(super) enum Data {
     /// `null` or `nil`.
     Nothing,
-    /// Anything without parts, as text. A keyword has no colon.
+    /// Any scalar, as text. An EDN keyword loses its colon.
     Text(String),
     List(Vec<Data>),
     Set(Vec<Data>),
@@ -15,7 +15,7 @@ pub(super) enum Data {
 }
 
 impl Data {
-    /// The entry of a map. `None` if it is not there, or if this is no map.
+    /// The entry of a map. `None` if it is not there, or if this is not a map.
     pub(super) fn get(&self, key: &str) -> Option<&Data> {
         let Data::Map(entries) = self else { return None };
         entries.iter().find(|(name, _)| name == key).map(|(_, value)| value)

@@ -3,7 +3,7 @@
 use super::data::Data;
 use anyhow::{Context as _, Result, bail, ensure};
 
-/// The key `f`. Several names may mean the same.
+/// The operation, from the key `f`. Several spellings may mean the same operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Function {
     Read,
@@ -50,7 +50,7 @@ pub(super) enum Type {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) line: u64,
-    /// Its place among the records of the file, from 1. A whole history may stand on one line.
+    /// Its place among the records of the file, from 1. A whole history may be on one line.
     pub(super) number: u64,
     pub(super) process: String,
     pub(super) r#type: Type,
@@ -68,7 +68,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// `None` if the record is of Jepsen's nemesis, which injects the faults.
+    /// Parses a record. `None` if it comes from Jepsen's nemesis, the process that injects faults.
     pub(super) fn of(line: u64, number: u64, record: &Data) -> Result<Option<Entry>> {
         ensure!(
             matches!(record, Data::Map(_)),

@@ -1,4 +1,5 @@
-//! Turns entries into the events of the history checker. A value that does not fit the kind of store is refused.
+//! Turns entries into the events of the history checker. A value that does not fit the kind of
+//! store is refused.
 
 use super::caveats::{Cause, Caveats};
 use super::data::Data;
@@ -29,7 +30,8 @@ pub(super) fn event(entry: &Entry, kind: &Kind, caveats: &mut Caveats) -> Result
     Ok(Event { line: entry.line, client: entry.process.as_str().into(), what })
 }
 
-/// The context. Its name differs from that of every value, because a write whose context is its name belongs to a set.
+/// The entry's context. Its name must differ from the name of every value: the history checker
+/// treats a write whose context equals its own name as an operation on a set.
 fn context(entry: &Entry) -> Option<Name> {
     entry.context.as_ref().map(|context| Name::unique(context, "\0context"))
 }
@@ -106,7 +108,7 @@ fn returned(entry: &Entry, kind: &Kind) -> Result<Vec<Name>> {
         (Some(Data::List(versions) | Data::Set(versions)), _) => versions,
         (Some(other), _) => bail!("`values` is {}; use a list", other.text()),
         (None, Data::Nothing) => return Ok(vec![]),
-        // Stores that append begin with an empty text.
+        // A store that appends starts with an empty string, which is not a written value.
         (None, Data::Text(text)) if text.is_empty() && kind.appends => return Ok(vec![]),
         (None, Data::Set(values) | Data::List(values)) if kind.store == Store::Siblings => values,
         (None, value) if kind.is_set => {

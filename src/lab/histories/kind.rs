@@ -1,5 +1,6 @@
-//! The kind of store that a history is about. The names of operations do not tell: a `put` may replace what is there or
-//! add a sibling, and an `add` may extend a set or a counter. So the answers decide.
+//! The kind of store that a history is about. The names of operations do not show it: a `put` may
+//! replace what is there or add a sibling, and an `add` may extend a set or a counter. So the
+//! answers decide.
 
 use super::entry::{Entry, Function};
 use super::{Assumed, Data};
@@ -67,7 +68,7 @@ impl Kind {
     }
 }
 
-/// A register, unless reads return collections that nobody writes.
+/// Infers the kind of store: a register, unless reads return collections that no client wrote.
 fn register(entries: &[Entry]) -> Result<Store> {
     let is_written = |it: &Entry| it.f == Function::Write && it.value().is_collection();
     let is_read = |it: &&Entry| it.returned().is_some() && it.value().is_collection();
@@ -95,7 +96,8 @@ fn by_answers(entries: &[Entry], has_adds: bool) -> Store {
     }
 }
 
-/// The value that keys have at the start: all reads that are answered before the first write of their key return it.
+/// The value that keys have at the start: all reads that are answered before the first write of
+/// their key return it.
 fn first_answer(entries: &[Entry], appends: bool) -> Option<String> {
     let (mut written, mut initial) = (BTreeSet::new(), BTreeSet::new());
     for entry in entries {

@@ -1,7 +1,8 @@
 //! Reads histories of clients, for `dynamo audit --history`: JSON, or EDN as Jepsen writes it.
 //!
-//! Both formats have the same keys and operations, so both become `Data` first. `docs/formats.md` lists them.
-//! No record is dropped silently: it becomes an event, is counted as a caveat, or makes the reader refuse the file.
+//! Both formats have the same keys and operations, so both become `Data` first. `docs/formats.md`
+//! lists them. No record is dropped silently: it becomes an event, is counted as a caveat, or makes
+//! the reader refuse the file.
 
 mod caveats;
 mod data;
@@ -46,7 +47,7 @@ impl History {
         History::of(input, &Assumed::default())
     }
 
-    /// Reads a whole history of a store of which something is known.
+    /// Reads a whole history, with known facts about the store.
     pub fn of(input: impl BufRead, assumed: &Assumed) -> Result<History> {
         History::read(input, assumed, false)
     }
@@ -101,7 +102,7 @@ impl History {
         &self.notes
     }
 
-    /// The parts of the history that the verdicts do not cover, or that are read by an assumption.
+    /// The parts of the history that the verdicts do not cover, or whose meaning had to be assumed.
     #[doc(hidden)]
     pub fn caveats(&self) -> impl Iterator<Item = &Caveat> {
         self.caveats.all()
@@ -128,7 +129,8 @@ fn entries(records: &mut Records, caveats: &mut Caveats) -> Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// Whether time jumps back. Events that were written by several threads can be out of order by a little.
+/// Whether timestamps jump back, which indicates concatenated logs. Small jumps are tolerated,
+/// because several threads may have written the events.
 fn has_several_logs(entries: &[Entry]) -> bool {
     let times: Option<Vec<f64>> = entries.iter().map(|entry| entry.time).collect();
     let Some(times) = times else { return false };

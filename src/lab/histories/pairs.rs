@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The places of the calls that have an answer, and of their answers.
 pub(super) type Pairs = Vec<(usize, usize)>;
 
-/// Finds the call of each answer. Both then have the key and the mark `final` that one of them had.
+/// Matches each answer with its call, and copies the key and the flag `final` from one to the
+/// other.
 pub(super) fn join(entries: &mut [Entry], caveats: &mut Caveats) -> Result<Pairs> {
     let (mut open, mut pairs) = (BTreeMap::new(), Pairs::new());
     let mut unanswered = Vec::new();
@@ -79,7 +80,8 @@ fn demand_keys(entries: &[Entry]) -> Result<()> {
     Ok(())
 }
 
-/// Compares the value of each acknowledged write with that of its call. An answer may leave it out, or only say yes.
+/// Compares the value of each acknowledged write with that of its call. An answer may omit the
+/// value, or be a plain acknowledgement.
 pub(super) fn compare_values(
     entries: &[Entry],
     pairs: &Pairs,
@@ -106,7 +108,7 @@ pub(super) fn compare_values(
     Ok(())
 }
 
-/// Counts the written keys that no read shows, or no final read.
+/// Counts the written keys that are never read, or have no final read.
 pub(super) fn count_unread(entries: &[Entry], pairs: &Pairs, caveats: &mut Caveats) {
     let (mut written, mut read, mut read_finally) =
         (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());

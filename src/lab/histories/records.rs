@@ -114,7 +114,7 @@ impl Records {
         Ok(Some(record))
     }
 
-    /// Skips what stands between records, and EDN's comments.
+    /// Skips the separators between records, and EDN's comments.
     fn skip(&mut self) {
         loop {
             let left = self.text[self.read..].trim_start_matches(is_between);
@@ -146,8 +146,8 @@ fn is_rounded(value: &Value) -> bool {
     }
 }
 
-/// Where the first EDN record ends, and the places of the letters that mark large numbers, as in `12N`. `None` if it has
-/// no end.
+/// Where the first EDN record ends, and the places of the letters that mark large numbers, as in
+/// `12N`. `None` if it has no end.
 fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
     let bytes = text.as_bytes();
     let (mut depth, mut is_text, mut marks, mut place) = (0, false, Vec::new(), 0);

@@ -1,4 +1,5 @@
-//! Many requests to real nodes: each client is a thread with one request at a time, like a simulated client.
+//! Generates load on real nodes. Each client is a thread with one request at a time, like a
+//! simulated client.
 
 use super::{Shared, locked};
 use crate::torture::siblings;
@@ -16,11 +17,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
-/// The most clients: each is a thread.
+/// The maximum number of clients. Each is a thread.
 const MAX_CLIENTS: u32 = 200;
 
-/// What the clients have done and seen.
-pub(super) struct Loaded {
+/// The state that the clients share: their counts and their recorded writes.
+pub(super) struct LoadState {
     /// The number of clients that still run.
     pub(super) running: u32,
     pub(super) finished: Vec<Finished>,
@@ -34,9 +35,9 @@ pub(super) struct Loaded {
     began: Instant,
 }
 
-impl Loaded {
-    pub(super) fn new(keys: u32) -> Loaded {
-        Loaded {
+impl LoadState {
+    pub(super) fn new(keys: u32) -> LoadState {
+        LoadState {
             running: 0,
             finished: Vec::new(),
             latency: Default::default(),
@@ -91,7 +92,7 @@ struct Worker {
     keys: Keys,
     /// The share of gets among all tasks.
     gets: f64,
-    /// What this client has read last of each key, until it has written over it.
+    /// The latest read of each key by this client. A write of the key consumes it.
     known: BTreeMap<u32, (Context, Vec<Write>)>,
 }
 

@@ -1,7 +1,8 @@
-//! A cluster of real nodes for the page of `dynamo web`: processes on this machine that talk over UDP.
+//! A cluster of real nodes for the page of `dynamo web`: processes on this machine that talk over
+//! UDP.
 //!
-//! The page must not wait. So one thread does what takes time (kills and starts), another one asks all nodes for
-//! their status, and each request has its own. They meet in `Shared`.
+//! The page must not wait. So one thread kills and starts nodes, another one polls their status,
+//! and each request has its own thread. They communicate through `Shared`.
 
 mod load;
 
@@ -19,7 +20,7 @@ use dynamo_shell::gossip::Pace;
 use dynamo_shell::latency::{Latency, Spec};
 use dynamo_sim::live::LatestRing;
 use dynamo_web::cluster::{Change, Finished, NodeState, Plan, Reply, Running, Snapshot};
-use load::Loaded;
+use load::LoadState;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Sender};
@@ -27,15 +28,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-/// Interval between two looks at all nodes.
+/// Interval between status polls of all nodes.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// Copies are counted in each so many looks.
+/// Copies are counted once in this many polls.
 const COUNT_EVERY: u32 = 5;
-/// How long a node may take to tell its status.
+/// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// Real nodes, and the threads that look after them.
-struct Real {
+struct RealCluster {
     shared: Arc<Shared>,
     setup: dynamo_sim::Setup,
     changes: Option<Sender<Change>>,
@@ -45,16 +46,16 @@ struct Real {
     asked: u64,
 }
 
-/// What the threads know.
+/// The state that the threads share.
 struct Shared {
-    nodes: Mutex<Vec<Seen>>,
+    nodes: Mutex<Vec<NodeSnapshot>>,
     answers: Mutex<Vec<Reply>>,
-    loaded: Mutex<Loaded>,
+    loaded: Mutex<LoadState>,
     has_ended: AtomicBool,
 }
 
-/// A node as it was seen last.
-struct Seen {
+/// The last known state of a node.
+struct NodeSnapshot {
     address: SocketAddr,
     is_running: bool,
     is_paused: bool,
@@ -62,21 +63,21 @@ struct Seen {
     status: Option<Status>,
 }
 
-impl Seen {
-    fn new(address: SocketAddr) -> Seen {
-        Seen { address, is_running: true, is_paused: false, copies: None, status: None }
+impl NodeSnapshot {
+    fn new(address: SocketAddr) -> NodeSnapshot {
+        NodeSnapshot { address, is_running: true, is_paused: false, copies: None, status: None }
     }
 }
 
-/// The membership that the best informed node knows.
-fn latest(nodes: &[Seen]) -> Option<Arc<Membership>> {
+/// The newest membership that any node reports.
+fn latest(nodes: &[NodeSnapshot]) -> Option<Arc<Membership>> {
     let all = nodes.iter().filter_map(|seen| seen.status.as_ref()?.members.as_ref());
     let latest = all.max_by_key(|members| members.membership.version())?;
     Some(Arc::clone(&latest.membership))
 }
 
 /// Whether a node still takes part in a change of the members.
-fn is_changing(nodes: &[Seen]) -> bool {
+fn is_changing(nodes: &[NodeSnapshot]) -> bool {
     let mut all = nodes.iter().filter_map(|seen| seen.status.as_ref()?.members.as_ref());
     all.any(|members| members.membership.change().is_some())
 }
@@ -85,8 +86,8 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Starts the cluster of a plan: this program once for each node, with its data in a temporary folder. `stop` ends the
-/// attempt.
+/// Starts the cluster of a plan: this program once for each node, with its data in a temporary
+/// folder. `stop` ends the attempt.
 pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
     let setup = &plan.setup;
     let most = MAX_LOCAL_NODES;
@@ -102,9 +103,9 @@ pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
     let data = folder.path().join("nodes");
     let mut processes = Processes::start(&binary, &data, &shape, adjust(plan), stop)?;
     let shared = Arc::new(Shared {
-        nodes: Mutex::new(processes.addresses().into_iter().map(Seen::new).collect()),
+        nodes: Mutex::new(processes.addresses().into_iter().map(NodeSnapshot::new).collect()),
         answers: Mutex::default(),
-        loaded: Mutex::new(Loaded::new(setup.load.keys)),
+        loaded: Mutex::new(LoadState::new(setup.load.keys)),
         has_ended: AtomicBool::new(false),
     });
     let (changes, asked) = mpsc::channel();
@@ -117,7 +118,7 @@ pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
         }
         drop((processes, folder));
     };
-    Ok(Box::new(Real {
+    Ok(Box::new(RealCluster {
         shared,
         setup: setup.clone(),
         changes: Some(changes),
@@ -142,7 +143,7 @@ fn adjust(plan: &Plan) -> Adjust {
     })
 }
 
-impl Drop for Real {
+impl Drop for RealCluster {
     fn drop(&mut self) {
         self.shared.has_ended.store(true, Ordering::Relaxed);
         self.changes = None;
@@ -153,10 +154,11 @@ impl Drop for Real {
 }
 
 impl Shared {
-    /// Asks all nodes for their status until the cluster ends.
+    /// Polls the status of all nodes until the cluster stops.
     fn watch(&self) {
         for round in 0u32.. {
-            // Not in the head of the loop: there the lock would be held until its end.
+            // Read the length first: in the head of the `for` loop, the lock would be held for the
+            // whole loop.
             let count = locked(&self.nodes).len();
             for node in 0..count {
                 if self.has_ended.load(Ordering::Relaxed) {
@@ -168,7 +170,8 @@ impl Shared {
         }
     }
 
-    /// Asks a node for its status, and on demand for the number of its copies, for which it reads them all.
+    /// Polls a node's status. With `counts`, also counts its copies, for which the node reads all
+    /// of them.
     fn look_at(&self, node: usize, counts: bool) {
         let (address, is_there) = {
             let seen = &locked(&self.nodes)[node];
@@ -178,7 +181,7 @@ impl Shared {
         let status = is_there.then(|| ask(Digests::Roots)).flatten();
         let counted = (is_there && counts).then(|| ask(Digests::Objects)?.stored).flatten();
         let seen = &mut locked(&self.nodes)[node];
-        // A busy node may answer late: what it said before is better than nothing.
+        // A busy node may answer late. Keep its previous status in that case.
         if status.is_some() || !is_there {
             seen.status = status;
         }
@@ -214,7 +217,7 @@ impl Shared {
                 self.must_be_settled()?;
                 let node = processes.add()?;
                 let address = processes.address(node);
-                locked(&self.nodes).push(Seen::new(address));
+                locked(&self.nodes).push(NodeSnapshot::new(address));
                 let (name, address) = (format!("n{node}"), address.to_string());
                 processes.change_members(self.contact()?, &["join", &name, &address])?;
             }
@@ -267,7 +270,7 @@ fn ask(address: SocketAddr, key: &Key, operation: Operation) -> Result<Answer> {
     Ok(Answer::Stored { replicas })
 }
 
-impl Running for Real {
+impl Running for RealCluster {
     fn advance(&mut self, _ms: f64) {}
 
     fn look(&mut self) -> Snapshot {
@@ -275,7 +278,7 @@ impl Running for Real {
         let membership = latest(&nodes);
         let ring = self.ring.look(membership.as_ref());
         let is_member = |node: u64| membership.as_ref().is_none_or(|known| known.has(NodeId(node)));
-        let state = |(number, seen): (usize, &Seen)| {
+        let state = |(number, seen): (usize, &NodeSnapshot)| {
             let status = seen.status.clone().unwrap_or_default();
             NodeState {
                 is_member: is_member(number as u64),
@@ -288,7 +291,7 @@ impl Running for Real {
                 suspects: status.suspects,
             }
         };
-        // The copies of a node that has left count no more.
+        // Do not count the copies of a node that has left.
         let members = nodes.iter().enumerate().filter(|(number, _)| is_member(*number as u64));
         let statuses: Option<Vec<Status>> = members.map(|(_, seen)| seen.status.clone()).collect();
         let is_quiet = |statuses: &[Status]| statuses.iter().all(|status| status.hints == 0);

@@ -1,4 +1,5 @@
-//! Replays a trace of the model on nodes outside the model, and compares every node after every step.
+//! Replays a trace of the model on nodes outside the model, and compares every node after every
+//! step.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -18,7 +19,7 @@ use dynamo_sim::stepped::Stepped;
 use stage::follow;
 use std::path::Path;
 
-/// A place where a trace can be replayed.
+/// An environment in which a trace can be replayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum Venue {
     /// The model
@@ -39,8 +40,9 @@ impl Venue {
     }
 }
 
-/// Replays a trace that the model has taken already. `binary` is the program `dynamo`, for [`Venue::Udp`]. `watch`
-/// is called with the number of each step that was equal, from 1. An error names the first step that differs, and how.
+/// Replays a trace that the model has taken already. `binary` is the program `dynamo`, for
+/// [`Venue::Udp`]. `watch` is called with the number of each step that was equal, from 1. An error
+/// names the first step that differs, and how.
 pub fn replay(
     trace: &Trace,
     venue: Venue,

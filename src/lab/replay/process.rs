@@ -1,5 +1,6 @@
-//! A node process in stepped mode (`dynamo stepped-node`). Its parent writes one JSON object a line to its standard
-//! input: first an [`Opening`], then [`Step`]s. The process answers each with one [`StepResult`] on its standard output.
+//! A node process in stepped mode (`dynamo stepped-node`). Its parent writes one JSON object a line
+//! to its standard input: first an [`Opening`], then [`Step`]s. The process answers each with one
+//! [`StepResult`] on its standard output.
 
 use anyhow::{Context as _, Result};
 use dynamo_models::scenario::Scenario;
@@ -25,11 +26,11 @@ pub struct Opening {
     /// The folder with the data folders of all nodes.
     pub folder: PathBuf,
     pub start: Start,
-    /// A mistake for its disk to make, so that tests can see whether it is found.
+    /// A fault to inject into the node's disk, so that tests can show that the replay detects it.
     pub sabotage: Option<Sabotage>,
 }
 
-/// The address and the digest of a node that has taken the step, or why it cannot go on.
+/// The address and the digest of a node that has taken the step, or why it cannot continue.
 pub type StepResult = Result<(SocketAddr, [u8; 32]), String>;
 
 #[deprecated(note = "use `StepResult`")]

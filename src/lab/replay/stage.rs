@@ -1,8 +1,8 @@
 //! Follows a trace on a cluster outside the model.
 //!
-//! The model says which input each node gets. The network of the other cluster must have the message of each
-//! delivery, because a node there has sent it. After each step the messages, the answers to clients and the digests
-//! of all nodes must be those of the model.
+//! The model says which input each node gets. The network of the other cluster must have the
+//! message of each delivery, because a node there has sent it. After each step the messages, the
+//! answers to clients and the digests of all nodes must be those of the model.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_models::scenario::Batches;
@@ -31,20 +31,21 @@ pub trait Cluster {
     /// Lets the buffered writes of a node reach its disk.
     fn flush(&mut self, node: NodeId) -> Result<()>;
 
-    /// Makes the disk of a running node full, or gives it room.
+    /// Makes the disk of a running node full, or frees space again.
     fn fill(&mut self, node: NodeId, _is_full: bool) -> Result<()> {
         bail!("this cluster cannot fill the disk of {node}")
     }
 
-    /// The next thing that has left a node. With `waits`, waits for it; `None` if nothing comes.
+    /// The next message or answer that a node has sent. With `waits`, blocks for it; `None` if
+    /// nothing comes.
     fn output(&mut self, waits: bool) -> Result<Option<Output>>;
 
     /// The digest of a node, or of its disk while it is down.
     fn digest(&mut self, node: NodeId) -> Result<[u8; 32]>;
 }
 
-/// Founds `cluster` and lets it take the steps of the trace. `watch` is called after each step that was equal. An error
-/// is the first difference, with its step.
+/// Founds `cluster` and lets it take the steps of the trace. `watch` is called after each step that
+/// was equal. An error is the first difference, with its step.
 pub fn follow(
     trace: &Trace,
     cluster: &mut dyn Cluster,
@@ -76,7 +77,8 @@ fn found(trace: &Trace, cluster: &mut dyn Cluster) -> Result<()> {
     }
     let scenario = trace.model.scenario();
     if scenario.faults.restored_disks || !scenario.past.is_empty() {
-        // No crash takes the past back. For a restored disk this is the backup to which a crash returns.
+        // Flush, so that no crash undoes the scenario's initial writes. For a restored disk, this
+        // is the backup to which a crash returns.
         (0..trace.nodes() as u64).map(NodeId).try_for_each(|node| cluster.flush(node))?;
     }
     if scenario.faults.unnoticed {
@@ -85,7 +87,7 @@ fn found(trace: &Trace, cluster: &mut dyn Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Makes a backup of a disk, and lets the neighbours know its next mark.
+/// Backs up a node's disk, and tells its neighbours its next rollback counter.
 fn back_up(cluster: &mut dyn Cluster, node: NodeId) -> Result<()> {
     cluster.flush(node)?;
     cluster.handle(node, Input::Mark)?;
@@ -120,7 +122,7 @@ fn take(
         }
         cluster.handle(node, input)?;
     }
-    // What leaves the node of the model.
+    // The messages and answers that the model's node sends in this step.
     let mut expected = Vec::new();
     let mut watch = |from: NodeId, effects: &Effects| {
         expected.extend(effects.0.iter().cloned().filter_map(|effect| match effect {

@@ -1,8 +1,10 @@
-//! A cluster of real processes that takes the steps of a trace. No clock and no sleep decides anything.
+//! A cluster of real processes that takes the steps of a trace. No clock and no sleep decides
+//! anything.
 //!
-//! Each node has a mailbox: the UDP address to which the other nodes send its messages. This process holds what
-//! arrives there. When the trace delivers a message, it is sent on to the node, from the mailbox of its sender. So a
-//! message can arrive late, twice or never, also after its receiver was killed and has started again.
+//! Each node has a mailbox: the UDP address to which the other nodes send its messages. This
+//! process holds what arrives there. When the trace delivers a message, it is sent on to the node,
+//! from the mailbox of its sender. So a message can arrive late, twice or never, also after its
+//! receiver was killed and has started again.
 
 use super::process::{Opening, StepResult};
 use super::stage::{self, Output};
@@ -29,10 +31,10 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-/// How long a process may take for a step, and a message for its way.
+/// The time limit for one step of a process, and for the delivery of one message.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// How long to wait for a process before its datagrams are looked after. Only large messages need that.
+/// While waiting for a process, collect datagrams at this interval. Only large messages need that.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
 
 /// The cluster. Dropping it kills the processes and removes their data.
@@ -43,14 +45,15 @@ pub struct Cluster {
     folder: TempDir,
     /// The scenario as a file, which tells each process its configuration.
     scenario: String,
-    /// Whether a crash takes a disk back to its last flush.
+    /// Whether a crash rolls a disk back to its last flush.
     goes_back: bool,
-    /// The part of a data folder that goes back: the store alone, which the node notices, or all of it.
+    /// The part of the data folder that is rolled back: only the store, which the node detects, or
+    /// the whole folder.
     backed_up: &'static str,
     sabotage: Option<(NodeId, Sabotage)>,
     /// The socket of all clients.
     clients: Caller,
-    /// What has left the nodes and was not asked for yet.
+    /// Messages and answers that the nodes have sent and the replay has not consumed yet.
     outputs: VecDeque<Output>,
 }
 
@@ -74,7 +77,8 @@ impl Cluster {
             let (mailbox, backup) = (socket()?, Files::new());
             Ok(Machine { mailbox, process: None, address: free, digest: [0; 32], backup })
         };
-        // In memory if possible: nothing has to survive a power failure, and there a commit takes no time.
+        // In memory if possible: nothing has to survive a power failure, and there a commit takes
+        // no time.
         let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir());
         let scenario = trace.model.scenario();
         Ok(Cluster {
@@ -90,7 +94,7 @@ impl Cluster {
         })
     }
 
-    /// Lets the disk of a node make a mistake. The replay must find it.
+    /// Injects a fault into a node's disk. The replay must detect it.
     #[must_use]
     pub fn with_sabotage(mut self, node: NodeId, mistake: Sabotage) -> Cluster {
         self.sabotage = Some((node, mistake));
@@ -154,7 +158,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes what has arrived at the mailboxes and at the clients. Waits for the clients until `deadline`.
+    /// Takes what has arrived at the mailboxes and at the clients. Waits for the clients until
+    /// `deadline`.
     fn collect(&mut self, deadline: Instant) -> Result<()> {
         for (to, machine) in (0..).map(NodeId).zip(&mut self.machines) {
             while let Some((_, frame)) = machine.mailbox.receive(Instant::now())? {
@@ -249,7 +254,7 @@ impl stage::Cluster for Cluster {
 /// The folder of the database in a data folder.
 const STORE: &str = "store";
 
-/// The disk with the trees that the next process will build: over the keys of the trees in `left`.
+/// Adds the Merkle trees that the next process will build, over the keys of the trees in `left`.
 fn with_trees(disk: RealDisk, left: &Disk) -> WithTrees<RealDisk> {
     let identity = disk.get(&RecordKey::Identity);
     let mut disk = WithTrees::new(disk);
@@ -272,8 +277,8 @@ fn with_trees(disk: RealDisk, left: &Disk) -> WithTrees<RealDisk> {
     disk
 }
 
-/// Undoes the buffered writes of a node that was killed. `kill -9` leaves them with the operating system; the crash
-/// of the trace is one of the whole machine.
+/// Undoes the buffered writes of a node that was killed. `kill -9` leaves them with the operating
+/// system; the crash of the trace is one of the whole machine.
 fn undo(disk: &mut RealDisk, left: &Disk) -> Result<()> {
     let now: Vec<_> = records(disk).collect();
     for (name, record) in &now {

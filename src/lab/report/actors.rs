@@ -51,7 +51,8 @@ fn verdicts(actors: &Report, cluster: &Report) -> String {
     }
 }
 
-/// Stateright refutes `converges` by a run that ends. It decides no other property of continuations.
+/// The properties that our engine had to decide. Stateright can refute `converges` by a terminating
+/// run, but decides no other property about the future of a state.
 fn by_our_engine(actors: &Report) -> impl Iterator<Item = Property> {
     let ends = |one: &Judgement| {
         let trace = actors.finding(one.property.name()).and_then(|finding| finding.trace);

@@ -1,4 +1,5 @@
-//! The coverage part of the report: how often each kind of action was taken, and which kinds never were.
+//! The coverage part of the report: how often each kind of action was taken, and which kinds never
+//! were.
 
 use super::suite::{Checked, reservations};
 use super::{Sheet, fill};
@@ -8,7 +9,8 @@ use dynamo_models::scenario::Mechanism;
 use dynamo_models::world::Kind;
 use serde_json::{Value, json};
 
-/// The page of the report about all scenarios together. `{made}` is still open.
+/// The page of the report about all scenarios together. The caller fills in the placeholder
+/// `{made}`.
 pub fn page(reports: &[Checked]) -> String {
     let (sheet, sentences) = total(reports);
     let all = whole(reports);
@@ -52,8 +54,8 @@ pub fn text(reports: &[Checked]) -> String {
     text
 }
 
-/// The coverage of all scenarios together. It names every kind of action that was never taken, even if no
-/// scenario allows it.
+/// The coverage of all scenarios together. It names every kind of action that was never taken, even
+/// if no scenario allows it.
 fn total(reports: &[Checked]) -> (Sheet, Vec<String>) {
     let all = whole(reports);
     let idle = Kind::ALL.iter().copied().filter(|&kind| all.of(kind as u8).steps == 0);

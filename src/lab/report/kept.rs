@@ -1,5 +1,5 @@
-//! Saves the results of long computations, so that an interrupted run can resume. The file has one JSON object
-//! per line.
+//! Saves the results of long computations, so that an interrupted run can resume. The file has one
+//! JSON object per line.
 
 use anyhow::{Context as _, Result};
 use serde::{Serialize, de::DeserializeOwned};
@@ -8,8 +8,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 pub trait Finding: Clone + Serialize + DeserializeOwned {
-    /// Whether this is the complete result for `key`. The key names everything that the result depends on. A
-    /// result that a limit has cut short is not complete, and is computed again.
+    /// Whether this is the complete result for `key`. The key names everything that the result
+    /// depends on. A result that a limit has cut short is not complete, and is computed again.
     fn tells(&self, key: &str) -> bool;
 }
 

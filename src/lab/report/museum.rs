@@ -21,8 +21,8 @@ pub struct Record {
     property: String,
     /// The decisions and settings that re-create the bug.
     changes: Vec<(String, String)>,
-    /// The maximum length of the counterexample that the exhibit states: operations, faults and exchanges.
-    /// `None` for a bug that is shown by enumerating small cases.
+    /// The maximum length of the counterexample that the exhibit states: operations, faults and
+    /// exchanges. `None` for a bug that is shown by enumerating small cases.
     within: Option<usize>,
     length: Option<usize>,
     counterexample: Option<TraceFile>,
@@ -107,7 +107,7 @@ impl Record {
         })
     }
 
-    /// Whether a limit ended the search.
+    /// Whether a limit stopped the search.
     pub fn is_inconclusive(&self) -> bool {
         self.outcome == "inconclusive"
     }
@@ -183,7 +183,7 @@ pub fn legend(records: &[Record]) -> String {
     )
 }
 
-/// The page of the report. `{made}` is still open.
+/// The page of the report. The caller fills in the placeholder `{made}`.
 pub fn page(records: &[Record]) -> String {
     let free = records.iter().filter(|record| record.is_as_catalogued()).count();
     let all = records.len();

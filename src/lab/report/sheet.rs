@@ -3,8 +3,8 @@
 use comfy_table::{CellAlignment, Table, presets};
 use std::ops::Range;
 
-/// Maximum width of a terminal table, in characters. In a wider table, each word of a heading takes a line of
-/// its own.
+/// Maximum width of a terminal table, in characters. In a wider table, each word of a heading takes
+/// a line of its own.
 const MAX_WIDTH: usize = 100;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,7 +62,8 @@ impl Sheet {
     }
 }
 
-/// `text` as a cell of a Markdown table that shows exactly this: a title may come from anybody's scenario.
+/// Escapes `text` for a cell of a Markdown table. Titles come from users' scenarios, so they may
+/// contain markup.
 fn literal(text: &str) -> String {
     let mut cell = String::with_capacity(text.len());
     for char in text.chars() {

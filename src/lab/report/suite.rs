@@ -1,4 +1,4 @@
-//! Scenarios with their names, and what tables say of their verdicts.
+//! Named scenarios, and their verdicts as table cells.
 
 use dynamo_models::check::{Outcome, Report, Verdict};
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
@@ -15,8 +15,8 @@ pub struct Named {
 pub const FOLDER: &str = "models/scenarios";
 
 impl Named {
-    /// The shortest argument that names it on the command line: its name in the default suite, or else its
-    /// file.
+    /// The shortest argument that names it on the command line: its name in the default suite, or
+    /// else its file.
     pub fn argument(&self) -> Option<String> {
         let file = self.file.as_ref()?;
         Some(match file.starts_with(FOLDER) {
@@ -35,7 +35,8 @@ impl Named {
 
 pub type Checked<'a> = (&'a Named, Report);
 
-/// The reasons to doubt verdicts: a limit ended the search, or a demanded mechanism was not reached.
+/// The reasons to doubt verdicts: a limit stopped the search, or a demanded mechanism was not
+/// reached.
 pub(super) fn reservations(reports: &[Checked]) -> impl Iterator<Item = String> {
     reports.iter().flat_map(|(Named { name, .. }, report)| {
         let limited = report.limited_by();
@@ -53,7 +54,7 @@ pub fn names(mechanisms: impl Iterator<Item = Mechanism>) -> String {
 }
 
 /// The verdict on a property in a few characters: `holds`, the length of the counterexample, `?` if
-/// inconclusive, or `-` if the property was not judged. An unexpected verdict gets a `!`.
+/// inconclusive, or `-` if the property was not checked. An unexpected verdict gets a `!`.
 pub fn cell(report: &Report, property: Property) -> String {
     let Some(judgement) = report.judgements.iter().find(|j| j.property == property) else {
         return "-".into();

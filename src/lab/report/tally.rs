@@ -9,15 +9,15 @@ use std::time::Duration;
 /// The number of verdicts of each kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Promises that hold, as expected or with no expectation.
+    /// Properties that hold, as expected or with no expectation.
     pub holding: usize,
-    /// Promises that are refuted as expected.
+    /// Properties that are refuted as expected.
     pub on_purpose: usize,
-    /// Promises that are refuted although the scenario expects nothing.
+    /// Properties that are refuted although the scenario expects nothing.
     pub refuted: usize,
     /// Verdicts that differ from the expected ones.
     pub different: usize,
-    /// Promises without a verdict, because a limit ended the search.
+    /// Properties without a verdict, because a limit stopped the search.
     pub inconclusive: usize,
 }
 
@@ -48,7 +48,8 @@ impl Tally {
         holding + on_purpose + refuted + different + inconclusive
     }
 
-    /// A sentence about all conclusive verdicts, such as `6 properties hold, 2 are refuted on purpose`.
+    /// A sentence about all conclusive verdicts, such as
+    /// `6 properties hold, 2 are refuted on purpose`.
     pub fn sentence(&self) -> String {
         let counts = [
             (self.holding, ["holds", "hold"]),
@@ -72,8 +73,8 @@ impl Tally {
     }
 }
 
-/// A sentence about the exploration: states, time, the probability of a hash collision, and what is not
-/// covered.
+/// A sentence about the exploration: states, time, the probability of a hash collision, and what is
+/// not covered.
 pub fn effort(reports: &[Checked], elapsed: Option<Duration>) -> String {
     let states: u64 = reports.iter().map(|(_, report)| report.unique()).sum();
     let passes = reports.iter().flat_map(|(_, report)| report.passes());

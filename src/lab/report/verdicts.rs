@@ -1,4 +1,4 @@
-//! The table of the suite: for each scenario, the promises that are kept and those that are broken.
+//! The table of the suite: for each scenario, the properties that hold and those that are refuted.
 
 use super::suite::{Checked, reservations};
 use super::tally::{Tally, effort};
@@ -27,7 +27,7 @@ fn sheet(reports: &[Checked]) -> Sheet {
     Sheet { head, rows: reports.iter().map(row).collect(), numbers: 5..6 }
 }
 
-/// A promise in its cell, such as `monotonic-reads (10 actions)`.
+/// A property in its cell, such as `monotonic-reads (10 actions)`.
 fn entry(judgement: &Judgement) -> String {
     let surprise = if judgement.outcome() == Outcome::Different { "UNEXPECTED: " } else { "" };
     let name = judgement.property.name();
@@ -39,7 +39,8 @@ fn entry(judgement: &Judgement) -> String {
     }
 }
 
-/// The page of the report about the scenarios of `path`. `{made}` is still open.
+/// The page of the report about the scenarios of `path`. The caller fills in the placeholder
+/// `{made}`.
 pub fn page(path: &Path, reports: &[Checked]) -> String {
     let tally = Tally::of(reports).sentence();
     let promises =

@@ -1,5 +1,5 @@
-//! Three nodes in one process, each with its own disk, but without sockets, and with a clock that this file moves. They
-//! start within milliseconds, so thousands of damaged disks can be tried.
+//! Three nodes in one process, each with its own disk, but without sockets, and with a simulated
+//! clock. They start within milliseconds, so thousands of damaged disks can be tried.
 
 use anyhow::{Result, anyhow};
 use dynamo_node::config::NodeConfig;
@@ -31,10 +31,10 @@ use std::time::Duration;
 
 pub(super) const NODES: usize = 3;
 
-/// After so much time, the nodes must have finished refilling.
+/// The nodes must finish refilling within this time.
 const PATIENCE: Duration = Duration::from_secs(40);
 
-/// How much time passes at once.
+/// The step by which the simulated clock advances.
 const STEP: Duration = Duration::from_millis(500);
 
 /// How often a node may fail to start. A damaged store may need two attempts.
@@ -52,7 +52,7 @@ pub(super) struct Cluster {
     answers: BTreeMap<RequestId, Answer>,
     now: Duration,
     pub(super) cut_off: Option<usize>,
-    /// Whether a node asks the others after a start whether its disk is old.
+    /// Whether a starting node asks the others if its disk was rolled back.
     pub(super) asks: bool,
     requests: u64,
     /// Why nodes have stopped or not started.
@@ -107,7 +107,8 @@ impl Cluster {
         Err(anyhow!("n{node} does not start: {:?}", self.failures.last()))
     }
 
-    /// Raises the marks of all disks: what they hold now is old from now on.
+    /// Raises the rollback counters of all disks, so that a later rollback to the current content
+    /// is detected.
     pub(super) fn mark(&mut self) {
         (0..NODES).for_each(|node| self.turn(node, |shell| shell.step(Input::Mark)));
         self.deliver();
@@ -161,7 +162,7 @@ impl Cluster {
         }
     }
 
-    /// Lets a moment pass.
+    /// Advances the simulated clock by one step.
     fn pass(&mut self) {
         self.now += STEP;
         (0..NODES).for_each(|node| self.turn(node, |_| ()));
@@ -173,7 +174,8 @@ impl Cluster {
         self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Done));
     }
 
-    /// Runs an iteration of a node up to its commit. The datagrams that rest on the commit stay in the node.
+    /// Runs an iteration of a node up to its commit. The datagrams that depend on the commit stay
+    /// in the node.
     pub(super) fn commit(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
         self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Pending));
     }

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 /// Disks and file systems write at least this many bytes at once.
 const PAGE_BYTES: usize = 4096;
 
-/// The file that holds the last commit that the node has answered for.
+/// The file with the commit watermark: the last commit for which the node has sent an answer.
 pub(super) const PROMISED: &str = "promised";
 
 /// The content of all files in a folder, by their path in it.
@@ -29,14 +29,14 @@ named! {
         OlderStore = "older copy of the store",
         /// A backup of the whole folder was restored.
         RestoredFolder = "restored folder",
-        /// The same, and the node does not ask the others whether its disk is old, so writes are lost. It shows that
-        /// the tests would notice a lost write.
+        /// A restored folder, and the node does not ask the others whether its disk is old, so
+        /// writes are lost. It shows that the tests would notice a lost write.
         Snapshot = "snapshot",
     }
 }
 
 impl Damage {
-    /// Those that a node must survive: all but the last one.
+    /// The kinds of damage that a node must survive: all but the last one.
     pub(super) const SURVIVED: &[Damage] = Damage::ALL.split_last().expect("there are some").1;
 
     /// Damages the files `now`, and returns where.
@@ -90,8 +90,8 @@ pub(super) fn seal_half(files: &mut Files) -> Option<()> {
     Some(())
 }
 
-/// What a power cut leaves of a file that was synced as `synced` and then written as `written`. Each page has
-/// its old or its new content. A new page may be zeroed.
+/// What a power cut leaves of a file that was synced as `synced` and then written as `written`.
+/// Each page has its old or its new content. A new page may be zeroed.
 pub(super) fn tear(synced: &[u8], written: &[u8], dice: &mut StdRng) -> Vec<u8> {
     let length = if dice.random() { written.len() } else { written.len().min(synced.len()) };
     let mut torn = written[..length].to_vec();
@@ -117,7 +117,7 @@ pub(crate) fn read_files(folder: &Path) -> Result<Files> {
             } else {
                 let mut bytes = fs::read(&path)?;
                 if path.extension().is_some_and(|extension| extension == "log") {
-                    // Room that is reserved at the end would only make everything slower.
+                    // Drop the preallocated zeros at the end: they would only slow down the trials.
                     let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
                     bytes.truncate(used.next_multiple_of(PAGE_BYTES));
                 }

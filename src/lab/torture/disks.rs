@@ -1,6 +1,6 @@
-//! Tests thousands of damaged disks and power cuts. Either the files of one node are damaged while it is
-//! down, or all nodes lose what they had not synced. Then all nodes start again. No acknowledged write may be
-//! missing, and no overwritten one may be back.
+//! Tests thousands of damaged disks and power cuts. Either the files of one node are damaged while
+//! it is down, or all nodes lose what they had not synced. Then all nodes start again. No
+//! acknowledged write may be missing, and no overwritten one may be back.
 
 use super::cluster::{Cluster, NODES, data};
 use super::damage::{Damage, Files, PROMISED, read_files, seal_half, tear, write_files};
@@ -19,26 +19,26 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 const KEYS: u64 = 6;
 
-/// Writes between two states of the disks.
+/// The number of writes between two snapshots of the disks.
 const WRITES: usize = 15;
 
-/// Trials that start from the same states of the disks.
+/// The number of trials that reuse the same snapshots.
 const TRIALS_A_HISTORY: u64 = 100;
 
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct DiskReport {
     pub seed: u64,
-    /// For each kind of damage, the number of trials, and in how many of them a node noticed it and started
-    /// to refill.
+    /// For each kind of damage, the number of trials, and in how many of them a node noticed it and
+    /// started to refill.
     pub trials: BTreeMap<&'static str, [u64; 2]>,
     /// What went wrong: trial, kind of damage and place.
     pub wrongs: Vec<String>,
 }
 
 /// Tries `trials` damaged disks, and half as many power cuts, in `folder`. With `snapshots` it
-/// restores backups only, and the nodes do not ask each other whether a disk is old, so writes are lost. Errors of the
-/// nodes are in the report.
+/// restores backups only, and the nodes do not ask each other whether a disk is old, so writes are
+/// lost. Errors of the nodes are in the report.
 pub fn torture_disks(
     folder: &Path,
     seed: u64,
@@ -87,7 +87,7 @@ struct Clients {
     uncertain: BTreeSet<u64>,
 }
 
-/// Two states of the disks of three nodes that have served clients: an earlier and a later one.
+/// Two snapshots of the disks of three nodes that have served clients: an earlier and a later one.
 struct History {
     folder: PathBuf,
     clients: Clients,
@@ -115,7 +115,8 @@ impl History {
         Ok(History { folder, clients, earlier, now })
     }
 
-    /// Damages the disk of one node, and checks the cluster. Returns whether a node noticed the damage.
+    /// Damages the disk of one node, and checks the cluster. Returns whether a node noticed the
+    /// damage.
     fn damaged(&self, damage: Damage, dice: &mut StdRng) -> Result<bool> {
         let victim = dice.random_range(0..NODES);
         let mut place = String::new();
@@ -171,8 +172,8 @@ impl History {
         Ok(false)
     }
 
-    /// Starts all nodes, reads and writes, and checks that no write is lost. Returns whether a node started
-    /// to refill. `asks`: whether the nodes ask each other whether a disk is old.
+    /// Starts all nodes, reads and writes, and checks that no write is lost. Returns whether a node
+    /// started to refill. `asks`: whether the nodes ask each other whether a disk is old.
     fn start_and_check(
         &self,
         mut clients: Clients,
@@ -226,8 +227,8 @@ impl Clients {
         let key = dice.random_range(0..KEYS);
         let other = (through + dice.random_range(1..NODES)) % NODES;
         let cut_off = (0..NODES).find(|node| *node != through && *node != other);
-        // The read uses the copies of the other two nodes, so the coordinator of the write may lack the
-        // latest version.
+        // The read uses the copies of the other two nodes, so the coordinator of the write may lack
+        // the latest version.
         cluster.cut_off = Some(through);
         let Some(context) = self.read(cluster, other, key)? else { return Ok(()) };
         cluster.cut_off = cut_off;
@@ -240,8 +241,8 @@ impl Clients {
         Ok(())
     }
 
-    /// Reads a key, and checks that the result contains the latest acknowledged write and nothing that it
-    /// replaced. `None` if the node does not answer.
+    /// Reads a key, and checks that the result contains the latest acknowledged write and nothing
+    /// that it replaced. `None` if the node does not answer.
     fn read(&self, cluster: &mut Cluster, node: usize, key: u64) -> Result<Option<Seen>> {
         let (found, context) = match cluster.ask(node, &name(key), Operation::Get) {
             Some(Answer::Found { siblings, context, .. }) => (siblings, context),

@@ -1,5 +1,5 @@
-//! Decides whether an acknowledged write was lost. Compares the final reads with the true history
-//! (`dynamo_judge`), which says what each client had read when it wrote.
+//! Decides whether an acknowledged write was lost. Compares the final reads with the recorded
+//! history (`dynamo_judge`), which says what each client had read when it wrote.
 
 use dynamo_judge::long::{self, History};
 use dynamo_protocol::ids::{Key, RequestId, Value};
@@ -41,7 +41,7 @@ pub struct Seen {
 pub struct Wrongs {
     /// Acknowledged writes that the read neither returned nor covers.
     pub lost: Vec<String>,
-    /// Returned writes that nobody made, that were refused, or that have another value.
+    /// Returned writes that no client made, that were refused, or that have another value.
     pub invented: Vec<String>,
     /// Writes that were returned although another returned write covers them.
     pub outlived: Vec<String>,
@@ -53,7 +53,7 @@ impl Wrongs {
     }
 }
 
-/// Judges the final reads `seen` against the history `writes`.
+/// Checks the final reads `seen` against the history `writes`.
 pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
     let numbers: BTreeMap<_, _> = writes.iter().map(|write| write.id).zip(0..).collect();
     // One history is enough for all keys, because requests name their writes.

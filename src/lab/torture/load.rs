@@ -1,4 +1,5 @@
-//! A client of `dynamo torture`: carries out the steps of the plan, and records what it read and wrote.
+//! A client of `dynamo torture`: carries out the steps of the plan, and records what it read and
+//! wrote.
 
 use super::judge::{Outcome, Write};
 use super::plan::{Options, Step, Task};
@@ -16,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_millis(600);
 const RETRIES: usize = 1;
 
 #[derive(Debug, Default)]
-pub(super) struct Done {
+pub(super) struct ClientLog {
     pub(super) writes: Vec<Write>,
     /// The number of operations, by their result.
     pub(super) operations: BTreeMap<String, u64>,
@@ -27,7 +28,7 @@ pub(super) struct Worker {
     name: u64,
     client: Client,
     known: BTreeMap<u64, (Context, BTreeSet<RequestId>)>,
-    pub(super) done: Done,
+    pub(super) done: ClientLog,
 }
 
 impl Worker {
@@ -42,7 +43,7 @@ impl Worker {
         nodes.rotate_left(first);
         let client = Client::connect(&nodes)?.with_timeout(TIMEOUT);
         let client = recorded(options.recorder.as_ref(), &name.to_string(), client);
-        Ok(Worker { name, client, known: BTreeMap::new(), done: Done::default() })
+        Ok(Worker { name, client, known: BTreeMap::new(), done: ClientLog::default() })
     }
 
     pub(super) fn step(&mut self, step: Step) {
@@ -77,8 +78,8 @@ impl Worker {
         }
     }
 
-    /// Writes over `known`, the latest read. That stays the latest read, so that the client's next write may
-    /// use an old context.
+    /// Writes with the context of `known`, the latest read. The client keeps that read, so its next
+    /// write may use a stale context.
     fn write(&mut self, step: Step, known: Option<(Context, BTreeSet<RequestId>)>, is_put: bool) {
         let (context, read) = known.map_or((None, BTreeSet::new()), |(c, read)| (Some(c), read));
         let key = name_of(step.key);
@@ -108,7 +109,8 @@ impl Worker {
                 // The refusal may be due to a limit, and then only a fresh read helps.
                 self.known.remove(&step.key);
             }
-            // After `Maybe`, the client library has switched to another node: repeat the write there.
+            // After `Maybe`, the client library has switched to another node: repeat the write
+            // there.
             if outcome != Outcome::Maybe {
                 return;
             }

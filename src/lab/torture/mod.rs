@@ -1,5 +1,5 @@
-//! Runs a real cluster under load, injects faults, kills nodes, and checks that no acknowledged write is
-//! lost.
+//! Runs a real cluster under load, injects faults, kills nodes, and checks that no acknowledged
+//! write is lost.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -29,7 +29,7 @@ use dynamo_node::wire::status::Digests;
 use dynamo_protocol::config::Quorum;
 use dynamo_protocol::ids::{RequestId, Value};
 use judge::{Outcome, Seen, Wrongs};
-use load::{Done, Worker};
+use load::{ClientLog, Worker};
 use plan::{Kind, Options, Outage};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -57,7 +57,7 @@ pub struct Report {
     pub counters: BTreeMap<String, u64>,
     /// How long the cluster needed to converge after load and faults; `None` if it did not in time.
     pub rest_after_ms: Option<u64>,
-    /// What was left to do when the time was over.
+    /// What still kept the cluster from converging at the deadline.
     pub unrest: Option<Unrest>,
     pub acknowledged: usize,
     /// Number of final reads: each key from each node.
@@ -87,8 +87,9 @@ struct Run<'a> {
     report: Report,
 }
 
-/// Starts a new cluster and tortures it. `stop` ends the run early, with the results so far. `tell` gets
-/// progress messages. All processes have ended when this returns. Errors of the cluster are in the report.
+/// Starts a new cluster, and runs load and faults on it. `stop` aborts the run, with the results so
+/// far. `tell` gets progress messages. All processes have exited when this returns. Errors of the
+/// cluster are in the report.
 pub fn run(options: &Options, stop: &AtomicBool, tell: &dyn Fn(&str)) -> Result<Report> {
     let (nodes, faults_until) = nodes::start(options, stop)?;
     let report = Report { seed: options.seed, ..Report::default() };
@@ -138,7 +139,7 @@ impl Run<'_> {
     }
 
     /// Runs the clients, while nodes fail and come back.
-    fn load_and_fail(&mut self) -> Result<Vec<Done>> {
+    fn load_and_fail(&mut self) -> Result<Vec<ClientLog>> {
         let (addresses, start) = (self.nodes.addresses(), Instant::now());
         let (options, stop, end) = (self.options, self.stop, self.faults_until);
         // Stops the clients early.
@@ -146,7 +147,7 @@ impl Run<'_> {
         thread::scope(|scope| {
             let spawn = |name| {
                 let (addresses, over) = (&addresses, &over);
-                scope.spawn(move || -> Result<Done> {
+                scope.spawn(move || -> Result<ClientLog> {
                     let mut worker = Worker::new(name, addresses, options)?;
                     for step in options.steps(name) {
                         let is_over = over.load(Ordering::SeqCst) || stop.load(Ordering::SeqCst);
@@ -162,10 +163,10 @@ impl Run<'_> {
             let mut outages = options.outages().into_iter();
             let failed = outages.try_for_each(|outage| self.fail_one(outage, start));
             over.store(failed.is_err(), Ordering::SeqCst);
-            let join = |client: thread::ScopedJoinHandle<'_, Result<Done>>| {
+            let join = |client: thread::ScopedJoinHandle<'_, Result<ClientLog>>| {
                 client.join().map_err(|_| anyhow!("a client has panicked"))?
             };
-            let done: Result<Vec<Done>> = clients.into_iter().map(join).collect();
+            let done: Result<Vec<ClientLog>> = clients.into_iter().map(join).collect();
             failed.and(done)
         })
     }
@@ -196,15 +197,16 @@ impl Run<'_> {
         match outage.kind {
             Kind::Pause => self.nodes.pause(node, true)?,
             _ if outage.restarts() => {
-                // Read its counters now: the process takes them with it.
+                // Read its counters now: they are lost with the process.
                 self.collect(node);
                 self.nodes.kill(node)?;
             }
-            // The `[faults]` of each node have the times of its partitions.
+            // Nothing to do for a partition: the nodes inject it themselves, by their `[faults]`
+            // table.
             _ => {}
         }
         (self.tell)(&format!("{name} is {done} after {at:.1?}"));
-        // Let the node go on even after an interruption, so that the final results cover all nodes.
+        // Resume the node even after an interruption, so that the final results cover all nodes.
         self.sleep_until(start + outage.back);
         match outage.kind {
             Kind::Pause => self.nodes.pause(node, false)?,

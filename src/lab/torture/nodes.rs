@@ -15,12 +15,12 @@ use std::time::{Duration, Instant};
 /// The request timeout of the nodes. Short, so that many requests fit into the run.
 const REQUEST_TIMEOUT_MS: u64 = 200;
 
-/// The time between the start of the nodes and that of the load. The nodes must know at their start when
-/// their faults end.
+/// The time between the start of the nodes and that of the load. The nodes must know at their start
+/// when their faults end.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Starts a new cluster on free ports. Returns when all nodes answer and the load can begin. The faults end
-/// `options.load` later, at the moment that is returned.
+/// Starts a new cluster on free ports. Returns when all nodes answer and the load can begin. The
+/// faults end `options.load` later, at the moment that is returned.
 pub(super) fn start(options: &Options, stop: &AtomicBool) -> Result<(Processes, Instant)> {
     let (nodes, cluster) = (options.nodes, options.cluster);
     let request_timeout_ms = REQUEST_TIMEOUT_MS;
@@ -34,7 +34,7 @@ pub(super) fn start(options: &Options, stop: &AtomicBool) -> Result<(Processes, 
         let ms = |then: Instant| then.saturating_duration_since(now).as_millis() as u64;
         let mut faults = faults.clone();
         faults.until_ms = Some(ms(faults_until));
-        // A node that joins hears all others.
+        // A node that joins later is not part of any partition.
         if let Some(me) = config.nodes.iter().position(|member| member.name == config.node) {
             let splits = outages.iter().filter(|outage| outage.kind == Kind::Split);
             faults.partitions = splits

@@ -1,6 +1,6 @@
-//! The plan of a run, drawn from its seed: the steps of each client, and the outages. The same seed gives the
-//! same plan. But real clients may not finish all their steps, and the operating system decides how they
-//! interleave.
+//! The plan of a run, drawn from its seed: the steps of each client, and the outages. The same seed
+//! gives the same plan. But real clients may not finish all their steps, and the operating system
+//! decides how they interleave.
 
 use dynamo_node::client::Recorder;
 use dynamo_node::faults::FaultConfig;
@@ -14,7 +14,7 @@ use std::time::Duration;
 /// The time between two outages of a long run.
 const OUTAGE_EVERY: Duration = Duration::from_secs(15);
 
-/// A node joins in runs that are at least so long.
+/// A node joins in runs that are at least this long.
 const JOINS_FROM: Duration = Duration::from_secs(120);
 
 /// How far the clock of a node can be wrong after a restart.
@@ -45,8 +45,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// Five nodes with N=3, R=W=2 and a sloppy quorum; four clients; 10 % of all datagrams are lost, 10 %
-    /// duplicated, 10 % reordered.
+    /// Five nodes with N=3, R=W=2 and a sloppy quorum; four clients; 10 % of all datagrams are
+    /// lost, 10 % duplicated, 10 % reordered.
     pub fn new(binary: PathBuf, folder: PathBuf, seed: u64) -> Options {
         let (loss, duplicate, reorder) = (0.1, 0.1, 0.1);
         let others = FaultConfig::default();
@@ -67,10 +67,10 @@ impl Options {
         }
     }
 
-    /// The outages, in order. At most one node is killed or paused at a time, and only one of them loses its disk: with
-    /// W=2, an acknowledged write survives the loss of one disk. Two nodes are killed within the first minute. After that,
-    /// every `OUTAGE_EVERY`, a node is killed or paused, or the network is split. In runs of `JOINS_FROM` or more one
-    /// new node joins.
+    /// The outages, in order. At most one node is killed or paused at a time, and only one of them
+    /// loses its disk: with W=2, an acknowledged write survives the loss of one disk. Two nodes are
+    /// killed within the first minute. After that, every `OUTAGE_EVERY`, a node is killed or
+    /// paused, or the network is split. In runs of `JOINS_FROM` or more one new node joins.
     pub fn outages(&self) -> Vec<Outage> {
         if !self.outages || self.nodes < 2 {
             return Vec::new();
@@ -149,7 +149,8 @@ impl Outage {
         matches!(self.kind, Kind::Kill | Kind::Erase)
     }
 
-    /// Whether a node is on the far side of a split: the outage's node, and the next one if there are five or more.
+    /// Whether a node is on the far side of a split: the outage's node, and the next one if there
+    /// are five or more.
     pub fn is_far(&self, node: usize, nodes: usize) -> bool {
         node == self.node || (nodes >= 5 && node == (self.node + 1) % nodes)
     }
@@ -161,7 +162,7 @@ pub enum Kind {
     Kill,
     /// As [`Kind::Kill`], and its disk is lost.
     Erase,
-    /// Its process is stopped (SIGSTOP) and goes on. Then its clock and its timers have jumped.
+    /// Its process is paused (SIGSTOP) and resumed. To the node, its clock and timers seem to jump.
     Pause,
     /// The network between two sides is cut.
     Split,

@@ -1,5 +1,5 @@
-//! Waits until a cluster has converged: no change of the members, no hints, no refilling node, no pending request, and equal copies on
-//! all replicas.
+//! Waits until a cluster has converged: no change of the members, no hints, no refilling node, no
+//! pending request, and equal copies on all replicas.
 
 use crate::processes::examine;
 use anyhow::Result;
@@ -26,7 +26,7 @@ pub struct Unrest {
     /// Nodes that take part in a change of the members.
     pub changing: Vec<usize>,
     pub hints: u64,
-    /// Requests.
+    /// The number of pending requests.
     pub pending: u64,
     /// Ranges for which two replicas hold different objects.
     pub ranges: Vec<u32>,
@@ -73,9 +73,9 @@ impl fmt::Display for Unrest {
     }
 }
 
-/// Waits until the cluster has converged, and returns how long that took since `since`. Returns what is left
-/// to do at `deadline`, or when `stop` is set. The nodes are asked one after the other, so two checks in a
-/// row must succeed; the time of the first one counts.
+/// Waits until the cluster has converged, and returns how long that took since `since`. Returns
+/// what is left to do at `deadline`, or when `stop` is set. The nodes are asked one after the
+/// other, so two checks in a row must succeed; the time of the first one counts.
 pub(super) fn wait(
     nodes: &[SocketAddr],
     since: Instant,

@@ -1,11 +1,14 @@
-//! The durable store of a node: the core's records in a log ([`dynamo_shell::log`]), in a folder that no other process uses.
+//! The durable store of a node: the core's records in a log ([`dynamo_shell::log`]), in a folder
+//! that no other process uses.
 //!
-//! **Damage.** Each batch and each record has a checksum. A record that cannot be read is never reported as absent: the disk
-//! remembers the failure, and the next commit returns it. So no message leaves that was computed from a failed read.
+//! **Damage.** Each batch and each record has a checksum. A record that cannot be read is never
+//! reported as absent: the disk remembers the failure, and the next commit returns it. So no
+//! message leaves that was computed from a failed read.
 //!
-//! **Files of a data folder.** `store` the log; `lock` held by the running process; `promised` the last
-//! commit that the node acknowledged (`watermark.rs`); `founding.toml` the founding settings (`founding.rs`);
-//! `format` the number of the records' format (`format.rs`); `suspect` present after a failure.
+//! **Files of a data folder.** `store` the log; `lock` held by the running process; `promised` the
+//! last commit that the node acknowledged (`watermark.rs`); `founding.toml` the founding settings
+//! (`founding.rs`); `format` the number of the records' format (`format.rs`); `suspect` present
+//! after a failure.
 
 mod repair;
 #[cfg(feature = "museum")]
@@ -41,7 +44,7 @@ pub(super) const STORE: &str = "store";
 /// This file exists after the store has failed.
 const SUSPECT: &str = "suspect";
 
-/// With less free space, a failure is put down to the full disk.
+/// With less free space than this, a failure is reported as a full disk.
 const NEXT_TO_NOTHING_MIB: u64 = 64;
 
 /// Why a data folder cannot be used. The path in each variant is the folder.
@@ -123,12 +126,12 @@ pub struct Disk {
     written: usize,
     /// Whether a write since the last commit must be on disk when the commit returns.
     is_durable: bool,
-    /// Whether more than rollback counters was written since the last commit.
+    /// Whether anything except rollback counters was written since the last commit.
     has_news: bool,
     failure: RefCell<Option<DiskError>>,
-    /// Whether the store lacks a commit that the node acknowledged, because it is a restored copy or was
-    /// damaged. The first durable commit begins a new generation of the store, so the next start does not report
-    /// this again.
+    /// Whether the store lacks a commit that the node acknowledged, because it is a restored copy
+    /// or was damaged. The first durable commit begins a new generation of the store, so the next
+    /// start does not report this again.
     pub(super) is_older: bool,
     watermark_file: WatermarkFile,
     room: Room,
@@ -146,7 +149,8 @@ impl Disk {
         Disk::open_with_reserve(folder, 0)
     }
 
-    /// The same, with a reserve that only deletes may use. A repair does not use the reserve for a copy of the store.
+    /// The same, with a reserve that only deletes may use. A repair does not use the reserve for a
+    /// copy of the store.
     pub(super) fn open_with_reserve(folder: &Path, reserve_mib: u64) -> Result<Disk, DiskError> {
         let io = |error| DiskError::io(folder, error);
         create_private(folder).map_err(io)?;
@@ -206,7 +210,8 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Takes the folder for a copy from a backup: the node's next start begins a new generation on it.
+    /// Marks the folder as restored from a backup: the node's next start begins a new generation on
+    /// it.
     pub fn disown(self) -> Result<(), DiskError> {
         watermark::forget(&self.folder).map_err(|error| DiskError::Io(self.folder.clone(), error))
     }
@@ -217,7 +222,8 @@ impl Disk {
         self.room.look(&self.folder);
     }
 
-    /// Does one step of compaction if the disk is full. Commits compact the log too, but a full node has none.
+    /// Does one step of compaction if the disk is full. Commits compact the log too, but a full
+    /// node makes no commits.
     ///
     /// # Errors
     /// As [`Disk::commit`].
@@ -271,11 +277,12 @@ impl Disk {
         self.failure.take().map_or(Ok(()), Err)
     }
 
-    /// Writes all changes as one batch, and returns their number. Waits for the disk if any of them is durable.
+    /// Writes all changes as one batch, and returns their number. Waits for the disk if any of them
+    /// is durable.
     ///
     /// # Errors
-    /// [`DiskError`] if the write, or any read since the last commit, failed. The caller must not send
-    /// anything then.
+    /// [`DiskError`] if the write, or any read since the last commit, failed. The caller must not
+    /// send anything then.
     pub fn commit(&mut self) -> Result<usize, DiskError> {
         self.check()?;
         self.room.look(&self.folder);
@@ -299,8 +306,8 @@ impl Disk {
         Ok(written)
     }
 
-    /// Records in `promised` that all commits are on disk. Must happen before the node sends anything that
-    /// depends on them.
+    /// Records in `promised` that all commits are on disk. Must happen before the node sends
+    /// anything that depends on them.
     fn raise_watermark(&mut self) -> Result<(), DiskError> {
         let io = |error| DiskError::io(&self.folder, error);
         if self.watermark_file.is_deleted().map_err(io)? {
@@ -319,7 +326,7 @@ impl Disk {
         Ok(())
     }
 
-    /// Writes or removes a record. The next commit makes it last.
+    /// Writes or removes a record. The next commit persists it.
     fn write(&mut self, name: RecordKey, record: Option<&Record>, durability: Durability) {
         #[cfg(feature = "museum")]
         if self.ignores_write(&name) {
@@ -339,8 +346,8 @@ impl Disk {
         failed(&self.folder, error)
     }
 
-    /// Keeps the first error for [`Disk::check`], and reads as `None` meanwhile. The next commit fails with
-    /// the error.
+    /// Keeps the first error for [`Disk::check`], and reads as `None` meanwhile. The next commit
+    /// fails with the error.
     fn or_remember<T>(
         &self,
         name: Option<&RecordKey>,
@@ -368,9 +375,10 @@ impl Disk {
     }
 }
 
-/// Records that the store has failed, so that the next start writes anew what may not be on the disk.
+/// Records that the store has failed, so that the next start rewrites the data that may not have
+/// reached the disk.
 fn suspect(folder: &Path) {
-    // If this fails, the disk is about to be replaced.
+    // Ignore a failure: a disk that cannot take even this file has to be replaced.
     let _ = fs::write(folder.join(SUSPECT), "the store has failed: the next start checks it\n");
 }
 
@@ -550,7 +558,8 @@ mod tests {
         disk.put(object("b"), Record::Session(1), Durability::Durable);
         disk.commit().unwrap();
         drop(disk);
-        // Read once, so that it is in no buffer, and then damage the record behind the back of the open log.
+        // Reopen the disk, so that the record is in no buffer. Then damage the file while the log
+        // is open.
         let disk = Disk::open(folder.path()).unwrap();
         let path = last_log(folder.path());
         let mut bytes = fs::read(&path).unwrap();
@@ -633,7 +642,8 @@ mod tests {
         assert_eq!(mode(&store), 0o750);
     }
 
-    /// Linux reports a failure of `fsync` once. Then it shows the lost pages as if they were on the disk.
+    /// Linux reports a failure of `fsync` once. Then it shows the lost pages as if they were on the
+    /// disk.
     #[test]
     fn what_a_failed_sync_has_lost_is_written_again_at_the_next_start() {
         let folder = tempfile::tempdir().unwrap();

@@ -1,5 +1,6 @@
-//! Repairs a store whose log has a gap. With enough room the readable records are copied, and the damaged store is kept for
-//! the operator. Otherwise the log is patched in place, which needs no room.
+//! Repairs a store whose log has a gap. With enough room the readable records are copied, and the
+//! damaged store is kept for the operator. Otherwise the log is patched in place, which needs no
+//! room.
 
 use super::{DiskError, STORE, failed};
 use crate::files::{LogFiles, sync_folder};
@@ -12,7 +13,8 @@ use std::path::Path;
 /// The room that a copy needs beyond its records.
 const SPARE_MIB: u64 = 2;
 
-/// Returns a log without a gap. `next` is the generation that the store begins, and a commit that was on disk.
+/// Returns a log without a gap. `next` is the generation that the store begins, and a commit that
+/// was on disk.
 pub(super) fn repair(
     folder: &Path,
     log: Log<LogFiles>,
@@ -21,7 +23,8 @@ pub(super) fn repair(
     reserve_mib: u64,
 ) -> std::result::Result<Log<LogFiles>, DiskError> {
     let needed_mib = (log.live_bytes() >> 20) + SPARE_MIB;
-    // A node below its reserve could not fetch what it has lost.
+    // The copy must leave the reserve free: a node below its reserve could not fetch the data that
+    // it has lost.
     let has_room =
         room::free_mib(folder).is_none_or(|free| free >= needed_mib.saturating_add(reserve_mib));
     let repaired = match has_room {
@@ -50,12 +53,14 @@ fn patch(
     (life, number): (Life, u64),
     watermark_file: &mut WatermarkFile,
 ) -> Result<Log<LogFiles>> {
-    // No batch has this generation yet. So until the node's first commit, each start takes the store for an older one.
+    // No batch has this generation yet. So until the node's first commit, each start treats the
+    // store as rolled back.
     watermark_file.keep(life, number).and_then(|()| sync_folder(folder))?;
     log.patch()?;
     let opened = open(folder, Some((life, number)))?;
     if opened.has_gap {
-        // The copy must have another generation than `promised`, for the same reason.
+        // The copy must have another generation than `promised`, so that the store counts as rolled
+        // back.
         return copy(folder, opened.log.last().life, &opened.log);
     }
     tracing::warn!(

@@ -1,5 +1,6 @@
-//! Planted mistakes of a disk, for tests: an audit of the node's journal and a replay of its steps must find
-//! them. They exist only under the feature `museum`, and a node makes one if `[faults]` in its file names it.
+//! Planted mistakes of a disk, for tests: an audit of the node's journal and a replay of its steps
+//! must find them. They exist only under the feature `museum`, and a node makes one if `[faults]`
+//! in its file names it.
 
 use super::Disk;
 use dynamo_protocol::named;
@@ -11,7 +12,8 @@ named! {
     pub enum Sabotage: "sabotage" {
         /// The disk once ignores a write that changes an existing object.
         SkipMerge = "skip-merge",
-        /// The disk commits the writes of a turn only when the next write comes, after the answers have left.
+        /// The disk commits the writes of an iteration only when the next write comes, after the
+        /// answers have left.
         LateCommit = "late-commit",
         /// The disk once removes an object that it has just committed.
         ForgetObject = "forget-object",
@@ -75,8 +77,8 @@ mod tests {
     use dynamo_protocol::ids::Key;
     use dynamo_protocol::store::Record;
 
-    /// Writes 1, then 2, into one record, each with a commit, and kills the process. Returns what the node
-    /// reads before its death and after the next start.
+    /// Writes 1, then 2, into one record, each with a commit, and kills the process. Returns what
+    /// the node reads before its death and after the next start.
     fn survives(mistake: Option<Sabotage>) -> [Option<Record>; 2] {
         let folder = tempfile::tempdir().unwrap();
         let name = RecordKey::Object(Key::from("a"));

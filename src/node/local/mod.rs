@@ -1,7 +1,7 @@
 //! A cluster on one machine (`dynamo cluster`): one child process for each node.
 //!
-//! A child runs with `--until-stdin-ends` and stops when its standard input closes. So children never outlive
-//! their parent, however it ends, and closing a child's input stops it.
+//! A child runs with `--until-stdin-ends` and stops when its standard input closes. So children
+//! never outlive their parent, however it ends, and closing a child's input stops it.
 
 mod process;
 mod roll;
@@ -29,14 +29,14 @@ use std::process::{ChildStdin, Command, ExitStatus, Stdio};
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
-/// The most nodes of a cluster on one machine.
+/// The maximum number of nodes of a cluster on one machine.
 pub const MAX_LOCAL_NODES: u16 = 64;
 
 /// How long the nodes may take to answer their first ping.
 pub const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The file in the cluster's folder with its [`Plan`]. It is written when all nodes have started once; from
-/// then on, an empty data folder is a lost disk.
+/// The file in the cluster's folder with its [`Plan`]. It is written when all nodes have started
+/// once; from then on, an empty data folder is a lost disk.
 const PLAN: &str = "cluster.toml";
 
 const LOCK: &str = "lock";
@@ -54,7 +54,8 @@ pub struct Plan {
     pub cluster: Settings,
 }
 
-/// Ports for nodes that may be on any. Linux gives higher ones to clients, which could take that of a node that is down.
+/// The ports to choose from if any port will do. Linux gives higher ones to clients, which could
+/// then take the port of a node that is down.
 const PORTS: Range<u16> = 15_000..32_000;
 
 impl Plan {
@@ -82,8 +83,8 @@ impl Plan {
         all.with_context(|| format!("there are no {} ports from {} on", self.nodes, self.port))
     }
 
-    /// The nodes' configurations with ports that are free now, and the sockets that reserve them. Drop a
-    /// socket just before its node starts: another process could take the port in between.
+    /// The nodes' configurations with ports that are free now, and the sockets that reserve them.
+    /// Drop a socket just before its node starts: another process could take the port in between.
     pub fn on_free_ports(&self, folder: &Path) -> Result<(Vec<NodeConfig>, Vec<UdpSocket>)> {
         let mut configs = self.configs(folder)?;
         let bind = |_| UdpSocket::bind((Ipv4Addr::LOCALHOST, rand::random_range(PORTS))).ok();
@@ -108,7 +109,7 @@ impl Plan {
         };
         let nodes: Vec<_> = (0..).zip(self.addresses()?).map(member).collect();
         let config = |member: &MemberConfig| {
-            // Everything else is as in a file that leaves it out.
+            // All other keys get their defaults.
             let mut config: NodeConfig = serde_json::from_value(json!({
                 "node": member.name,
                 "data": "",
@@ -141,7 +142,7 @@ impl Default for Plan {
 pub enum Event {
     /// A node printed a line. Holds the node's name and the line.
     Line(String, String),
-    /// A node's process ended. Holds the node's name and its exit status.
+    /// A node's process exited. Holds the node's name and its exit status.
     Ended(String, ExitStatus),
     Stop,
 }
@@ -157,9 +158,9 @@ pub struct LocalCluster {
 }
 
 impl LocalCluster {
-    /// Starts the nodes of `plan` as processes of `binary`, with their data in `folder`. Founds a new cluster
-    /// if there is none. In an existing cluster, a node without data starts as one that lost its disk. Output
-    /// and exits of the nodes are sent to `events`.
+    /// Starts the nodes of `plan` as processes of `binary`, with their data in `folder`. Founds a
+    /// new cluster if there is none. In an existing cluster, a node without data starts as one that
+    /// lost its disk. Output and exits of the nodes are sent to `events`.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn start(
         binary: &Path,
@@ -202,7 +203,7 @@ impl LocalCluster {
         write(&folder.join(PLAN), &toml::to_string(plan)?)
     }
 
-    /// Counts a node that has ended, and returns how many still run.
+    /// Counts a node that has exited, and returns how many still run.
     pub fn ended(&mut self) -> usize {
         self.running -= 1;
         self.running
@@ -213,7 +214,8 @@ impl LocalCluster {
     }
 }
 
-/// The configuration of the node `n{number}` that joins the cluster of `founder`. Its data is in `folder`.
+/// The configuration of the node `n{number}` that joins the cluster of `founder`. Its data is in
+/// `folder`.
 pub fn joiner(
     founder: &NodeConfig,
     folder: &Path,
@@ -233,8 +235,8 @@ fn check_free(address: SocketAddr) -> Result<()> {
     })
 }
 
-/// Refuses to change the ports once the membership has changed: from then on nodes find each other by the
-/// addresses in the layout, not by those in the configuration.
+/// Refuses to change the ports once the membership has changed: from then on nodes find each other
+/// by the addresses in the layout, not by those in the configuration.
 fn check_movable(config: &NodeConfig) -> Result<()> {
     let has_changed = Disk::exists(&config.data)
         && Disk::open(&config.data)?.get(&RecordKey::Membership).is_some();
@@ -287,7 +289,7 @@ fn spawn(
     let (input, output) = (process.child.stdin.take(), process.child.stderr.take());
     let (name, events) = (name.to_owned(), events.clone());
     std::thread::spawn(move || {
-        // The receiver may be gone. Then there is nobody to tell.
+        // Ignore send errors: the receiver may be gone.
         let lines = output.map(BufReader::new).into_iter().flat_map(BufRead::lines);
         for line in lines.map_while(Result::ok) {
             let _ = events.send(Event::Line(name.clone(), line));
@@ -302,8 +304,8 @@ fn spawn(
 /// The command line of a child node, which stops when its standard input closes.
 pub fn command(binary: &Path, config: &Path, bootstrap: bool) -> Command {
     let mut command = Command::new(binary);
-    // Its own process group: Ctrl-C in the terminal must reach the parent only, which then stops the nodes in
-    // order.
+    // Its own process group: Ctrl-C in the terminal must reach the parent only, which then stops
+    // the nodes gracefully.
     command.process_group(0);
     command.arg("node").arg("--config").arg(config).arg("--until-stdin-ends");
     if bootstrap {

@@ -1,4 +1,5 @@
-//! A node as a child process. `dynamo cluster`, torture, replays and the tests all start, await and stop nodes here.
+//! A node as a child process. `dynamo cluster`, torture, replays and the tests all start, await and
+//! stop nodes here.
 
 use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal, kill_process};
@@ -9,7 +10,8 @@ use std::time::{Duration, Instant};
 /// Interval between checks whether a process has exited.
 const POLL_EVERY: Duration = Duration::from_millis(10);
 
-/// A running node. It exits when its standard input closes, so it never outlives its parent. Dropping this value kills it.
+/// A running node. It exits when its standard input closes, so it never outlives its parent.
+/// Dropping this value kills it.
 #[derive(Debug)]
 pub struct NodeProcess {
     /// The process, for its id and its pipes.
@@ -25,7 +27,8 @@ pub enum Startup {
 }
 
 impl NodeProcess {
-    /// Runs `dynamo node` on the file `config` with further `flags`. The node writes its log to `log`.
+    /// Runs `dynamo node` on the file `config` with further `flags`. The node writes its log to
+    /// `log`.
     pub fn start(
         binary: &Path,
         config: &Path,
@@ -83,7 +86,8 @@ impl NodeProcess {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
-    /// Kills the process with SIGKILL, and waits until it has released its port and its data folder.
+    /// Kills the process with SIGKILL, and waits until it has released its port and its data
+    /// folder.
     pub fn kill(&mut self) -> Result<()> {
         self.child.kill()?;
         self.child.wait()?;

@@ -1,4 +1,5 @@
-//! After a start: which nodes of a local cluster are still members, and which members it has not started.
+//! After a start: which nodes of a local cluster are still members, and which members it has not
+//! started.
 
 use super::LocalCluster;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
@@ -19,8 +20,8 @@ pub struct Roll {
 }
 
 impl LocalCluster {
-    /// Compares the started nodes with the members of the newest layout that a node knows. If no node is a
-    /// member, all count as members.
+    /// Compares the started nodes with the members of the newest layout that a node knows. If no
+    /// node is a member, all count as members.
     pub fn roll(&self) -> Result<Roll> {
         let (mut roll, mut known) = (Roll::default(), Vec::new());
         for &address in &self.addresses {

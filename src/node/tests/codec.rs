@@ -373,8 +373,8 @@ proptest! {
         let _ = receive(&[bytes]);
     }
 
-    /// A hostile sender can compute the checksum. Any result is allowed except a panic, and a decoded frame
-    /// must not be larger than its input justifies.
+    /// A hostile sender can compute the checksum. Any result is allowed except a panic, and a
+    /// decoded frame must not be larger than its input justifies.
     #[test]
     fn tampered_frames_never_panic(frame in frame(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
         let mut datagrams = codec::encode(&frame, 1).unwrap();
@@ -397,7 +397,8 @@ fn false_lengths_do_not_allocate_memory() {
         let said = String::from_utf8_lossy(&output.stdout);
         return assert!(output.status.success() && said.contains(" 1 passed"), "{said}");
     }
-    // Frame::Request, client, sequence number, then a key that claims to have 2^62 bytes but has three.
+    // Frame::Request, client, sequence number, then a key that claims to have 2^62 bytes but has
+    // three.
     let lie = [0, 1, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x3f, 1, 2, 3];
     let started = peak_memory();
     for _ in 0..10_000 {
@@ -466,8 +467,9 @@ fn largest_object() -> Object {
     object
 }
 
-/// Members send whole objects, and batches that may exceed their limit by one object. All of these must fit
-/// into a frame, also after merges have made objects several times larger than any put can.
+/// Members send whole objects, and batches that may exceed their limit by one object. All of these
+/// must fit into a frame, also after merges have made objects several times larger than any put
+/// can.
 #[test]
 fn the_largest_messages_fit_a_frame() {
     let key = || Key(vec![0; limits::MAX_KEY_BYTES]);

@@ -1,4 +1,4 @@
-//! When a node counts the cluster as whole.
+//! Tests when a node reports the cluster as whole (fully healthy).
 
 use dynamo_node::disk::Disk;
 use dynamo_node::local::Plan;

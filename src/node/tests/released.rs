@@ -1,7 +1,7 @@
 //! The data folder of a node of the first released format must open for ever.
 //!
-//! It is from a cluster of three nodes with N=2, written by commit bbd0593: 20 keys, two of them with a sibling and two
-//! deleted, hints for a node that was killed, and a staged change.
+//! It is from a cluster of three nodes with N=2, written by commit bbd0593: 20 keys, two of them
+//! with a sibling and two deleted, hints for a node that was killed, and a staged change.
 
 use dynamo_node::disk::Disk;
 use dynamo_protocol::ids::{Key, NodeId};

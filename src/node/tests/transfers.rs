@@ -1,4 +1,5 @@
-//! Tests transfers of large frames over a simulated network that loses, duplicates and reorders datagrams.
+//! Tests transfers of large frames over a simulated network that loses, duplicates and reorders
+//! datagrams.
 
 use dynamo_node::wire::codec::{self, Acknowledgement, Frame, HEADER_BYTES, Header, Refused};
 use dynamo_node::wire::fragments::{Fragments, Limits};
@@ -263,8 +264,8 @@ fn the_queue_is_limited_in_bytes() {
     assert!(queue(&mut transfers, 4, 2_000, now + MAX_AGE));
 }
 
-/// A receiver that acknowledges nothing is sent only a few datagrams. So an attacker who forges a victim's
-/// address cannot flood the victim.
+/// A receiver that acknowledges nothing is sent only a few datagrams. So an attacker who forges a
+/// victim's address cannot flood the victim.
 #[test]
 fn a_silent_receiver_is_sent_few_pieces() {
     let (mut transfers, now) = (Transfers::new(ROOM), Instant::now());

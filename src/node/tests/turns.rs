@@ -1,4 +1,4 @@
-//! The order of work within a turn of a node.
+//! The order of work within an iteration of a node.
 
 use dynamo_node::disk::Disk;
 use dynamo_node::local::Plan;
@@ -151,7 +151,7 @@ fn hear(shell: &mut Shell<Disk>, view: View, message: impl Into<Message>) {
     receive(shell, &Frame::Peer { from: NodeId(1), view, message: message.into() });
 }
 
-/// The messages that a turn sends to other nodes.
+/// The messages that an iteration sends to other nodes.
 fn messages(shell: &mut Shell<Disk>) -> Vec<Message> {
     let message = |frame| match frame {
         Frame::Peer { message, .. } => Some(message),
@@ -227,7 +227,7 @@ fn a_search_for_hints_ends_at_the_present_first_tree() {
     assert!(matches!(store.next(None), Some((RecordKey::Tree { range: RangeId(7), .. }, _))));
 }
 
-/// One turn at this time, in which n1 answers pings and n2 does not. Returns the suspects.
+/// One iteration at this time, in which n1 answers pings and n2 does not. Returns the suspects.
 fn turn_without_n2(shell: &mut Shell<Disk>, ms: u64) -> Vec<NodeId> {
     shell.begin(Now { at: Duration::from_millis(ms), clock_us: 0 });
     shell.tick(true);

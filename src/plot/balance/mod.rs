@@ -13,9 +13,9 @@ pub const PAPER_MEMBERS: u16 = 30;
 /// The N of that cluster.
 pub const PAPER_N: u8 = 3;
 
-/// Efficiency of strategies 1, 2 and 3 at each of [`TOKENS`], read off the markers of the paper's Figure 8 to
-/// within about 0.005. The text does not say which T the points have, nor that strategy 2 has about 1024
-/// partitions; both follow from the figure.
+/// Efficiency of strategies 1, 2 and 3 at each of [`TOKENS`], read off the markers of the paper's
+/// Figure 8 to within about 0.005. The text does not say which T the points have, nor that strategy
+/// 2 has about 1024 partitions; both follow from the figure.
 const PAPER: [[f64; 3]; 10] = [
     [0.52, 0.53, 0.86],
     [0.61, 0.61, 0.87],
@@ -86,8 +86,8 @@ impl Study {
         Ok(sums.map(|sum| sum / f64::from(self.rings)))
     }
 
-    /// The three strategies with metadata of equal size. The metadata of strategy 3 is its table of owners,
-    /// so it gets as many partitions as the others have tokens.
+    /// The three strategies with metadata of equal size. The metadata of strategy 3 is its table of
+    /// owners, so it gets as many partitions as the others have tokens.
     fn strategies(&self, tokens: u32) -> [Strategy; 3] {
         [
             Strategy::RandomTokens { tokens },
@@ -101,8 +101,8 @@ impl Study {
         (u32::from(self.members) * tokens).min(MAX_PARTITIONS)
     }
 
-    /// The members of one ring. Their tokens are as good as random, because they are the MD5 of names that no
-    /// other ring and seed has.
+    /// The members of one ring. Their tokens are as good as random, because they are the MD5 of
+    /// names that no other ring and seed has.
     fn random_members(&self, ring: u32) -> Vec<Member> {
         let member = |id| Member {
             id: NodeId(id),
@@ -124,8 +124,8 @@ impl std::fmt::Display for Study {
     }
 }
 
-/// The load of the average node divided by that of the hottest one, if all keys are equally popular (paper
-/// §6.2, "load balancing efficiency").
+/// The load of the average node divided by that of the hottest one, if all keys are equally popular
+/// (paper §6.2, "load balancing efficiency").
 fn efficiency(ring: &Ring) -> f64 {
     let loads: Vec<f64> = ring.load().into_values().map(|positions| positions as f64).collect();
     let mean = loads.iter().sum::<f64>() / loads.len() as f64;
@@ -142,8 +142,8 @@ mod tests {
         // A owns the first quarter of the ring, B the second, C the other half.
         let (a, b, c) = (NodeId(0), NodeId(1), NodeId(2));
         let tokens = [(Position(1 << 126), a), (Position(1 << 127), b), (Position(0), c)];
-        // With N=1 the loads are 1/4, 1/4 and 1/2. With N=2, A also stores C's half, B A's quarter, and C
-        // B's. With N=3 all store everything.
+        // With N=1 the loads are 1/4, 1/4 and 1/2. With N=2, A also stores C's half, B A's quarter,
+        // and C B's. With N=3 all store everything.
         for (n, expected) in [(1, 2.0 / 3.0), (2, 8.0 / 9.0), (3, 1.0)] {
             let actual = efficiency(&Ring::from_tokens(n, &tokens).unwrap());
             assert!((actual - expected).abs() < 1e-12, "N={n}: {actual}");

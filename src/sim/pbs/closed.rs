@@ -1,5 +1,5 @@
-//! Closed formulas of the PBS paper (PVLDB 2012). They apply to quorums chosen at random, or to reads that
-//! take no time.
+//! Closed formulas of the PBS paper (PVLDB 2012). They apply to quorums chosen at random, or to
+//! reads that take no time.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -7,25 +7,26 @@ pub use crate::compat::{Monotonic, not_monotonic, stale_by_holders};
 
 use super::Quorum;
 
-/// p_s: the probability that a random read quorum misses a random write quorum, C(N-W, R) / C(N, R) (equation
-/// 1).
+/// p_s: the probability that a random read quorum misses a random write quorum, C(N-W, R) / C(N, R)
+/// (equation 1).
 pub fn stale(Quorum { n, r, w }: Quorum) -> f64 {
     let factor = |i: usize| (n - w).saturating_sub(i) as f64 / (n - i) as f64;
     (0..r).map(factor).product()
 }
 
-/// k-staleness: the probability p_s^k that a read returns none of the latest `k` committed versions and
-/// nothing newer, if writes never spread beyond their write quorum.
+/// k-staleness: the probability p_s^k that a read returns none of the latest `k` committed versions
+/// and nothing newer, if writes never spread beyond their write quorum.
 pub fn k_stale(quorum: Quorum, k: f64) -> f64 {
     stale(quorum).powf(k)
 }
 
-/// The probability that a read is stale `t` ms after the write was acknowledged, if a write takes an
-/// exponential time of `rate` per ms to each replica and everything else takes no time: p_s * e^(-rate R t).
+/// The probability that a read is stale `t` ms after the write was acknowledged, if a write takes
+/// an exponential time of `rate` per ms to each replica and everything else takes no time: p_s *
+/// e^(-rate R t).
 ///
 /// The exponential distribution has no memory. So the N - W replicas that lack the write at its
-/// acknowledgement start to wait anew, and the read is stale if all R replicas that it reads are among them
-/// and still wait.
+/// acknowledgement start to wait again, and the read is stale if all R replicas that it reads are
+/// among them and still wait.
 pub fn stale_with_exponential_writes(quorum: Quorum, rate: f64, t: f64) -> f64 {
     stale(quorum) * (-rate * quorum.r as f64 * t).exp()
 }

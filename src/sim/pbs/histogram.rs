@@ -9,12 +9,12 @@ pub const RELATIVE_ERROR: f64 = 0.000_5;
 /// Smaller values, in milliseconds, and negative ones count as 0. This is about 1 ns.
 pub const SMALLEST_MS: f64 = 1.0 / 1_048_576.0;
 
-/// The number of low bits of a float that do not affect its bin. What is left of the mantissa gives 1024 bins
-/// for each doubling.
+/// The number of low bits of a float that do not affect its bin. What is left of the mantissa gives
+/// 1024 bins for each doubling.
 const DROPPED: u32 = 42;
 const FIRST: u64 = SMALLEST_MS.to_bits() >> DROPPED;
-/// One bin for zeros, then 1024 for each doubling from 2^-20 to 2^40 ms (35 years). The last bin also counts
-/// all larger values.
+/// One bin for zeros, then 1024 for each doubling from 2^-20 to 2^40 ms (35 years). The last bin
+/// also counts all larger values.
 const BINS: usize = 60 * 1024 + 1;
 
 /// The number of values in each bin. Files contain a list of the non-empty bins with their counts.
@@ -75,9 +75,9 @@ impl Histogram {
         sum / self.count().max(1) as f64
     }
 
-    /// The smallest value in milliseconds that a share `q` in (0, 1] of all values does not exceed, within
-    /// [`RELATIVE_ERROR`]. The interval around it encloses the true quantile with the probability
-    /// [`super::CONFIDENCE`], and is widened to the ends of the bins.
+    /// The smallest value in milliseconds that a share `q` in (0, 1] of all values does not exceed,
+    /// within [`RELATIVE_ERROR`]. The interval around it encloses the true quantile with the
+    /// probability [`super::CONFIDENCE`], and is widened to the ends of the bins.
     ///
     /// # Panics
     /// If there are no values.
@@ -96,8 +96,8 @@ impl Histogram {
         }
     }
 
-    /// The cumulative distribution: for each non-empty bin its upper end in milliseconds, and the share of
-    /// values below. These shares are exact.
+    /// The cumulative distribution: for each non-empty bin its upper end in milliseconds, and the
+    /// share of values below. These shares are exact.
     pub fn cumulative(&self) -> impl Iterator<Item = (f64, f64)> {
         let all = self.count() as f64;
         let sums = self.counts.iter().scan(0, |sum, count| {

@@ -24,8 +24,8 @@ impl Proportion {
     }
 }
 
-/// Estimates a probability from `hits` of `trials`. Uses Wilson's score interval (JASA 22, 1927), which is
-/// valid near 0 and 1 too.
+/// Estimates a probability from `hits` of `trials`. Uses Wilson's score interval (JASA 22, 1927),
+/// which is valid near 0 and 1 too.
 ///
 /// # Panics
 /// If there are no trials, or more hits than trials.
@@ -48,13 +48,14 @@ pub struct Quantile {
     pub ms: f64,
     /// The lower end of the interval, in milliseconds.
     pub low: f64,
-    /// The upper end of the interval, in milliseconds; `None` if there are too few samples to give one.
+    /// The upper end of the interval, in milliseconds; `None` if there are too few samples to give
+    /// one.
     pub high: Option<f64>,
 }
 
-/// The ranks of the samples that estimate the quantile `q` and enclose it, from 1 to `count`. The number of
-/// samples below the true quantile is binomially distributed; this uses the normal approximation and rounds
-/// outwards. A bound is `None` if it would lie outside the samples.
+/// The ranks of the samples that estimate the quantile `q` and enclose it, from 1 to `count`. The
+/// number of samples below the true quantile is binomially distributed; this uses the normal
+/// approximation and rounds outwards. A bound is `None` if it would lie outside the samples.
 pub(super) fn quantile_ranks(q: f64, count: u64) -> (Option<u64>, u64, Option<u64>) {
     let n = count as f64;
     let (mean, half) = (n * q, Z * (n * q * (1.0 - q)).sqrt());

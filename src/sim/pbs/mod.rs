@@ -1,12 +1,12 @@
-//! Probabilistically bounded staleness (Bailis et al., PVLDB 5(8), 2012; CACM 57(8), 2014): how likely is a
-//! stale read if R + W <= N, and how old is its result?
+//! Probabilistically bounded staleness (Bailis et al., PVLDB 5(8), 2012; CACM 57(8), 2014): how
+//! likely is a stale read if R + W <= N, and how old is its result?
 //!
-//! [`closed`] contains the formulas. [`Study::run`] simulates the WARS model, in which one write and one read
-//! race over N replicas.
+//! [`closed`] contains the formulas. [`Study::run`] simulates the WARS model, in which one write
+//! and one read race over N replicas.
 //!
-//! The model has no failures, read repair, handoff or anti-entropy. Its replicas are independent and alike,
-//! and its coordinators are not replicas. So it overestimates the staleness of a store that repairs copies,
-//! and says nothing about failures.
+//! The model has no failures, read repair, handoff or anti-entropy. Its replicas are independent
+//! and alike, and its coordinators are not replicas. So it overestimates the staleness of a store
+//! that repairs copies, and says nothing about failures.
 
 pub mod closed;
 mod histogram;
@@ -26,17 +26,17 @@ use anyhow::{Result, bail, ensure};
 use std::num::NonZeroUsize;
 use trial::Trials;
 
-/// The most replicas of a study.
+/// The maximum number of replicas of a study.
 pub const MAX_N: usize = 100;
 
-/// The most trials of a study. This many take hours.
+/// The maximum number of trials of a study. This many take hours.
 pub const MAX_SAMPLES: u64 = 100_000_000_000;
 
-/// The most points in time at which a study reports consistency.
+/// The maximum number of points in time at which a study reports consistency.
 pub const MAX_TIMES: usize = 1000;
 
-/// The number of trials in a block. Each block has its own random numbers, so it does not matter which thread
-/// runs it.
+/// The number of trials in a block. Each block has its own random numbers, so it does not matter
+/// which thread runs it.
 pub const BLOCK: u64 = 1 << 16;
 
 /// N replicas, of which a read waits for R and a write for W.
@@ -78,8 +78,8 @@ pub struct Study {
 }
 
 impl Study {
-    /// A study with `samples` trials. It gives P(consistent) at each of `times`, in milliseconds after the
-    /// acknowledgement of the write.
+    /// A study with `samples` trials. It gives P(consistent) at each of `times`, in milliseconds
+    /// after the acknowledgement of the write.
     pub fn new(
         legs: Legs,
         quorum: Quorum,
@@ -96,8 +96,9 @@ impl Study {
         Ok(Study { legs, quorum, times, samples, seed })
     }
 
-    /// Runs all trials. The result does not depend on the number of threads or the machine. `goes_on` gets
-    /// the number of finished trials from time to time, and can stop the study; then the result is `None`.
+    /// Runs all trials. The result does not depend on the number of threads or the machine.
+    /// `goes_on` gets the number of finished trials from time to time, and can stop the study; then
+    /// the result is `None`.
     pub fn run(
         &self,
         threads: NonZeroUsize,
@@ -127,8 +128,9 @@ pub struct Outcome {
     pub read: Histogram,
     /// Latency of writes, in milliseconds.
     pub write: Histogram,
-    /// For each trial, the time after the write's acknowledgement from which on a read is consistent, in
-    /// milliseconds; 0 if it always is. The quantiles of this histogram are the t-visibility.
+    /// For each trial, the time after the write's acknowledgement from which on a read is
+    /// consistent, in milliseconds; 0 if it always is. The quantiles of this histogram are the
+    /// t-visibility.
     pub visibility: Histogram,
 }
 

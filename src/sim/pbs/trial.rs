@@ -1,10 +1,10 @@
 //! Trials of the WARS model, [`LANES`] at a time.
 //!
-//! Replica i receives the write after W[i], and its acknowledgement arrives A[i] later. It receives the read
-//! after R[i], and its answer arrives S[i] later. The write is acknowledged at w_t, the W-th smallest W[i] +
-//! A[i]. A read that is sent t later returns after the R-th smallest R[i] + S[i]. It is consistent if
-//! w_t + t + R[i] >= W[i] for one of the R replicas that answer first. So each trial has a threshold for t:
-//! the smallest W[i] - R[i] among these R replicas, minus w_t.
+//! Replica i receives the write after W[i], and its acknowledgement arrives A[i] later. It receives
+//! the read after R[i], and its answer arrives S[i] later. The write is acknowledged at w_t, the
+//! W-th smallest W[i] + A[i]. A read that is sent t later returns after the R-th smallest R[i] +
+//! S[i]. It is consistent if w_t + t + R[i] >= W[i] for one of the R replicas that answer first. So
+//! each trial has a threshold for t: the smallest W[i] - R[i] among these R replicas, minus w_t.
 
 use super::{Outcome, Quorum};
 use dynamo_shell::latency::{Delay, LANES, Legs, stream, uniform};
@@ -26,7 +26,8 @@ struct Replica {
     answered: Lanes,
     /// W and R. Only used if the coordinators are replicas.
     legs: [Lanes; 2],
-    /// W - R: how long after the write a read must be sent so that this replica answers with the new value.
+    /// W - R: how long after the write a read must be sent so that this replica answers with the
+    /// new value.
     behind: Lanes,
 }
 
@@ -97,8 +98,8 @@ impl<'a> Trials<'a> {
         [uniform(random), uniform(random)].map(|all| all.map(one))
     }
 
-    /// Adds the `remote` delay to all replicas except the one near the writer, and for reads except the one
-    /// near the reader.
+    /// Adds the `remote` delay to all replicas except the one near the writer, and for reads except
+    /// the one near the reader.
     fn separate(&mut self, remote: f64, [writer, reader]: &[[usize; LANES]; 2]) {
         for (index, replica) in self.replicas.iter_mut().enumerate() {
             for lane in 0..LANES {
@@ -111,8 +112,8 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// The latency of the read and of the write, and the threshold: a read that is sent at least this long
-    /// after the write's acknowledgement is consistent.
+    /// The latency of the read and of the write, and the threshold: a read that is sent at least
+    /// this long after the write's acknowledgement is consistent.
     fn judge(&mut self) -> (Lanes, Lanes, Lanes) {
         let Quorum { r, w, .. } = self.quorum;
         for place in 0..w {
@@ -197,10 +198,10 @@ mod tests {
         (estimate.low - slack..=estimate.high + slack).contains(&truth)
     }
 
-    /// The exact probability if W is exponential with rate `WRITES`, R with rate `READS`, and A and S take no
-    /// time. It is [`closed::stale_with_exponential_writes`] times a factor for the time that the read needs.
-    /// That factor is a product, because the sum of the R smallest of N exponential times is a sum of
-    /// independent exponential times.
+    /// The exact probability if W is exponential with rate `WRITES`, R with rate `READS`, and A and
+    /// S take no time. It is [`closed::stale_with_exponential_writes`] times a factor for the time
+    /// that the read needs. That factor is a product, because the sum of the R smallest of N
+    /// exponential times is a sum of independent exponential times.
     fn exact(quorum: Quorum, t: f64) -> f64 {
         let (n, r) = (quorum.n as f64, quorum.r as f64);
         let spacing = |j: usize| {
@@ -265,8 +266,8 @@ mod tests {
 
     #[test]
     fn latencies_are_order_statistics() {
-        // The W-th smallest of N exponential times has as its mean the sum of 1/i for i from N-W+1 to N,
-        // divided by the rate.
+        // The W-th smallest of N exponential times has as its mean the sum of 1/i for i from N-W+1
+        // to N, divided by the rate.
         let legs = legs(Delay::Exponential { rate: WRITES }, Delay::Exponential { rate: READS });
         for quorum in quorums() {
             let (mut trials, mut random) = (Trials::new(&legs, quorum), stream(1, 0));

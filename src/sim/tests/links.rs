@@ -1,4 +1,5 @@
-//! Tests nodes on links with a bandwidth: replicas catch up at the link's rate, and overload does not lower throughput.
+//! Tests nodes on links with a bandwidth: replicas catch up at the link's rate, and overload does
+//! not lower throughput.
 
 use dynamo_sim::{Choice, Mix, Outcome, Property, Setup, run};
 

@@ -1,5 +1,5 @@
-//! Tests the PBS estimates: exact results, published numbers, and how often confidence intervals contain the
-//! truth.
+//! Tests the PBS estimates: exact results, published numbers, and how often confidence intervals
+//! contain the truth.
 
 use dynamo_sim::pbs::{Delay, Histogram, Legs, Outcome, Quorum, Study, closed};
 use std::num::NonZeroUsize;
@@ -107,8 +107,9 @@ fn it_stops_when_told_to() {
     assert_eq!(study.run(NonZeroUsize::MIN, &|done| done < 100_000), None);
 }
 
-/// Values in the text of both papers, for N=3 and R=W=1 unless stated. They are shares of 50,000 reads,
-/// printed with three digits. Ours may differ by three of their standard deviations plus half a digit.
+/// Values in the text of both papers, for N=3 and R=W=1 unless stated. They are shares of 50,000
+/// reads, printed with three digits. Ours may differ by three of their standard deviations plus
+/// half a digit.
 #[test]
 fn published_shares_are_reproduced() {
     for (name, n, at, published) in [
@@ -147,9 +148,9 @@ fn published_sweep_of_exponential_writes() {
     assert!((slow.visibility.quantile(0.999).ms - 65.0).abs() < 2.5);
 }
 
-/// Table 4. The latencies, from a million samples each, must be within a few standard deviations. The paper's
-/// t is the first time at which a share of 50,000 reads reached 99.9 % by chance, so it is too small by up to
-/// an eighth (`reports/pbs.md`).
+/// Table 4. The latencies, from a million samples each, must be within a few standard deviations.
+/// The paper's t is the first time at which a share of 50,000 reads reached 99.9 % by chance, so it
+/// is too small by up to an eighth (`reports/pbs.md`).
 #[test]
 fn published_quantiles_are_reproduced() {
     for (name, (r, w), [read, write, visibility]) in [
@@ -169,8 +170,9 @@ fn published_quantiles_are_reproduced() {
     }
 }
 
-/// About 190 of 200 independent 95 % intervals should contain the truth (binomial, standard deviation 3.1).
-/// The lower bound is five deviations away. If all 200 do, the interval is too wide.
+/// About 190 of 200 independent 95 % intervals should contain the truth (binomial, standard
+/// deviation 3.1). The lower bound is five deviations away. If all 200 do, the interval is too
+/// wide.
 #[test]
 fn intervals_enclose_the_truth_as_often_as_they_say() {
     let (rate, quorum) = (0.2, Quorum::new(3, 1, 1).unwrap());
@@ -184,8 +186,8 @@ fn intervals_enclose_the_truth_as_often_as_they_say() {
         let hits = |outcome: &&Outcome| outcome.consistent().nth(at).unwrap().1.encloses(truth);
         fair(outcomes.iter().filter(hits).count());
     }
-    // The quantile is the t with p_s e^(-rate t) = 1 - q. The write is acknowledged after the first of three
-    // exponential times.
+    // The quantile is the t with p_s e^(-rate t) = 1 - q. The write is acknowledged after the first
+    // of three exponential times.
     for q in [0.5, 0.9, 0.99] {
         let visibility = (closed::stale(quorum) / (1.0 - q)).ln() / rate;
         let write = -(1.0 - q).ln() / (3.0 * rate);

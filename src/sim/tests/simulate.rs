@@ -1,5 +1,5 @@
-//! Tests the simulator: equal seeds give equal bytes, the default faults violate no property, and each
-//! property can be violated.
+//! Tests the simulator: equal seeds give equal bytes, the default faults violate no property, and
+//! each property can be violated.
 
 use dynamo_sim::pbs::{Delay, Legs, Quorum, Study};
 use dynamo_sim::{Faults, Outcome, Property, Seeds, Setup, Shard, Sum, run, shrink, sweep};
@@ -75,13 +75,13 @@ fn the_default_faults_violate_no_property() {
         assert!(outcome.counts.get(name).copied().unwrap_or(0) > 50, "{name}: {outcome:?}");
     }
     assert!(outcome.settled_ms.count() == 150 && outcome.siblings.0[2..].iter().sum::<u64>() > 100);
-    // Sloppy quorums do return stale values sometimes, so the judge must notice some.
+    // Sloppy quorums do return stale values sometimes, so the oracle must notice some.
     assert!(violations(&outcome, Property::Regular) > 100);
     assert!(violations(&outcome, Property::ReadYourWrites) > 50);
     assert!(violations(&outcome, Property::MonotonicReads) > 50);
 }
 
-/// Objects of many datagrams, queues that are soon full, and disks that take their time: what a node does around its core.
+/// Exercises the node's shell: objects of many datagrams, queues that fill up, and slow disks.
 #[test]
 fn large_values_and_slow_disks_break_no_promise() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
@@ -131,9 +131,10 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
     }
 }
 
-/// For twenty minutes a node fails every six seconds, and clients write two keys all the time. Contexts must
-/// not grow with each outage, or they would become too long for any put. They do grow when a node restarts while a
-/// neighbour is silent: it cannot know whether its disk is old (`marks.rs` in the core), and so begins a new life.
+/// For twenty minutes a node fails every six seconds, and clients write two keys all the time.
+/// Contexts must not grow with each outage, or they would become too long for any put. They do grow
+/// when a node restarts while a neighbour is silent: it cannot know whether its disk is old
+/// (`marks.rs` in the core), and so begins a new incarnation.
 #[test]
 fn contexts_do_not_grow_with_the_number_of_outages() {
     let setup = usual(|setup| {
@@ -162,8 +163,9 @@ fn the_run_depends_on_the_seed() {
     assert_ne!(bytes(7), bytes(8));
 }
 
-/// Golden value: a seed gives the same run on every machine and in every version. If this must change for a
-/// good reason, seeds that people have written down get another meaning: say so in CHANGELOG.
+/// Golden value: a seed gives the same run on every machine and in every version. If this must
+/// change for a good reason, seeds that people have written down get another meaning: say so in
+/// CHANGELOG.
 #[test]
 fn outcomes_are_the_same_everywhere() {
     let outcome = run(&Setup::usual(), 1).unwrap();
@@ -225,8 +227,8 @@ fn overlapping_quorums_are_never_stale_without_failures() {
         let quorums = format!("n = {n}\nr = {r}\nw = {w}\nquorum = \"strict\"");
         let cluster = format!("{quorums}\nread-repair = \"{repair}\"");
         let outcome = all(&calm(&cluster, BUSY, ""), 1);
-        // A get concurrent with a put may return its value, and the next get may not (bug C3), unless read
-        // repair is blocking.
+        // A get concurrent with a put may return its value, and the next get may not (bug C3),
+        // unless read repair is blocking.
         let mut violated = outcome
             .violations
             .keys()
@@ -246,8 +248,8 @@ fn quorums_that_do_not_overlap_are_sometimes_stale() {
     }
 }
 
-/// Three ways to compute the probability that a read is consistent t after the put was acknowledged: the
-/// simulator, PBS, and for R=W=1 a formula. All coordinators are owners.
+/// Three ways to compute the probability that a read is consistent t after the put was
+/// acknowledged: the simulator, PBS, and for R=W=1 a formula. All coordinators are owners.
 #[test]
 fn the_simulator_and_pbs_agree_on_how_stale_reads_are() {
     let times = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0];
@@ -271,7 +273,8 @@ think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
             let most = 4.0 * (pbs.p * (1.0 - pbs.p) / n).sqrt() + (pbs.high - pbs.low);
             assert!(n > 10_000.0 && (p - pbs.p).abs() <= most, "R={r} W={w} t={t}: {p} {pbs:?}");
             if (r, w) == (1, 1) {
-                // The read uses the coordinator's own copy. One of the three owners had the value at once.
+                // The read uses the coordinator's own copy. One of the three owners had the value
+                // at once.
                 let exact = 1.0 - 2.0 / 3.0 * (-0.1 * t).exp();
                 assert!((p - exact).abs() <= most, "t={t}: {p} {exact}");
             }

@@ -1,4 +1,4 @@
-//! Reads what the reader wants to do to a cluster.
+//! Parses the user's command for a cluster.
 
 use super::{Change, Watched};
 use crate::form::Control::{Choice, Number};

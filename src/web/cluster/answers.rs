@@ -1,4 +1,4 @@
-//! The reader's own requests to a cluster, and the answers in words.
+//! The user's own requests to a cluster, and their answers as text.
 
 use super::Reply;
 use dynamo_protocol::ids::NodeId;
@@ -6,7 +6,7 @@ use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use std::collections::BTreeMap;
 
-/// The most answers that are shown, and the most requests that wait for one.
+/// The maximum number of answers that are shown, and the most requests that wait for one.
 pub(crate) const MAX_ANSWERS: usize = 8;
 
 #[derive(Default)]
@@ -15,14 +15,15 @@ pub(super) struct Answers {
     pub(super) waiting: BTreeMap<u64, (String, String)>,
     /// The newest first.
     answered: Vec<Answered>,
-    /// What the reader has read last of each key.
+    /// The context of the user's latest read of each key.
     pub(super) contexts: BTreeMap<String, Context>,
 }
 
 /// The answer to a request, in words.
 #[derive(Clone, Default)]
 pub struct Answered {
-    /// Empty if there is no answer yet, or if it is none to a request.
+    /// The key of the request. Empty if there is no answer yet, or if the entry is not about a
+    /// request.
     pub key: String,
     /// Such as `get cart at n2`.
     pub request: String,

@@ -1,13 +1,14 @@
 //! A running cluster in the page: simulated here, or made of real nodes by `dynamo web`.
 //!
-//! | question | its answer |
+//! | query | its answer |
 //! |---|---|
 //! | `cluster` | the form that describes a cluster (`setup.rs`) |
 //! | `watch` | a running cluster (`view.rs`) |
 //! | `tick` | lets time pass, and shows what has changed. The page asks again and again |
 //! | `requests` | all requests of the load, as CSV or JSON |
 //!
-//! The command `start` starts a cluster, and `act` does something to it: a request, a fault, a load (`act.rs`).
+//! The command `start` starts a cluster, and `act` does something to it: a request, a fault, a load
+//! (`act.rs`).
 
 mod act;
 pub(crate) mod answers;
@@ -33,12 +34,13 @@ use maud::{Markup, html};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The most clusters that run at a time. Another one ends the oldest.
+/// The maximum number of running clusters. Starting another one stops the oldest.
 const MAX_CLUSTERS: usize = 3;
 
-/// A cluster that runs while the page watches. An error is the reason why something is not possible, in one sentence.
+/// A cluster that runs while the page watches. An error is the reason why something is not
+/// possible, in one sentence.
 pub trait Running: Send {
-    /// Lets time pass: so many milliseconds of the reader's clock.
+    /// Advances the cluster by this many milliseconds of the user's wall clock.
     fn advance(&mut self, ms: f64);
     fn look(&mut self) -> Snapshot;
     fn change(&mut self, change: Change) -> Result<(), String>;
@@ -52,7 +54,8 @@ pub trait Running: Send {
     fn finished(&self) -> Vec<Finished>;
 }
 
-/// The answer to the request of this number, or why there is none. Without a number: why a change has failed.
+/// The answer to the request of this number, or why there is none. Without a number: why a change
+/// has failed.
 pub type Reply = (Option<u64>, Result<Answer, String>);
 
 /// What can be done to a cluster, or to one of its nodes.
@@ -63,7 +66,7 @@ pub enum Change {
     Wipe(usize),
     /// Start a node that was killed.
     Restart(usize),
-    /// Stop a process without ending it.
+    /// Pause a node's process.
     Pause(usize),
     Resume(usize),
     /// Move a node to the other side of a partition.
@@ -86,7 +89,7 @@ pub struct Snapshot {
     /// The number of a node is its place here.
     pub nodes: Vec<NodeState>,
     pub ring: Option<Arc<Ring>>,
-    /// Messages on their way, if they can be seen.
+    /// The messages in flight, if this kind of cluster can show them.
     pub flights: Vec<Flight>,
     /// Whether nodes are joining or leaving.
     pub is_changing: bool,
@@ -94,7 +97,7 @@ pub struct Snapshot {
     pub agree: Option<bool>,
     /// The number of finished requests of the load.
     pub finished: u64,
-    /// Whether the load goes on.
+    /// Whether the load is still running.
     pub is_loaded: bool,
     /// Latency of gets and of puts, in milliseconds.
     pub latency: [Histogram; 2],
@@ -159,7 +162,7 @@ pub(crate) fn form(query: &Query, clusters: &Clusters) -> Markup {
     setup::page(query, clusters.real.is_some(), running)
 }
 
-/// Starts the cluster that the command describes, and leads the page to it.
+/// Starts the cluster that the command describes, and redirects the page to it.
 pub(crate) fn start(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal> {
     let plan = Plan::read(query)?;
     let cluster = match (plan.is_real, &clusters.real) {
@@ -170,7 +173,7 @@ pub(crate) fn start(query: &Query, clusters: &Clusters) -> Result<Markup, Refusa
     let cluster =
         cluster.map_err(|why| Refusal::new(format!("The cluster does not start: {why}.")))?;
     let mut running = locked(&clusters.running);
-    // To end real nodes takes a moment. Do it when the others can be asked again.
+    // Stopping real nodes is slow, so do it after the lock on the other clusters is released.
     let mut ended = Vec::new();
     while running.len() >= MAX_CLUSTERS {
         ended.extend(running.pop_first());
@@ -189,7 +192,7 @@ pub(crate) fn watch(query: &Query, clusters: &Clusters) -> Result<Markup, Refusa
     Ok(view::page(id, &mut locked(&watched)))
 }
 
-/// Ends a cluster, and leads back to the form.
+/// Stops a cluster, and redirects to the form.
 pub(crate) fn end(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal> {
     let (id, _) = clusters.find(query)?;
     let ended = locked(&clusters.running).remove(&id);
@@ -202,14 +205,14 @@ pub(crate) fn tick(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal
     let (id, watched) = clusters.find(query)?;
     let mut watched = locked(&watched);
     let ms: f64 = query.parsed("ms")?.unwrap_or(0.0);
-    // After a pause of the browser, time does not jump.
+    // Clamp the step, so that time does not jump after the browser has paused the page.
     watched.cluster.advance(ms.clamp(0.0, 250.0));
     watched.ticks += 1;
     let is_slow_turn = watched.ticks % 8 == 1;
     Ok(view::parts(id, &mut watched, is_slow_turn))
 }
 
-/// Does what the question says, and shows the result.
+/// Executes the command, and shows the result.
 pub(crate) fn act(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal> {
     let (id, watched) = clusters.find(query)?;
     let mut watched = locked(&watched);

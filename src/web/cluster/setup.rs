@@ -1,5 +1,6 @@
-//! The form that describes a cluster. It has the fields of the "Dynamo Simulator" (Chahal and Arora, New York
-//! University), with the same values; but nodes gossip unless told otherwise, as they must to change who takes part.
+//! The form that describes a cluster. It has the fields of the "Dynamo Simulator" (Chahal and
+//! Arora, New York University), with the same values; but gossip is on by default, because
+//! membership changes need it.
 
 use crate::form::Control::{Choice, Number, Text};
 use crate::form::Field;
@@ -19,7 +20,7 @@ const PLACES: &[(&str, &str)] = &[
 
 const ON: &[(&str, &str)] = &[("off", ""), ("on", "")];
 
-/// The first six fields are always in sight.
+/// The fields of the form. The first six are always visible.
 const FIELDS: &[Field<'_>] = &[
     Field("nodes", "Nodes", Number(1, MAX_NODES), "8"),
     Field("n", "N: copies of a key", Number(1, MAX_NODES), "4"),

@@ -5,7 +5,7 @@ use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::Operation;
 use dynamo_sim::live::Live;
 
-/// The most events of one call, so that a fast clock does not stop the page.
+/// The maximum number of events of one call, so that a fast clock does not stop the page.
 const MAX_EVENTS: usize = 20_000;
 const MAX_FLIGHTS: usize = 150;
 

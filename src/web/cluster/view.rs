@@ -1,5 +1,5 @@
-//! Shows a running cluster: the ring, the nodes, the answers and the numbers. Each part has an id and `data-part`, so
-//! that the page replaces only what has changed.
+//! Shows a running cluster: the ring, the nodes, the answers and the numbers. Each part has an id
+//! and `data-part`, so that the page replaces only what has changed.
 
 use super::act::{LOAD, MAX_CHARS};
 use super::answers::Answered;
@@ -68,7 +68,7 @@ pub(super) fn page(id: u64, watched: &mut Watched) -> Markup {
     }
 }
 
-/// The parts that can have changed. The numbers change too often to be drawn in each turn.
+/// The parts that can have changed. The numbers change too often to be drawn on each tick.
 pub(super) fn parts(id: u64, watched: &mut Watched, with_numbers: bool) -> Markup {
     let sight = watched.look();
     html! {
@@ -110,7 +110,8 @@ fn point(radius: f64, turn: f64) -> (f64, f64) {
     (radius * (turn * TAU).sin(), -radius * (turn * TAU).cos())
 }
 
-/// The partitions of the ring, each in the colour of its first owner. Of a ring with many, only some are drawn.
+/// The partitions of the ring, each in the colour of its first owner. Of a ring with many, only
+/// some are drawn.
 fn arcs(sight: &Snapshot) -> Markup {
     let all: Vec<_> = sight.ring.iter().flat_map(|ring| ring.ranges()).map(|(_, it)| it).collect();
     let count = all.len().min(MAX_ARCS);
@@ -284,8 +285,8 @@ fn by_hand(id: u64, sight: &Snapshot) -> Markup {
     }
 }
 
-/// The latest answers. If the newest one about a key has siblings, they can be merged by hand, like the shopping cart of
-/// the paper.
+/// The latest answers. If the newest one about a key has siblings, they can be merged by hand, like
+/// the shopping cart of the paper.
 fn answers(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let shown = watched.answers.shown();
     let is_newest = |place: usize, answer: &Answered| {

@@ -11,7 +11,7 @@ use flate2::write::GzEncoder;
 use maud::{DOCTYPE, PreEscaped, html};
 use std::io::Write as _;
 
-/// Where the page's questions are answered.
+/// Where the page's queries are answered.
 #[derive(Clone, Copy, Debug)]
 pub enum Engine<'a> {
     /// On the server that sent the page.
@@ -20,7 +20,7 @@ pub enum Engine<'a> {
     Module(&'a [u8]),
 }
 
-/// The parts of the page: the question and the name of each.
+/// The parts of the page: the query and the name of each.
 const PARTS: &[(&str, &str)] = &[
     ("promises", "Promises"),
     ("lessons", "Lessons"),
@@ -30,8 +30,8 @@ const PARTS: &[(&str, &str)] = &[
     ("scenarios", "All scenarios"),
 ];
 
-/// The whole page as one document without references to others. It opens with the answer to the first question, so
-/// that a reader sees it before the engine has started.
+/// The whole page as one document without references to others. It opens with the answer to the
+/// first query, so that a user sees it before the engine has started.
 pub fn page(engine: Engine<'_>) -> String {
     let clusters = Clusters::default();
     let mut work = Work { limits: Limits::default(), report: &mut |_| true, clusters: &clusters };

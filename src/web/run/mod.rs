@@ -1,6 +1,6 @@
 //! The player: one run of the model, step by step, with all other steps that were possible.
 //!
-//! | question | its answer |
+//! | query | its answer |
 //! |---|---|
 //! | `run` | the run: its diagram, its story, and each node's copies after each step |
 //! | `here` | the steps that are possible at one point of the run |
@@ -8,8 +8,9 @@
 //! | `no-return` | the step after which the violation cannot be avoided |
 //! | `export` | the run as a file |
 //!
-//! A link names the world of the run and its steps (`world.rs`). Without steps the checker searches a shortest run
-//! that breaks the promise, or that `reaches` the mechanisms of the link. The command `open` turns a file into such a link.
+//! A link names the scenario of the run and its steps (`world.rs`). Without steps the checker
+//! searches a shortest run that breaks the guarantee, or that `reaches` the mechanisms of the link.
+//! The command `open` turns a file into such a link.
 
 mod player;
 mod world;
@@ -24,7 +25,7 @@ use dynamo_models::world::Action;
 use maud::{Markup, html};
 use world::{Origin, World, places};
 
-/// A run in the player, or the news that none breaks the promise.
+/// Shows a run in the player, or says that no run breaks the guarantee.
 pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     if query.has("steps") {
@@ -67,8 +68,8 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
     })
 }
 
-/// The steps that are possible at the end of the run that the question names. The page asks for it whenever the
-/// reader stops at a step.
+/// The steps that are possible at the end of the run that the query names. The page asks for it
+/// whenever the user stops at a step.
 pub(crate) fn here(query: &Query) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     Ok(player::choices(&world, &world.replay(query)?))
@@ -87,8 +88,8 @@ pub(crate) fn no_return(query: &Query) -> Result<Markup, Refusal> {
 }
 
 /// What can still go wrong from a state of a run: the checker explores everything that can follow.
-/// One item for each promise of the world: it is broken, it can still break (with a link to the shortest run), or it
-/// holds in everything that can follow.
+/// One item for each guarantee of the scenario: it is broken, it can still break (with a link to
+/// the shortest run), or it holds in everything that can follow.
 pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     let run = world.replay(query)?;
@@ -103,7 +104,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     let done = model.search(&open, work.limits, work.report);
     let item = |property: &Property| {
         let (class, word, way) = match done.trace(*property) {
-            // A promise about what follows is broken as soon as nothing good can follow.
+            // A property about the future is already broken if no continuation can satisfy it.
             Some([]) => ("broken", "Broken already:", None),
             Some(actions) => ("broken", "Can still break:", Some(actions)),
             None if done.hit_limit() => ("open", "Unknown, a limit came first:", None),
@@ -127,7 +128,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     })
 }
 
-/// How much may still go wrong within the bounds of the world.
+/// The faults that the scenario's budget still allows.
 fn faults_left(run: &Trace) -> String {
     let faults = &run.model.scenario().faults;
     let most = faults.total.unwrap_or(u8::MAX).min(faults.budgets.total());
@@ -138,8 +139,8 @@ fn faults_left(run: &Trace) -> String {
     }
 }
 
-/// The run as a file: `format` is `json` (a trace file, which `dynamo` replays), `toml` (its scenario), `svg` or
-/// `txt`.
+/// The run as a file: `format` is `json` (a trace file, which `dynamo` replays), `toml` (its
+/// scenario), `svg` or `txt`.
 pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
     let run = World::read(query)?.replay(query)?;
     Ok(match query.get("format") {
@@ -153,9 +154,9 @@ pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
 /// How the journal of a node begins (`dynamo_journal::format::MAGIC`).
 const JOURNAL: &str = "dynamo journal";
 
-/// Opens a file: a trace (`dynamo trace --save` writes it, and so does the player), or a scenario, such as an incident
-/// of real nodes (`dynamo audit --from`). Leads the page to the run of a trace, once the core has taken it again, or to the
-/// shortest run that breaks a promise of a scenario.
+/// Opens a file: a trace (`dynamo trace --save` writes it, and so does the player), or a scenario,
+/// such as an incident of real nodes (`dynamo audit --from`). Leads the page to the run of a trace,
+/// once the core has taken it again, or to the shortest run that breaks a guarantee of a scenario.
 pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
     let text = query.get("file").ok_or_else(|| Refusal::new("Choose a file."))?;
     if text.starts_with(JOURNAL) {

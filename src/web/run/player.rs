@@ -1,5 +1,5 @@
-//! Renders a run: the diagram, the story beside it, and for each step the copies of each node. The script of the page
-//! only shows and hides what is here.
+//! Renders a run: the diagram, the story beside it, and for each step the copies of each node. The
+//! script of the page only shows and hides what is here.
 
 use super::world::{Origin, World, places, written};
 use crate::Query;
@@ -9,7 +9,7 @@ use dynamo_models::trace::{Step, Trace, copies, svg};
 use dynamo_models::world::{Action, Process, State, Violated};
 use maud::{Markup, PreEscaped, html};
 
-/// The whole player. It opens at the step `at` of the question, or at the beginning.
+/// The whole player. It opens at the step `at` of the query, or at the beginning.
 pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
     let (places, count) = (places(run), run.steps.len());
     let link = world.link_to(run, &places);
@@ -127,7 +127,7 @@ fn controls(count: usize, at: usize, link: &Query) -> Markup {
     }
 }
 
-/// The promises that are false after a step, and were true before it.
+/// The guarantees that are false after a step, and were true before it.
 fn truth(run: &Trace, number: usize, step: &Step) -> Markup {
     let before = run.before(number - 1).violated;
     let asked = run.model.scenario().expect.iter().map(|(property, _)| *property);
@@ -144,7 +144,8 @@ fn reached(run: &Trace, number: usize) -> Markup {
     }
 }
 
-/// What each node holds after a step. What the step has written is marked, and what it has removed is struck out.
+/// What each node holds after a step. What the step has written is marked, and what it has removed
+/// is struck out.
 fn nodes(before: &State, after: &State) -> Markup {
     html! {
         dl.nodes {

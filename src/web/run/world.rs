@@ -1,8 +1,9 @@
-//! The link to a run. It names a world: a scenario, and the promise that is at stake or the mechanisms to reach. And it has the steps of the run:
-//! `steps=0.3.1` takes the first of the possible actions, then the fourth, then the second.
+//! The link to a run. It names a scenario: a scenario, and the guarantee that is at stake or the
+//! mechanisms to reach. And it has the steps of the run: `steps=0.3.1` takes the first of the
+//! possible actions, then the fourth, then the second.
 //!
-//! Another version of the protocol may have other actions there. So a link also has a checksum (the field `seal`), made of the digests
-//! of all nodes at the end of the run.
+//! Another version of the protocol may have other actions there. So a link also has a checksum (the
+//! field `seal`), made of the digests of all nodes at the end of the run.
 
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::promises::{Promise, counterexample, smallest, words};
@@ -13,7 +14,7 @@ use dynamo_models::trace::{self, Found, Step, Trace, model_for};
 #[derive(Clone)]
 pub(super) struct World {
     pub(super) scenario: Scenario,
-    /// The property that is judged first; the scenario may ask for others.
+    /// The property that is checked first; the scenario may list others.
     pub(super) property: Option<Property>,
     /// The mechanisms that the run is to reach, if it is an example and not a counterexample.
     pub(super) reaches: Vec<Mechanism>,
@@ -31,7 +32,7 @@ pub(super) enum Origin {
     Text,
     /// The museum, with the wrong decision or with the right one.
     Bug { exhibit: &'static Exhibit, is_safe: bool },
-    /// One of the smallest worlds that can break a promise with these faults.
+    /// One of the smallest scenarios that can break a guarantee with these faults.
     Promise { asked: Query, promise: Promise, faults: FaultCounts },
 }
 
@@ -47,14 +48,14 @@ impl World {
         World { reaches, link, ..self }
     }
 
-    /// The world of a scenario that the page need not know: its link has the whole text.
+    /// Wraps a scenario that is not built in. Its link carries the whole text.
     pub(super) fn of_text(scenario: Scenario, property: Option<Property>) -> World {
         let link = Query::new("run").with("text", scenario.to_bare_toml());
         World::new(link, scenario, property, Origin::Text)
     }
 
-    /// The world that a question names by `scenario`, by `bug`, by the `text` of a scenario, or by a cluster and a
-    /// `promise`.
+    /// The scenario that a query names by `scenario`, by `bug`, by the `text` of a scenario, or by
+    /// a cluster and a `promise`.
     pub(super) fn read(query: &Query) -> Result<World, Refusal> {
         let run = Query::new("run");
         if let Some(name) = query.get("scenario") {
@@ -97,13 +98,13 @@ impl World {
         Ok(World { scenario, property: Some(promise.property()), reaches: Vec::new(), link, from })
     }
 
-    /// The link to a run of this world whose steps have these places.
+    /// The link to a run of this scenario whose steps have these indexes.
     pub(super) fn link_to(&self, run: &Trace, places: &[usize]) -> Query {
         self.link.clone().with("steps", written(places)).with("seal", checksum(run))
     }
 
-    /// Runs the steps of a link. Refuses them if a step is not possible, or the run ends in another state than the
-    /// link says.
+    /// Runs the steps of a link. Refuses them if a step is not possible, or the run ends in another
+    /// state than the link says.
     pub(super) fn replay(&self, query: &Query) -> Result<Trace, Refusal> {
         let other = || {
             Refusal::new(
@@ -127,8 +128,8 @@ impl World {
         }
     }
 
-    /// Searches a shortest run that breaks the promise, or that reaches the mechanisms. A promise may have several worlds: the result is the world
-    /// in which it breaks.
+    /// Searches a shortest run that breaks the guarantee, or that reaches the mechanisms. A
+    /// guarantee may have several scenarios: the result is the scenario in which it breaks.
     pub(super) fn search(self, work: &mut Work<'_>) -> Result<(World, Found), Refusal> {
         if !self.reaches.is_empty() {
             let found = trace::example(&self.scenario, &self.reaches, work.limits, work.report)?;
@@ -137,7 +138,8 @@ impl World {
         let Origin::Promise { promise, faults, .. } = self.from else {
             let found =
                 trace::counterexample(&self.scenario, self.property, work.limits, work.report)?;
-            // The run may be in another placement of the key, whose link needs the text.
+            // The run may use another placement of the key. Then its link must carry the scenario's
+            // text.
             if let Found::Trace(run) = &found
                 && run.model.scenario().clients != self.scenario.clients
             {
@@ -153,7 +155,7 @@ impl World {
         Ok((World::read(&self.link.with("world", place))?, found))
     }
 
-    /// The heading of a run that breaks the promise.
+    /// The heading of a run that breaks the guarantee.
     pub(super) fn heading(&self) -> String {
         match &self.from {
             Origin::Promise { promise, faults, .. } => words::broken(*promise, &[*faults]),
@@ -162,7 +164,8 @@ impl World {
     }
 }
 
-/// The steps of a run after the setup of its scenario, each by its place among the actions that were possible.
+/// The steps of a run after the setup of its scenario, each as its index among the actions that
+/// were possible.
 pub(super) fn places(run: &Trace) -> Vec<usize> {
     let steps = run.steps.iter().enumerate().skip(run.model.setup().len());
     let place = |(number, step): (usize, &Step)| {

@@ -1,4 +1,4 @@
-//! The answers to the questions of the page, without a browser.
+//! The answers to the queries of the page, without a browser.
 
 mod clusters;
 mod questions;
@@ -8,24 +8,24 @@ use dynamo_models::explore::Limits;
 use dynamo_web::cluster::Clusters;
 use dynamo_web::{Query, Work};
 
-/// The answer to a question.
+/// The answer to a query.
 fn ask(question: &str) -> String {
     ask_with(&Clusters::default(), question)
 }
 
 fn ask_with(clusters: &Clusters, question: &str) -> String {
-    // Enough for every question of these tests that has to be answered.
+    // Enough for every query of these tests that has to be answered.
     let limits = Limits { states: Some(100_000), ..Limits::default() };
     dynamo_web::answer(question, &mut Work { limits, report: &mut |_| true, clusters })
 }
 
-/// The questions behind the links of an answer.
+/// The queries behind the links of an answer.
 fn links(answer: &str) -> Vec<String> {
     let links = answer.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next());
     links.map(|link| link.replace("&amp;", "&")).collect()
 }
 
-/// The questions in an attribute such as `data-ask`.
+/// The queries in an attribute such as `data-ask`.
 fn asked(answer: &str, attribute: &str) -> Vec<String> {
     let start = format!("{attribute}=\"");
     let all = answer.split(&start).skip(1).filter_map(|rest| rest.split('"').next());

@@ -1,4 +1,4 @@
-//! Every part of the page has an answer, and so has everything that one can write into a link.
+//! Every part of the page has an answer, and so does any text that a link can contain.
 
 use super::{ask, asked, links, run_in};
 use dynamo_web::Query;
@@ -12,7 +12,7 @@ fn every_link_of_the_first_pages_has_an_answer() {
     for part in PARTS {
         for link in links(&ask(part)) {
             let query = Query::parse(&link);
-            // A run has to be searched for: one is enough.
+            // Each run needs a search, so test only one of them.
             let name = if query.about() == "run" { "run".into() } else { link.clone() };
             if seen.insert(name) {
                 let answer = ask(&link);

@@ -42,7 +42,7 @@ fn what_can_still_go_wrong_is_found_and_shown() {
     let ahead = ask(&begin.to_string());
     assert!(ahead.contains("Can still break"), "{ahead}");
     assert!(ask(&run_in(&ahead)).contains("This breaks the guarantee"));
-    // With read repair before the answer no run does.
+    // With blocking read repair, no run breaks the guarantee.
     let safe = link.with("read-repair", "blocking").with("steps", "").ask("ahead");
     let ahead = ask(&safe.to_string());
     assert!(ahead.contains("without further faults"), "{ahead}");
@@ -68,7 +68,7 @@ fn runs_are_saved_in_formats_that_others_read() {
     assert!(saved(&link, "txt").contains("monotonic-reads is false."));
 }
 
-/// What the page does with a file that the reader gives it.
+/// What the page does with a file that the user gives it.
 fn open(file: &str) -> String {
     ask(&Query::new("!open").with("file", file).to_string())
 }

@@ -1,21 +1,23 @@
 //! The engine of the offline page: [`dynamo_web::answer`] as a WebAssembly module for a worker.
 //!
-//! The module imports nothing. The worker calls `room` for memory, writes the question there as UTF-8, and calls
-//! `answer`, which returns the place of the answer: four bytes of length, little-endian, then UTF-8.
+//! The module imports nothing. The worker calls `room` for memory, writes the query there as UTF-8,
+//! and calls `answer`, which returns the place of the answer: four bytes of length, little-endian,
+//! then UTF-8.
 
 use dynamo_models::explore::Limits;
 use dynamo_web::Work;
 use dynamo_web::cluster::Clusters;
 use std::sync::{LazyLock, Mutex};
 
-/// Most states of one exploration. A module of WebAssembly has 4 GiB of memory at most, and a phone has less.
+/// Most states of one exploration. A module of WebAssembly has 4 GiB of memory at most, and a phone
+/// has less.
 const MAX_STATES: u64 = 4_000_000;
 
 static QUESTION: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static ANSWER: Mutex<Vec<u8>> = Mutex::new(Vec::new());
 static CLUSTERS: LazyLock<Clusters> = LazyLock::new(Clusters::default);
 
-/// Makes room for a question of so many bytes, and returns its place.
+/// Allocates a buffer of this many bytes for a query, and returns its address.
 #[unsafe(no_mangle)]
 pub extern "C" fn room(length: usize) -> *mut u8 {
     let mut question = QUESTION.lock().expect("one thread");
@@ -23,7 +25,7 @@ pub extern "C" fn room(length: usize) -> *mut u8 {
     question.as_mut_ptr()
 }
 
-/// Answers the question that the caller has written to the place that [`room`] returned.
+/// Answers the query that the caller has written to the buffer that [`room`] returned.
 #[unsafe(no_mangle)]
 pub extern "C" fn answer() -> *const u8 {
     let question = std::mem::take(&mut *QUESTION.lock().expect("one thread"));

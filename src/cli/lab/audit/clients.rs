@@ -1,4 +1,4 @@
-//! What clients asked and what they were told, as the journals of all nodes have it.
+//! Rebuilds the clients' requests and answers from the journals of all nodes, and checks them.
 
 use super::history;
 use crate::lab::incident::{incident, small};
@@ -18,10 +18,10 @@ use indicatif::HumanCount;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The history of all clients, which grows with the joined run of the nodes.
+/// The history of all clients, built step by step from the merged journals.
 ///
-/// A client may have asked nodes that have no journal, and the journal of a node may begin late. Then the answers cannot
-/// be judged any more from there on: a value that was read may come from a write that nobody knows.
+/// A client may have used a node without a journal, and a journal may start late. From that point
+/// on, answers cannot be checked: a value that was read may come from an unrecorded write.
 pub(super) struct Clients {
     judge: Judge,
     latest: BTreeMap<ClientId, Latest>,
@@ -29,10 +29,10 @@ pub(super) struct Clients {
     nodes: BTreeMap<NodeId, bool>,
     /// The number of steps so far.
     steps: u64,
-    /// How often nodes have started again on their disk, and without it.
+    /// The number of restarts with the disk intact, and with the disk lost.
     restarts: u64,
     losses: u64,
-    /// Why the judge was told nothing more.
+    /// Why the history checker gets no further events, if it has stopped.
     end: Option<String>,
 }
 
@@ -44,12 +44,12 @@ struct Latest {
 
 pub(super) struct ClientVerdicts {
     operations: u64,
-    /// Why no more operations were judged.
+    /// Why no more operations were checked.
     end: Option<String>,
     findings: Vec<Finding>,
     /// The number of nodes, and their settings.
     cluster: (u32, Settings),
-    /// The faults that were seen, and those that may have been.
+    /// The faults that the journals show, and those that they cannot rule out.
     faults: Vec<(Fault, u64)>,
 }
 
@@ -81,7 +81,8 @@ impl ClientVerdicts {
         })
     }
 
-    /// The first promise that an answer breaks, for the search of a short run; `None` if there is none.
+    /// The first property that an answer violates, as input for `--minimise`; `None` if there is
+    /// none.
     pub(super) fn incident(&self) -> Option<Incident> {
         let property = self.broken().next()?;
         let operations: Vec<_> = Op::ALL.iter().map(|op| (*op, true)).collect();
@@ -93,7 +94,8 @@ impl ClientVerdicts {
         broken.map(|finding| finding.property)
     }
 
-    /// What is known of a promise under the settings of this cluster.
+    /// Whether the settings of this cluster guarantee the property, as a sentence, if that is
+    /// known.
     fn known(&self, property: Property) -> Option<String> {
         let cluster = small(self.cluster.0, self.cluster.1);
         let promise = *Promise::ALL.iter().find(|promise| promise.property() == property)?;
@@ -132,7 +134,7 @@ impl Clients {
 
     pub(super) fn verdicts(self, cluster: (u32, Settings)) -> ClientVerdicts {
         let Clients { judge, restarts, losses, end, .. } = self;
-        // What the network did is in no journal.
+        // Journals do not record network faults, so assume that they may have happened.
         let faults = vec![
             (Fault::Crash, restarts),
             (Fault::DiskLoss, losses),
@@ -141,7 +143,8 @@ impl Clients {
         ];
         let operations = judge.operations();
         let mut findings = judge.findings();
-        // No journal says that the cluster has come to rest, which it takes to judge lost writes.
+        // Lost writes can only be checked after the cluster has converged, and no journal shows
+        // that.
         findings.retain(|finding| finding.verdict != Verdict::NotJudged);
         ClientVerdicts { operations, end, findings, cluster, faults }
     }
@@ -176,7 +179,7 @@ impl Clients {
         Ok(())
     }
 
-    /// Tells the judge of a request, unless it is an old one or comes again.
+    /// Passes a request to the history checker, unless it is outdated or a duplicate.
     fn call(&mut self, request: &Request) -> Result<(), String> {
         let RequestId { client, sequence } = request.id;
         if self.latest.get(&client).is_some_and(|before| before.sequence >= sequence) {
@@ -197,16 +200,16 @@ impl Clients {
         };
         let is_get = matches!(request.operation, Asked::Get);
         let before = self.latest.insert(client, Latest { sequence, is_get, is_open: true });
-        // After a get without an answer the session goes on. A put without one may still be applied: the judge takes
-        // the next call for the end of the session.
+        // A session continues after an unanswered get. An unanswered put may still be applied, so
+        // the history checker treats the next call as the end of the session.
         if before.is_some_and(|before| before.is_open && before.is_get) {
             self.tell(client, EventKind::Refused)?;
         }
         self.tell(client, EventKind::Call(request.key.to_string().into(), operation))
     }
 
-    /// Tells the judge of the first answer that says what was done. After any other answer the client may try another
-    /// node.
+    /// Passes the first conclusive answer to the history checker. After any other answer the client
+    /// may try another node.
     fn end(&mut self, id: RequestId, answer: &Answer) -> Result<(), String> {
         let what = match answer {
             Answer::Stored { .. } => EventKind::Stored,

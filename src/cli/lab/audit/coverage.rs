@@ -1,4 +1,5 @@
-//! `dynamo audit --coverage`: what a run of real nodes has met of the state space of a scenario.
+//! `dynamo audit --coverage`: which situations of a scenario's state space a run of real nodes has
+//! reached.
 
 use crate::lab::check::progress::Meters;
 use crate::lab::{columns, interruptible, scenarios};
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// The situations of a run, beside those of a state space.
+/// The situations that a run has reached, and those that the state space contains.
 pub(super) struct Coverage {
     scenario: String,
     states: u64,

@@ -1,4 +1,4 @@
-//! `dynamo audit --history`: what the answers to clients say about a store.
+//! `dynamo audit --history`: checks a history of client requests and answers.
 
 use crate::lab::judged;
 use crate::{say, table};

@@ -40,7 +40,7 @@ const MAX_STEP_TEXT: usize = 10_000;
 struct Journal {
     /// The header of one of its segments.
     header: Header,
-    /// By their numbers.
+    /// The segment files, by segment number.
     segments: BTreeMap<u64, PathBuf>,
 }
 
@@ -142,8 +142,8 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
     Ok(nodes.into_values().collect())
 }
 
-/// All events of all nodes, each message after it was sent, with the place of the node in `journals`. Shows how much was
-/// read.
+/// Merges the events of all journals so that each message is sent before it is received. Each event
+/// comes with its node's index in `journals`. Shows a progress bar.
 fn joined(journals: &[Journal]) -> impl Iterator<Item = (usize, Event)> + use<> {
     let size = |path: &PathBuf| path.metadata().map_or(0, |it| it.len());
     let all = journals.iter().flat_map(|it| it.segments.values());
@@ -153,7 +153,8 @@ fn joined(journals: &[Journal]) -> impl Iterator<Item = (usize, Event)> + use<> 
     let runs = journals.iter().map(|Journal { header, segments }| {
         let progress = progress.clone();
         let open = move |path: PathBuf| {
-            // The meter counts whole buffers: to count each frame would take a tenth of the time.
+            // The progress bar counts whole buffers: counting each frame would take a tenth of the
+            // run time.
             let file = File::open(&path).map(|file| BufReader::new(progress.wrap_read(file)));
             (path.display().to_string(), file)
         };
@@ -161,7 +162,7 @@ fn joined(journals: &[Journal]) -> impl Iterator<Item = (usize, Event)> + use<> 
         (header.node, Run::new(segments.into_iter().map(open)))
     });
     let joined = Joined::new(runs.collect::<Vec<_>>());
-    // The meter leaves the screen with the last event.
+    // Clear the progress bar after the last event.
     joined.chain(std::iter::from_fn(move || {
         progress.finish_and_clear();
         None
@@ -199,8 +200,8 @@ fn judge(journals: &[Journal], steps: bool, mut coverage: Option<Coverage>) -> R
     Ok(Audit { nodes: verdicts, clients, coverage })
 }
 
-/// What the nodes held of `key` after the step `number` becomes a scenario in `file`. Then the checker says what could
-/// follow, if up to `faults` faults happen.
+/// Writes the nodes' copies of `key` after step `number` to `file`, as a scenario. Then checks what
+/// could follow with up to `faults` faults.
 fn from(
     journals: &[Journal],
     (number, key): (u64, &str),
@@ -320,7 +321,7 @@ fn as_text(Audit { nodes: verdicts, clients, coverage }: &Audit) -> String {
     text
 }
 
-/// The step that differs, in lines of a title and a text.
+/// Describes the step that differs. Each line has a label and a text.
 fn told(name: &str, difference: &Difference) -> String {
     let Difference { step, .. } = difference;
     let mut lines = vec![format!("{name}, input {}, {} UTC", step.number, time(step.time_us))];

@@ -1,4 +1,4 @@
-//! `dynamo audit`: judges what really happened.
+//! `dynamo audit`: checks what real nodes did.
 
 mod clients;
 mod coverage;

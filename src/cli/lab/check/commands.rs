@@ -8,7 +8,8 @@ pub(super) fn this_and(options: &str) -> String {
     format!("{} {options}", command(std::env::args().skip(1)))
 }
 
-/// The command line of this process with this seed, and without the flags that name a folder or a file for its results.
+/// The command line of this process with this seed, and without the flags that name a folder or a
+/// file for its results.
 pub(in crate::lab) fn again(seed: u64) -> String {
     let words = ["--seed", "--data", "--history", "--minimise"]
         .iter()
@@ -42,7 +43,7 @@ fn command(words: impl Iterator<Item = String>) -> String {
     words.fold("dynamo".into(), |command, word| format!("{command} {}", quoted(&word)))
 }
 
-/// A word as a shell reads it.
+/// Quotes a word for a shell, if necessary.
 pub(in crate::lab) fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./=,:@%+".contains(c);
     match !word.is_empty() && word.chars().all(is_plain) {

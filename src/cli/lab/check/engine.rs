@@ -10,8 +10,8 @@ pub(in crate::lab) struct Search {
     /// The model. Both have the same runs and the same verdicts
     #[arg(long, value_enum, default_value_t)]
     pub(in crate::lab) encoding: Encoding,
-    /// The search: dynamo and dynamo-dfs are ours, the others are Stateright's [default: dynamo, and
-    /// stateright-bfs for actors]
+    /// The search: dynamo and dynamo-dfs are ours, the others are Stateright's [default: dynamo,
+    /// and stateright-bfs for actors]
     #[arg(long, value_enum)]
     engine: Option<Engine>,
 }
@@ -78,8 +78,8 @@ impl Search {
         matches!(self.engine(), Engine::StaterightBfs | Engine::StaterightDfs)
     }
 
-    /// Whether the counterexample of a property is known to be a shortest one. Stateright looks only for runs that end, so
-    /// a livelock may be shorter than its counterexample of `converges`.
+    /// Whether the counterexample of a property is known to be a shortest one. Stateright looks
+    /// only for runs that end, so a livelock may be shorter than its counterexample of `converges`.
     pub(super) fn is_shortest(self, report: &Report, property: Property) -> bool {
         let is_breadth_first = match self.engine() {
             Engine::Dynamo => true,
@@ -93,7 +93,8 @@ impl Search {
         check::Engine::from(self.engine()).can_judge(self.encoding.into(), property)
     }
 
-    /// Says which checker has judged the actors for which properties; `None` for the cluster model.
+    /// Says which checker has decided which properties of the actor encoding; `None` for the
+    /// cluster model.
     pub(super) fn about_actors(self, properties: &[Property]) -> Option<String> {
         let has = |property| self.is_stateright() && properties.contains(&property);
         let ahead = properties.iter().filter(|it| it.is_about_continuations() && has(**it));

@@ -12,7 +12,7 @@ use dynamo_models::trace::{Trace, text};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The name by which the command line asks for them alone.
+/// The name that selects only the generated scenarios on the command line.
 pub(super) const NAME: &str = "generated";
 
 pub(super) struct Tried {
@@ -33,7 +33,7 @@ pub(super) fn alone(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(tried.is_refuted(), tried.is_whole))
 }
 
-/// Tries them if the command checks the whole suite in the usual way.
+/// Runs the generated scenarios if the command checks the whole suite in the default way.
 pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>> {
     let is_suite = args.paths.is_empty() && args.question.scenario()?.is_none();
     let is_whole = args.shard.is_none() && args.max_states.is_none() && args.timeout.is_none();
@@ -77,13 +77,14 @@ impl Tried {
         self.refuted.is_some()
     }
 
-    /// The object of the scenario with a refuted property, if there is one.
+    /// The JSON object of the scenario with a refuted property, if there is one.
     fn json(&self, args: &CheckArgs) -> String {
         let line = |(name, report): &(String, Report)| json::of(name, report, args.search);
         self.refuted.iter().map(|refuted| format!("{}\n", line(refuted))).collect()
     }
 
-    /// The counterexample with its scenario, if there is one. It stands before all other output.
+    /// The counterexample with its scenario, if there is one. It is printed before all other
+    /// output.
     pub(super) fn surprise(&self) -> Option<String> {
         let (name, report) = self.refuted.as_ref()?;
         let judgement = report.judgements.first()?;

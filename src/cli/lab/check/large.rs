@@ -1,7 +1,8 @@
-//! `--spill` and `--workers`: searches that keep their states on disk, by threads or by processes on many machines.
+//! `--spill` and `--workers`: searches that keep their states on disk, by threads or by processes
+//! on many machines.
 
 use super::progress::Meters;
-use super::{CheckArgs, Tell};
+use super::{CheckArgs, OnReport};
 use crate::lab::INCONCLUSIVE;
 use crate::{BAD_USAGE, say_error, tell};
 use anyhow::Context as _;
@@ -19,8 +20,8 @@ pub(super) struct Large {
     /// Keep the visited states on disk, in this folder. Run the same command again to resume
     #[arg(long, visible_alias = "resume", value_name = "FOLDER")]
     pub(super) spill: Option<PathBuf>,
-    /// Share each search among N processes on this machine, or among the machines of a file with a line `HOST[:PORT]` for
-    /// each worker. Needs a build with `--features workers`
+    /// Share each search among N processes on this machine, or among the machines of a file with a
+    /// line `HOST[:PORT]` for each worker. Needs a build with `--features workers`
     #[arg(long, value_name = "N|HOSTFILE", value_parser = Workers::parse, conflicts_with = "threads")]
     workers: Option<Workers>,
     /// Which line of HOSTFILE this process is, from 0. Worker 0 prints the result
@@ -60,8 +61,9 @@ impl Large {
         self.worker.is_some_and(|index| index > 0)
     }
 
-    /// A lost worker, a full disk and Ctrl-C leave the verdicts inconclusive. Other errors are those of bad input. Only
-    /// worker 0 prints JSON, so the others say theirs on standard error.
+    /// A lost worker, a full disk and Ctrl-C leave the verdicts inconclusive. Other errors are
+    /// those of bad input. Only worker 0 prints JSON, so the others print their errors on standard
+    /// error.
     pub(super) fn failed(&self, error: anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
         let again = match &self.spill {
             Some(_) => "the same command continues the search",
@@ -95,7 +97,7 @@ impl Large {
         &self,
         scenarios: &'a [Named],
         args: &CheckArgs,
-        tell: &mut Tell,
+        tell: &mut OnReport,
     ) -> anyhow::Result<Vec<Checked<'a>>> {
         let temporary;
         let folder = match &self.spill {
@@ -119,7 +121,8 @@ impl Large {
                 let mut report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 tell(named, &mut report)?;
-                // All workers know of this interruption. Of Ctrl-C itself, some may not know yet.
+                // Decide by the report, which all workers agree on. The Ctrl-C signal may not have
+                // reached all of them yet.
                 let is_last = report.passes().any(|it| it.stopped == Some(Stopped::Interrupted));
                 reports.push((named, report));
                 if is_last {
@@ -143,7 +146,8 @@ impl Large {
     ) -> anyhow::Result<T> {
         use dynamo_workers::{Children, Hosts};
         let (mut team, children) = match (workers, self.worker) {
-            // The children use this process's temporary folder, so that one that is killed leaves nothing.
+            // The children use this process's temporary folder, so that one that is killed leaves
+            // nothing.
             (Workers::Here(count), None) => {
                 let spill = ["--spill".as_ref(), folder.as_os_str()];
                 Children::start(*count, if self.spill.is_none() { &spill } else { &[] })?
@@ -182,7 +186,8 @@ impl Large {
     }
 }
 
-/// Says every ten seconds whom a worker waits for, and gives up at Ctrl-C.
+/// Returns a callback that prints every ten seconds whom this worker waits for, and fails after
+/// Ctrl-C.
 #[cfg(feature = "workers")]
 fn waiting() -> impl FnMut(&str) -> anyhow::Result<()> {
     let mut told = std::time::Instant::now();

@@ -56,7 +56,8 @@ Examples:
   dynamo check --n 3 --r 2 --w 2 --faults crashes=1
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
-    /// Scenarios or topics of the suite by NAME or TOPIC/NAME, files, or folders [default: the whole suite]
+    /// Scenarios or topics of the suite by NAME or TOPIC/NAME, files, or folders [default: the
+    /// whole suite]
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
     paths: Vec<PathBuf>,
     /// List the scenarios of the suite by topic, and check nothing
@@ -106,7 +107,8 @@ pub(crate) struct CheckArgs {
     checkpoint: Option<PathBuf>,
     #[command(flatten)]
     large: Large,
-    /// Check only this share of the scenarios: 0/4 to 3/4 are all of them. `dynamo merge` combines the --json of all
+    /// Check only this share of the scenarios: 0/4 to 3/4 are all of them. `dynamo merge` combines
+    /// the --json of all
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
     /// Scenarios that are checked at the same time [default: one per thread]
@@ -136,7 +138,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// Gets each report as soon as it is done, and may add to it.
-type Tell<'a> = dyn FnMut(&Named, &mut Report) -> anyhow::Result<()> + Send + 'a;
+type OnReport<'a> = dyn FnMut(&Named, &mut Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let how = format!("{:?} {:?}", args.search, args.options().reductions);
@@ -195,12 +197,13 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(worst == Some(Outcome::Different) || is_refuted, is_whole))
 }
 
-/// Checks scenarios, several at a time. `tell` gets each report as soon as it is done; they are returned in the
-/// order of the scenarios. After Ctrl-C the scenarios that were not begun are left out.
+/// Checks scenarios, several at a time. `tell` gets each report as soon as it is done; they are
+/// returned in the order of the scenarios. After Ctrl-C the scenarios that were not begun are left
+/// out.
 pub(super) fn check_all<'a>(
     scenarios: &'a [Named],
     args: &CheckArgs,
-    tell: &mut Tell,
+    tell: &mut OnReport,
 ) -> anyhow::Result<Vec<Checked<'a>>> {
     let threads = args.threads.unwrap_or_else(cores).get();
     let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
@@ -257,8 +260,8 @@ impl CheckArgs {
         self
     }
 
-    /// Whether a check that a limit ends goes on with smaller questions. They would keep other scenarios, shards and
-    /// workers waiting.
+    /// Whether to try smaller scenarios after a limit has stopped the check. They would keep other
+    /// scenarios, shards and workers waiting.
     fn tries_smaller(&self, scenarios: usize) -> bool {
         scenarios == 1 && self.shard.is_none() && !self.large.is_asked()
     }
@@ -268,7 +271,8 @@ impl CheckArgs {
         Options { reductions, limits: self.limits(1, 1), checkpoints: self.checkpoint.clone() }
     }
 
-    /// The limits of a scenario, if `jobs` are checked at the same time and `sharing` of them share the threads.
+    /// The limits of a scenario, if `jobs` are checked at the same time and `sharing` of them share
+    /// the threads.
     fn limits(&self, jobs: usize, sharing: usize) -> Limits {
         let threads = self.threads.unwrap_or_else(cores).get();
         Limits {
@@ -294,8 +298,8 @@ impl CheckArgs {
         Ok(())
     }
 
-    /// The verdicts as text. `asked` is the number of scenarios that the command was to check, `elapsed` the
-    /// time it took.
+    /// The verdicts as text. `asked` is the number of scenarios that the command was to check,
+    /// `elapsed` the time it took.
     fn text(
         &self,
         reports: &[Checked],
@@ -324,7 +328,7 @@ impl CheckArgs {
         bytes.map(ProcessMemory::limited_to)
     }
 
-    /// The limit of memory and how to raise it, if it ended a search.
+    /// The limit of memory and how to raise it, if it stopped a search.
     fn about_memory(&self, reports: &[Checked]) -> Option<String> {
         let is_full = |(_, report): &Checked| report.limited_by() == Some(Stopped::Memory.reason());
         let memory = self.memory().filter(|_| reports.iter().any(is_full))?;

@@ -1,4 +1,5 @@
-//! Progress bars on standard error, if that is a terminal. They leave the screen when they are dropped.
+//! Progress bars on standard error, if that is a terminal. They leave the screen when they are
+//! dropped.
 
 use crate::lab::is_interrupted;
 use dynamo_models::explore::Progress;
@@ -30,7 +31,7 @@ impl Meters {
         Meters { total: ProgressBar::hidden(), lines }
     }
 
-    /// Takes the lines from the screen while something is printed.
+    /// Hides the progress bars while `print` runs.
     pub(crate) fn hidden<T>(&self, print: impl FnOnce() -> T) -> T {
         self.lines.suspend(print)
     }
@@ -43,7 +44,7 @@ impl Meters {
 }
 
 impl Meter<'_> {
-    /// Returns whether to go on: false after Ctrl-C.
+    /// Shows the progress. Returns false after Ctrl-C, to stop the search.
     pub(crate) fn show(&self, progress: &Progress) -> bool {
         let Progress { depth, unique, queue, memory_bytes, .. } = *progress;
         self.line.set_position(unique);

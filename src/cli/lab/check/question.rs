@@ -96,7 +96,8 @@ impl Question {
         Ok(Some(scenario))
     }
 
-    /// The scenario file that `--print` prints, of the `named` ones. None if the flags describe the scenario.
+    /// The scenario file that `--print` prints, of the `named` ones. None if the flags describe the
+    /// scenario.
     pub(super) fn file_to_print(&self, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
         match named {
             [] if self.scenario()?.is_some() => Ok(Vec::new()),
@@ -107,7 +108,7 @@ impl Question {
         }
     }
 
-    /// The line that names the quorum, if nothing but the default has chosen it.
+    /// A line that says that quorums are assumed to be strict, if only the default has chosen that.
     pub(super) fn assumption(&self) -> &'static str {
         let is_given = |setting| self.settings.keys().any(|key| key == setting);
         match self.config.is_none() && is_given("n") && !is_given("quorum") {
@@ -146,7 +147,7 @@ impl Question {
         if let Some(file) = &self.config {
             let config = NodeConfig::read(file)?;
             let settings = self.settings.over(config.cluster.settings, nodes)?;
-            // A node that is no owner coordinates requests in another way, and can stand in for an owner.
+            // A node that is not an owner coordinates requests differently, and can be a fallback.
             let members = config.nodes.len() + usize::from(config.joiner.is_some());
             let members = u8::try_from(members).unwrap_or(u8::MAX);
             return Ok(Some((
@@ -161,8 +162,8 @@ impl Question {
         Ok(Some((settings.least_nodes(), settings)))
     }
 
-    /// Keeps only the properties of `--property`, in the usual order. One that the scenario does not ask is
-    /// added without an expectation.
+    /// Keeps only the properties of `--property`, in the usual order. One that the scenario does
+    /// not ask is added without an expectation.
     pub(crate) fn narrow(&self, scenario: &mut Scenario) {
         if self.property.is_empty() {
             return;
@@ -175,8 +176,8 @@ impl Question {
     }
 }
 
-/// The standard scenario. With strict quorums a first get at a node that is no owner can break what the others keep, so
-/// the reader begins at any node if there is one.
+/// The standard scenario. With strict quorums, a first get at a non-owner can violate properties
+/// that gets at owners keep. So if there is a non-owner, the reader starts at any node.
 fn standard(cluster: Cluster, faults: Faults) -> Scenario {
     let mut scenario = Scenario::standard(cluster, faults);
     if cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n {
@@ -188,7 +189,8 @@ fn standard(cluster: Cluster, faults: Faults) -> Scenario {
     scenario
 }
 
-/// The zone of each member. If a member has none, or a name does not fit into a scenario, all zones get numbers.
+/// The zone of each member. If a member has none, or a name does not fit into a scenario, all zones
+/// get numbers.
 fn zones(members: &[Member]) -> Vec<String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let fits =

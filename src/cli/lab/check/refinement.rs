@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 const FOLLOWS: &str =
     "The core follows the model that `dynamo prove` proves, in every step explored";
 
-/// One paragraph; `None` if there is only a deviation to tell, which has a verdict of its own.
+/// One paragraph; `None` if the only result is a deviation, which has its own verdict.
 pub(super) fn text(reports: &[Checked]) -> Option<String> {
     let (mut following, mut outside) = (0, BTreeMap::<String, usize>::new());
     for (_, report) in reports {

@@ -1,5 +1,5 @@
-//! After a limit has ended a check: searches for smaller scenarios that can be explored completely, and for the
-//! parts that make the original one large.
+//! After a limit has stopped a check: searches for smaller scenarios that can be explored
+//! completely, and for the parts that make the original one large.
 
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
@@ -18,13 +18,13 @@ use std::time::{Duration, Instant};
 const LONGEST: Duration = Duration::from_secs(30);
 /// The shortest time that the search gets, even if the check itself was shorter.
 const SHORTEST: Duration = Duration::from_secs(2);
-/// Number of scenarios that can reach their time limit before a half of the search has used up its time.
+/// Each half of the search has enough time for this many scenarios that run into their time limit.
 const TRIALS: u32 = 5;
 /// Maximum number of costly parts that are printed.
 const TOLD: usize = 3;
 
-/// Smaller scenarios that can be explored completely. One keeps as many steps of clients as possible, the other
-/// as many faults and settings.
+/// Smaller scenarios that can be explored completely. One keeps as many steps of clients as
+/// possible, the other as many faults and settings.
 pub(super) struct Answerable<'a> {
     asked: &'a Scenario,
     /// Whether smaller scenarios were searched for.
@@ -32,13 +32,13 @@ pub(super) struct Answerable<'a> {
     found: Vec<Smaller>,
 }
 
-/// The part of `--timeout` that is not kept for smaller scenarios.
+/// The part of `--timeout` for the check itself. The rest is reserved for smaller scenarios.
 pub(super) fn time_of_the_check(timeout: Duration) -> Duration {
     timeout - (timeout / 5).min(LONGEST)
 }
 
-/// Searches for smaller scenarios if a limit has ended the check that began at `began`: for about as long as the check took,
-/// and within `--timeout`. Their counterexamples go into the report.
+/// Searches for smaller scenarios if a limit has stopped the check that began at `began`: for about
+/// as long as the check took, and within `--timeout`. Their counterexamples go into the report.
 pub(super) fn answerable<'a>(
     args: &CheckArgs,
     named: &'a Named,
@@ -83,7 +83,7 @@ pub(super) fn answerable<'a>(
             let mut known = answerable.found.iter();
             !known.any(|old| answerable.without(old) == answerable.without(new))
         };
-        // Without a get, most promises hold by themselves.
+        // Without a get, most properties hold vacuously.
         let reads =
             |scenario: &Scenario| scenario.clients.iter().flatten().any(|step| step.op == Op::Get);
         let still_asks = |new: &Smaller| {
@@ -143,7 +143,7 @@ impl Answerable<'_> {
         text
     }
 
-    /// The same for `--json`.
+    /// The result for `--json`.
     pub(super) fn json(&self) -> Value {
         let costly = |costly: &Costly| {
             let (before, after) = costly.grew.unzip();
@@ -183,8 +183,8 @@ impl Answerable<'_> {
         costly
     }
 
-    /// The parts to leave out, in an order that `--without` can apply one by one. Later steps and clients come
-    /// first, because removing one changes the numbers of those behind it.
+    /// The parts to leave out, in an order that `--without` can apply one by one. Later steps and
+    /// clients come first, because removing one changes the numbers of those behind it.
     fn without(&self, smaller: &Smaller) -> Vec<Part> {
         let is_out = |part| smaller.left_out.iter().any(|costly| costly.part == part);
         let left_out = smaller.left_out.iter().map(|costly| costly.part);

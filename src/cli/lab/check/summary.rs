@@ -1,5 +1,5 @@
-//! Prints the verdicts on many scenarios: first the unexpected ones, then a line for each topic, then what to
-//! do next.
+//! Prints the verdicts on many scenarios: first the unexpected ones, then a line for each topic,
+//! then what to do next.
 
 use super::generated::Tried;
 use super::verdicts::{block, unjudged, unreached};
@@ -74,8 +74,8 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     }
 }
 
-/// The unexpected verdicts of a scenario, and the mechanisms that it demands and did not reach; `None` if there
-/// are none.
+/// The unexpected verdicts of a scenario, and the mechanisms that it demands and did not reach;
+/// `None` if there are none.
 fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
     let different = report.judgements.iter().filter(|one| one.outcome() == Outcome::Different);
     let mut lines: Vec<String> =
@@ -88,7 +88,7 @@ fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
     (!lines.is_empty()).then(|| format!("{}: {title}{file}\n{}", named.name, lines.join("\n")))
 }
 
-/// The properties of a scenario without a verdict, because a limit or Ctrl-C ended the search.
+/// The properties of a scenario without a verdict, because a limit or Ctrl-C stopped the search.
 fn open((named, report): &Checked) -> Option<String> {
     let limit = report.limited_by()?;
     let inconclusive = report.judgements.iter().filter(|one| one.verdict == Verdict::Inconclusive);
@@ -134,7 +134,7 @@ fn topic(folder: &str) -> Option<&'static Topic> {
 
 fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     let folders = || reports.iter().filter_map(|(named, _)| named.folder());
-    // Prefer the topic `hints`: its example shows most quickly what a refuted promise looks like.
+    // Prefer the topic `hints`: its example shows most quickly what a refuted property looks like.
     let preferred = folders().find(|folder| *folder == "hints").or_else(|| folders().next());
     let example = preferred.and_then(topic).map(|topic| {
         let (scenario, property) = topic.example;

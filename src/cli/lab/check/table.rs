@@ -1,4 +1,4 @@
-//! `--table`: prints every verdict, with a row for each scenario and a column for each promise.
+//! `--table`: prints every verdict, with a row for each scenario and a column for each property.
 
 use crate::lab::columns::WIDTH;
 use comfy_table::{CellAlignment, Table, presets};

@@ -1,5 +1,5 @@
-//! Prints verdicts as sentences: what each promise means, whether it holds, and the command that shows what
-//! breaks it.
+//! Prints verdicts as sentences: what each property means, whether it holds, and the command that
+//! shows what breaks it.
 
 use super::engine::{Engine, name};
 use super::{CheckArgs, commands};
@@ -13,7 +13,7 @@ use dynamo_models::trace::{Trace, text};
 use dynamo_models::world::Action;
 use std::time::Duration;
 
-/// The verdicts on one scenario: the result, each promise, and what was checked.
+/// The verdicts on one scenario: the result, each property, and what was checked.
 pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> String {
     let (named, report) = checked;
     let scenario = report.model.scenario();
@@ -39,7 +39,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
         let judgements = report.judgements.iter().filter(|one| Group::of(report, one) == group);
         let blocks: Vec<String> = judgements
             .map(|one| match group {
-                // The headline says which limit came first.
+                // The headline already names the limit that stopped the search.
                 Group::Inconclusive => promise(one.property),
                 _ => block(args, named, report, one),
             })
@@ -101,8 +101,8 @@ fn headline(report: &Report) -> String {
     sentence
 }
 
-/// One verdict: `regular is refuted after 9 actions`, what the promise means, and the command that shows the
-/// steps.
+/// One verdict: `regular is refuted after 9 actions`, what the property means, and the command that
+/// shows the steps.
 pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judgement) -> String {
     let Judgement { property, verdict, expected } = one;
     let verdict_text = match verdict {
@@ -167,8 +167,8 @@ fn promise(property: Property) -> String {
     paragraph(&format!("  {property:22}"), property.meaning())
 }
 
-/// The mechanisms that the scenario demands and the exploration did not reach. Without them, `holds` proves
-/// little.
+/// The mechanisms that the scenario demands and the exploration did not reach. Without them,
+/// `holds` proves little.
 pub(super) fn unreached(report: &Report) -> Option<String> {
     let unreached = names(report.unreached());
     let text = format!("{unreached}. The scenario demands it; without it, what holds says little.");
@@ -213,8 +213,8 @@ fn is_f_asked(report: &Report) -> bool {
     report.judgements.iter().any(|judgement| counted.contains(&judgement.property))
 }
 
-/// The number of states in which all replicas agree. It shows whether `converges` holds only because nothing is
-/// ever stored.
+/// The number of states in which all replicas agree. It shows whether `converges` holds only
+/// because nothing is ever stored.
 fn agreement(report: &Report) -> Option<String> {
     let is_asked = report.judgements.iter().any(|one| one.property.is_about_convergence());
     let Progress { agreed, agreed_on_something, .. } =

@@ -24,10 +24,11 @@ const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 
 /// Estimate how stale reads are, and how long reads and writes take.
 ///
-/// This is the model WARS of Bailis et al. (PVLDB 2012). A write goes to all N replicas: it takes W ms to arrive
-/// and A ms to be acknowledged. It is done with the W-th acknowledgement. A read follows t ms later: it takes R
-/// ms to arrive and S ms to be answered, and is done with the R-th answer. The read is consistent if one of these
-/// R replicas had the write when the read arrived. Nothing fails, and nothing is repaired.
+/// This is the model WARS of Bailis et al. (PVLDB 2012). A write goes to all N replicas: it takes W
+/// ms to arrive and A ms to be acknowledged. It is done with the W-th acknowledgement. A read
+/// follows t ms later: it takes R ms to arrive and S ms to be answered, and is done with the R-th
+/// answer. The read is consistent if one of these R replicas had the write when the read arrived.
+/// Nothing fails, and nothing is repaired.
 #[derive(Args)]
 #[command(after_help = "\
 A file for --distribution has a delay in milliseconds for each leg, and optionally `remote`, which is \

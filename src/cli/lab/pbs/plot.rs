@@ -7,7 +7,7 @@ use plotters::prelude::*;
 const SIZE: (u32, u32) = (800, 500);
 
 /// P(consistent) over t as SVG, up to the last of `times` or to the moment at which 99.9 % are
-/// consistent, whichever is later. Circles stand at `times`.
+/// consistent, whichever is later. Circles mark `times`.
 pub(super) fn svg(title: &str, times: &[f64], outcome: &Outcome) -> anyhow::Result<String> {
     plot::svg(SIZE, |area| draw(area, title, times, outcome))
 }

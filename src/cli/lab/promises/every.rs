@@ -81,7 +81,7 @@ pub(in crate::lab) fn table(answers: &[Value]) -> String {
     format!("{table}\n{notes}\n{}\n\n{}\n", paragraph("", LEGEND), paragraph("", &bounds))
 }
 
-/// A "Yes" that has a condition gets its number in `conditions`.
+/// The text of one cell. The condition of a "Yes" is added to `conditions` and cited by number.
 fn cell(promise: &Value, conditions: &mut Vec<String>) -> String {
     let letters = |way: &Value| -> String {
         let times = |name: &str| way[name].as_u64().unwrap_or(0).min(9) as usize;

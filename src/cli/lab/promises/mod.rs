@@ -123,7 +123,8 @@ pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(false, is_whole && rows.len() == mine.len()))
 }
 
-/// Without a number of nodes it has N, and if quorums are sloppy enough to show what fallbacks do.
+/// The cluster for these settings. By default it has N nodes, or with sloppy quorums enough nodes
+/// for fallbacks.
 fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
     let nodes = nodes.unwrap_or(enough_nodes(&settings));
     let cluster = Cluster { nodes, settings, policy: Policy::default() };
@@ -148,11 +149,12 @@ impl PromisesArgs {
         let is_known = |it: &&Promise| !self.search && is_settled(cluster, **it, self.faults);
         let (known, mut open): (Vec<Promise>, Vec<Promise>) =
             Promise::ALL.iter().partition(is_known);
-        // A run that breaks a read is found soon.
+        // Search the guarantees about reads first: their counterexamples are found quickly.
         open.sort_by_key(|promise| !promise.is_about_reads());
         let meters = Meters::new(Promise::ALL.len());
         let (mut answers, mut last): (Vec<Answer>, _) = (Vec::new(), None);
-        // A search takes a while, so what is known comes first, and then each answer by itself.
+        // Searches are slow, so print the known answers first, and then each searched answer as it
+        // arrives.
         for promises in [known].into_iter().chain(open.into_iter().map(|promise| vec![promise])) {
             let before = answers.len();
             for promise in promises {

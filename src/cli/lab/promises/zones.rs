@@ -15,7 +15,7 @@ use std::path::Path;
 pub(super) struct Zones {
     file: String,
     answers: Vec<ZoneAnswer>,
-    /// Says so if the question is about other nodes than those of the file.
+    /// A note if the command asks about other nodes than those in the file.
     note: Option<String>,
 }
 

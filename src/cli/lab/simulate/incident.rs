@@ -7,8 +7,8 @@ use dynamo_sim::{FaultKind, Setup};
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Writes the shortest run of the model that breaks the same promise as the run of `seed`. If there is none within the
-/// limits, writes a smaller setup beside `file`.
+/// Writes the shortest run of the model that violates the same property as the run of `seed`. If
+/// there is none within the limits, writes a smaller setup beside `file`.
 pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<ExitCode> {
     let (outcome, property) = violated(setup, seed)?;
     let mix = &setup.load.mix;

@@ -14,9 +14,9 @@ use std::process::ExitCode;
 
 /// Simulate a cluster with faults, and check every answer.
 ///
-/// Clients read and write while messages, nodes and disks fail. Then the faults end, and the replicas must
-/// become equal. The same file and seed give the same output on every machine. The folder models/simulations
-/// has setups to start from.
+/// Clients read and write while messages, nodes and disks fail. Then the faults end, and the
+/// replicas must become equal. The same file and seed give the same output on every machine. The
+/// folder models/simulations has setups to start from.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every property holds, 1 one is violated, 2 Ctrl-C came first, 64 bad usage or input.
@@ -81,7 +81,8 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     Ok(code(&sum, sum.is_complete))
 }
 
-/// Runs `dynamo merge` on the shards of a simulation. `texts` are the contents of the files: a pipe can be read only once.
+/// Runs `dynamo merge` on the shards of a simulation. `texts` are the contents of the files: a pipe
+/// can be read only once.
 ///
 /// # Errors
 /// A file that does not fit the others, in one sentence.
@@ -117,7 +118,7 @@ fn tell(sum: &Sum, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
     }
 }
 
-/// The run of `seed`, and the first property that it violates and must not.
+/// The run of `seed`, and the first guaranteed property that it violates.
 fn violated(setup: &Setup, seed: u64) -> anyhow::Result<(Outcome, Property)> {
     let outcome = dynamo_sim::run(setup, seed)?;
     let broken = outcome.violations.keys().copied().find(|property| setup.must_hold(*property));

@@ -1,4 +1,5 @@
-//! Builds the engine of the page without a server: `build.rs` for the feature `page`, and `dynamo web --output` in a clone.
+//! Builds the WebAssembly engine of the offline page. Used by `build.rs` for the feature `page`,
+//! and by `dynamo web --output` in a clone.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

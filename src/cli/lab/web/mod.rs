@@ -1,4 +1,4 @@
-//! `dynamo web`: serves the page of `dynamo-web` to this machine, and answers its questions.
+//! `dynamo web`: serves the page of `dynamo-web` to this machine, and answers its queries.
 
 mod engine;
 
@@ -20,9 +20,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// Time after which a search ends. An answer may need several.
+/// The time limit of one search. A query may need several searches.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// The longest question, in bytes. The longest ones are trace files.
+/// The longest query, in bytes. The longest ones contain trace files.
 const MAX_QUESTION: usize = 16 << 20;
 const MAX_PAGES: usize = 100;
 
@@ -62,7 +62,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     let address = listener.local_addr()?;
     crate::signals::on_stop(move || {
         INTERRUPTED.store(true, Ordering::Relaxed);
-        // The server looks at the next connection.
+        // Connect once, to wake the server from `accept` so that it sees the stop.
         drop(TcpStream::connect(address));
     })?;
     say(format_args!("http://{address}/ shows the page. Ctrl-C stops the server.\n"))?;
@@ -74,7 +74,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     let clusters = Clusters::with_real(Box::new(real));
     let site = Site { address, page: page(Engine::Server), clusters, turns: Mutex::default() };
     http::serve(&listener, MAX_QUESTION, &INTERRUPTED, |request| site.respond(request));
-    // The data of real nodes goes with them.
+    // Stop the clusters. This also deletes the data of real nodes.
     site.clusters.end();
     ensure!(INTERRUPTED.load(Ordering::Relaxed), "the server cannot take requests any more");
     Ok(ExitCode::SUCCESS)
@@ -121,7 +121,7 @@ struct Site {
     address: SocketAddr,
     page: String,
     clusters: Clusters,
-    /// The latest turn of each open page. A question of an earlier turn needs no answer any more.
+    /// The latest navigation number of each open page. Queries with a lower number are obsolete.
     turns: Mutex<BTreeMap<String, u64>>,
 }
 
@@ -133,7 +133,7 @@ impl Site {
         match (&request.method[..], &request.path[..]) {
             ("GET", "/" | "/index.html") => Response::html(self.page.clone()),
             ("POST", "/ask") => {
-                // Pages of other sites cannot send this header.
+                // This header blocks cross-site requests: pages of other sites cannot send it.
                 let Some(turn) = request.header("Dynamo-Page") else {
                     return Response::plain(403, "Only the page itself may ask.");
                 };
@@ -146,7 +146,7 @@ impl Site {
         }
     }
 
-    /// Answers a question of the page and turn that `turn` names, as in `k3v9.12`.
+    /// Answers a query. `turn` names the page and its navigation number, as in `k3v9.12`.
     fn answer(&self, question: &str, turn: &str) -> String {
         let (page, turn) = turn.split_once('.').unwrap_or((turn, "0"));
         let turn: u64 = turn.parse().unwrap_or(0);
@@ -159,7 +159,7 @@ impl Site {
             *latest = turn.max(*latest);
             *latest
         };
-        // The reader has left what earlier turns have asked.
+        // The user has navigated on, so this page's earlier queries are obsolete.
         latest(turn);
         let mut report = |_: &Progress| latest(turn) == turn;
         let limits = Limits { time: Some(PATIENCE), ..interruptible() };

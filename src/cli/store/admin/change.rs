@@ -120,7 +120,7 @@ impl Admin {
         find(layout.members().iter(), name).map(|member| member.id)
     }
 
-    /// A new node, described by its own answer where the arguments leave something out.
+    /// Describes a new node. Values that the arguments leave out are fetched from the node itself.
     pub(super) fn newcomer(&self, args: JoinArgs) -> Result<Member> {
         let JoinArgs { name, address, id, weight, zone } = args;
         let members = self.members()?;

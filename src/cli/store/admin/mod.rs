@@ -178,7 +178,7 @@ impl Admin {
         }
     }
 
-    /// The status of the node of `--node`, and the members that it knows.
+    /// The status of the node at `--node`, and the membership that it knows.
     fn asked(&self, digests: Digests) -> Result<(Status, Members)> {
         let status =
             self.sealing.examine(self.node, digests, self.timeout)?.with_context(|| {

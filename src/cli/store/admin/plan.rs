@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Interval between questions about the progress of a change.
+/// Interval between polls of the progress of a change.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
@@ -107,7 +107,7 @@ impl Admin {
     fn follow(&self, version: u64, deadline: Instant) -> Result<Members> {
         let mut told = format!("{} does not answer", self.node);
         loop {
-            // A busy or restarting node does not answer: ask again.
+            // A busy or restarting node may not answer. Then try again in the next round.
             if let Ok(members) = self.members() {
                 if members.membership.version() >= version {
                     return Ok(members);

@@ -21,7 +21,8 @@ pub(super) const NODES: [&str; 5] =
 
 pub(super) const TIMEOUT_MS: &str = "3000";
 
-/// How long a dead node delays a command that asks all nodes for their cluster.
+/// How long to wait for further nodes once enough have answered. A dead node delays a command by
+/// this time.
 const STRAGGLERS: Duration = Duration::from_millis(10);
 
 #[derive(Clone, clap::Args)]
@@ -111,7 +112,7 @@ impl Sealing {
             return slow::examine(&mut caller, address, digests, timeout)
                 .context("cannot ask the node");
         }
-        // The question or the answer may be lost: ask again until the deadline.
+        // The request or the answer may be lost: ask again until the deadline.
         let patience = timeout.min(PING_TIMEOUT);
         let deadline = Instant::now() + timeout;
         loop {
@@ -145,8 +146,8 @@ impl ConnectArgs {
         })
     }
 
-    /// The cluster that the nodes belong to. Asks all of them at once, and stops waiting [`STRAGGLERS`] after the
-    /// answers are `enough`.
+    /// The cluster that the nodes belong to. Asks all of them at once, and stops waiting
+    /// [`STRAGGLERS`] after the answers are `enough`.
     pub(super) fn origin(&self, enough: impl Fn(&Origin) -> bool) -> Origin {
         let (sender, answers) = mpsc::channel();
         for &node in &self.contact.nodes {

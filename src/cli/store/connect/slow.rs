@@ -1,4 +1,4 @@
-//! Waits for a status that a node needs long for, because it counts its hints or reads all its objects.
+//! Waits for a slow status request: the node may have to count its hints or read all its objects.
 
 use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_node::wire::codec::Frame;
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 /// The longest wait for a node that answers pings and reads its objects.
 const MAX_READING: Duration = Duration::from_secs(3600);
 
-/// The same for a node that only counts its hints.
+/// The longest wait for a node that only counts its hints.
 const MAX_COUNTING: Duration = Duration::from_secs(30);
 
 /// The status of `node`; `None` once the node has not answered a ping for `timeout`.
@@ -24,7 +24,8 @@ pub(super) fn examine(
     let longest = if digests == Digests::Objects { MAX_READING } else { MAX_COUNTING };
     let (mut heard, end) = (began, began + longest.max(timeout));
     while Instant::now() < end.min(heard + timeout) {
-        // The request may be lost, or dropped by a busy node. Each copy has the same nonce, so that any answer counts.
+        // The request may be lost, or dropped by a busy node. Each copy has the same nonce, so that
+        // any answer counts.
         caller.queue(node, &Frame::Examine { nonce: asked, digests })?;
         caller.send(node, &Frame::Ping { nonce: asked })?;
         let again = Instant::now() + PING_TIMEOUT.min(timeout / 3);

@@ -88,7 +88,8 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     log(args.json);
     allow_many_files();
     let mut config = NodeConfig::read_allowing(&args.config, args.insecure)?;
-    // A wrong file is bad input, and no reason to start the node again.
+    // Validate now: an invalid file must exit as bad input, so that a supervisor does not restart
+    // the node.
     config.read_secrets()?;
     if let Some(warning) = config.secrets.as_deref().and_then(super::secrets::exposure) {
         tracing::warn!("{warning}");

@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// A node that ends no turn for so long does not live.
+/// The node counts as stuck if it finishes no event-loop iteration for this long.
 const STUCK: Duration = Duration::from_secs(5);
 
 /// Serves until the process ends. `probe` is empty while the node reads its data.

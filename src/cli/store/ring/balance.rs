@@ -8,13 +8,14 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The highest number of members: with the most tokens they fill `MAX_PREFERENCE_PLACES`.
+/// The maximum number of members: with the most tokens, they reach `MAX_PREFERENCE_PLACES`.
 const MAX_STUDIED: i64 = 256;
 
 /// The options of `--balance`.
 #[derive(clap::Args)]
 #[command(next_help_heading = "With --balance")]
-// `requires` has no effect beside a flag that excludes --balance, as --node does: exclude that as well.
+// `requires` has no effect beside a flag that excludes --balance, as --node does: exclude that as
+// well.
 #[group(multiple = true, requires = "balance", conflicts_with = "nodes")]
 pub(super) struct StudyArgs {
     /// Nodes, all of equal weight.

@@ -17,8 +17,9 @@ const DEFAULT_PARTITIONS: u32 = 1024;
 /// Show which nodes store a key, and how evenly the ring is shared.
 ///
 /// The ring is computed from the options; no cluster needs to run. With --key the command shows the
-/// owners and fallbacks of a key, with --down the fallbacks that stand in. With --balance it compares the three partitioning
-/// strategies of the paper (§6.2, Figure 8). For the owners in a running cluster ask `dynamo admin ring --key KEY`.
+/// owners and fallbacks of a key, with --down the fallbacks that stand in. With --balance it
+/// compares the three partitioning strategies of the paper (§6.2, Figure 8). For the owners in a
+/// running cluster ask `dynamo admin ring --key KEY`.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -26,8 +27,8 @@ Examples:
   dynamo ring --node A:1:east B:1:east C:1:west D:1:west --key cart:1 --down B
   dynamo ring --balance --rings 2 --svg balance.svg")]
 pub(crate) struct RingArgs {
-    /// Partitioning strategy of the paper: 1 random tokens, 2 random tokens over equal partitions, 3 equal
-    /// partitions shared out among the nodes.
+    /// Partitioning strategy of the paper: 1 random tokens, 2 random tokens over equal partitions,
+    /// 3 equal partitions shared out among the nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=3))]
     strategy: u8,
 

@@ -20,25 +20,26 @@ use std::thread;
 use std::time::{Duration, Instant};
 use survey::{Round, Survey, state, suspects};
 
-/// The exit code if every node answers, and the cluster is not whole.
+/// The exit code if every node answers, but the cluster is not fully healthy.
 const NOT_WHOLE: u8 = 2;
 
-/// How often differing roots are compared without --wait. Puts on their way make some roots differ in each round.
+/// How often differing Merkle roots are compared without --wait. Puts in flight make some roots
+/// differ in any single round.
 const ROUNDS: u32 = 20;
 
 /// The pause after each of the first [`ROUNDS`]. Later rounds are ten times as far apart.
 const PAUSE: Duration = Duration::from_millis(25);
 
-/// The nodes that are asked at once, each by a thread with a socket.
+/// The maximum number of nodes that are queried at once. Each takes a thread and a socket.
 const AT_ONCE: usize = 64;
 
 /// Show the state of nodes, and whether the cluster is whole.
 ///
-/// The cluster is whole if every member is ready, suspects no node and keeps no hints, the layout does not change, and
-/// the replicas of every range agree. Only then take the next node down.
+/// The cluster is whole if every member is ready, suspects no node and keeps no hints, the layout
+/// does not change, and the replicas of every range agree. Only then take the next node down.
 ///
-/// The replicas of a range agree if they have the same hash for it. By default that is the root of the range's
-/// Merkle tree. With --deep every node reads all of its objects instead.
+/// The replicas of a range agree if they have the same hash for it. By default that is the root of
+/// the range's Merkle tree. With --deep every node reads all of its objects instead.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 the cluster is whole, 1 a node does not answer, 2 all answer but the cluster is not whole, 64 bad
@@ -49,7 +50,8 @@ Examples:
   dynamo status --wait 600
   dynamo status --node 127.0.0.1:7400,127.0.0.1:7401 --deep")]
 pub(crate) struct StatusArgs {
-    /// The nodes [default: all members that a node in DYNAMO_NODES or a node of `dynamo cluster` knows]
+    /// The nodes [default: all members that a node in DYNAMO_NODES or a node of `dynamo cluster`
+    /// knows]
     #[arg(
         long = "node",
         value_name = "ADDR",

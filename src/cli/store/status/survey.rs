@@ -1,8 +1,8 @@
-//! Decides from the answers of all nodes whether the cluster is whole.
+//! Decides from the answers of all nodes whether the cluster is whole (fully healthy).
 //!
-//! Under load some ranges differ at every moment, because puts are on their way. So a survey takes several rounds, and
-//! a range counts as equal once its owners have shown equal hashes in one of them. Each owner then holds every write
-//! that any owner held when the survey began.
+//! Under load some ranges differ at every moment, because puts are in flight. So a survey takes
+//! several rounds, and a range counts as equal once its owners have shown equal hashes in one of
+//! them. Each owner then holds every write that any owner held when the survey began.
 
 use dynamo_node::wire::status::{Members, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
