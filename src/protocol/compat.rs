@@ -32,9 +32,9 @@ impl Config {
         self.settings().read_repair
     }
 
-    #[deprecated(note = "compute `n - r + 1` from `settings()`")]
+    #[deprecated(note = "compute N-R+1 from `settings()`")]
     pub fn confirmations(&self) -> u8 {
-        self.settings().n - self.settings().r + 1
+        1 + self.settings().n - self.settings().r
     }
 }
 

@@ -23,7 +23,6 @@ input, or no solver.
 
 Examples:
   dynamo prove
-  dynamo prove --solver cvc5 --json
   dynamo prove --print > mine.ivy     then remove a `require`, and run: dynamo prove mine.ivy
   dynamo prove --emit obligations")]
 pub(crate) struct ProveArgs {
