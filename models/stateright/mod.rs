@@ -26,6 +26,9 @@ mod passes;
 #[path = "../properties.rs"]
 mod properties;
 
+#[allow(deprecated)]
+#[doc(hidden)]
+pub use crate::compat::actors::DynamoNode;
 pub use actor::{LocalEvent, NodeActor, NodeState};
 pub use actor_model::{ActorCluster, ActorState};
 pub use actors::{Msg, OwnedTimer, Participant, ParticipantState, Saved};

@@ -15,6 +15,7 @@
 
 #![warn(missing_docs)]
 
+mod compat;
 #[doc(hidden)]
 pub mod experiments;
 #[doc(hidden)]

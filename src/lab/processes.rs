@@ -28,12 +28,12 @@ pub type Adjust = Box<dyn Fn(&mut NodeConfig) + Send>;
 pub struct Processes {
     binary: PathBuf,
     folder: PathBuf,
-    nodes: Vec<Node>,
+    pub(crate) nodes: Vec<Node>,
     adjust: Adjust,
 }
 
-struct Node {
-    config: NodeConfig,
+pub(crate) struct Node {
+    pub(crate) config: NodeConfig,
     address: SocketAddr,
     process: Option<NodeProcess>,
     /// Keeps other processes from taking the address while the node is down. Datagrams sent there
@@ -151,14 +151,16 @@ impl Processes {
     /// Commits a change of the members as an operator does, with `dynamo admin` at the node
     /// `contact`.
     pub fn change_members(&self, contact: usize, step: &[&str]) -> Result<()> {
-        let contact = self.address(contact).to_string();
-        for arguments in [&["clear"][..], step, &["commit"]] {
-            let mut command = Command::new(&self.binary);
-            let output =
-                command.arg("admin").args(arguments).args(["--node", &contact]).output()?;
-            let said = String::from_utf8_lossy(&output.stderr);
-            ensure!(output.status.success(), "{}", said.trim().trim_start_matches("error: "));
-        }
+        [&["clear"][..], step, &["commit"]].iter().try_for_each(|it| self.admin(contact, it))
+    }
+
+    /// Runs `dynamo admin` against the node `contact`.
+    pub fn admin(&self, contact: usize, arguments: &[&str]) -> Result<()> {
+        let (mut command, contact) =
+            (Command::new(&self.binary), self.address(contact).to_string());
+        let output = command.arg("admin").args(arguments).args(["--node", &contact]).output()?;
+        let said = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "{}", said.trim().trim_start_matches("error: "));
         Ok(())
     }
 

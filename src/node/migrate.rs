@@ -6,7 +6,7 @@ use super::replace::{build, finish, is_database};
 use super::watermark::Watermark;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_shell::log::records::{Unread, decode_key, decode_record};
-use dynamo_shell::log::{Commit, Life};
+use dynamo_shell::log::{Commit, Generation};
 use fjall::{Database, KeyspaceCreateOptions};
 use std::fs;
 use std::io;
@@ -66,7 +66,8 @@ fn copy(folder: &Path, store: &Path, watermark: Watermark) -> Result<(), Failure
     let last = old.get(COMMIT)?.and_then(|bytes| numbers(&bytes));
     // If acknowledged commits are missing, use another generation, so that the node detects the
     // loss.
-    let life = last.filter(|_| !watermark.exceeds(last)).map_or(Life::default(), |last| last.life);
+    let life =
+        last.filter(|_| !watermark.exceeds(last)).map_or(Generation::default(), |last| last.life);
     let records = old.iter().filter_map(|entry| match entry.into_inner() {
         Ok((name, content)) => read(&name, &content).transpose(),
         Err(error) => Some(Err(error.into())),
@@ -95,5 +96,5 @@ fn numbers(bytes: &[u8]) -> Option<Commit> {
     let (numbers, _) = bytes.as_chunks::<8>();
     let [life, number, durable] = numbers.try_into().ok()?;
     let [life, number, durable] = [life, number, durable].map(u64::from_le_bytes);
-    Some(Commit { life: Life(life), number, durable })
+    Some(Commit { life: Generation(life), number, durable })
 }

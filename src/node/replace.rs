@@ -7,7 +7,7 @@
 use super::disk::STORE;
 use super::files::{LogFiles, sync_folder};
 use dynamo_protocol::store::{Record, RecordKey};
-use dynamo_shell::log::{Life, Log};
+use dynamo_shell::log::{Generation, Log};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ const OLD: &str = "store.old";
 /// the place of the store.
 pub(super) fn build<E: From<io::Error>>(
     folder: &Path,
-    life: Life,
+    life: Generation,
     number: u64,
     records: impl IntoIterator<Item = Result<(RecordKey, Record), E>>,
 ) -> Result<(), E> {
@@ -29,7 +29,7 @@ pub(super) fn build<E: From<io::Error>>(
     remove(&part)?;
     let copy = || {
         let mut log = Log::open(LogFiles::open(&part)?, None)?.log;
-        log.begin_life(life);
+        log.begin_generation(life);
         log.take_over(number, records)
     };
     copy().inspect_err(|_| {

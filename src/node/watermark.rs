@@ -14,7 +14,7 @@
 //! A restore of the whole folder rolls this file back too. The other nodes detect that by the
 //! node's rollback counter.
 
-use dynamo_shell::log::{Commit, Life};
+use dynamo_shell::log::{Commit, Generation};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt, MetadataExt};
@@ -31,7 +31,7 @@ pub(super) enum Watermark {
     /// The file is damaged, so the store may be older than what the node acknowledged.
     Unknown,
     /// The node has acknowledged this commit and all before it.
-    Until { life: Life, number: u64 },
+    Until { life: Generation, number: u64 },
 }
 
 impl Watermark {
@@ -44,7 +44,7 @@ impl Watermark {
             return Ok(Watermark::Nothing);
         }
         Ok(decode(&bytes).map_or(Watermark::Unknown, |[life, number]| Watermark::Until {
-            life: Life(life),
+            life: Generation(life),
             number,
         }))
     }
@@ -63,7 +63,7 @@ impl Watermark {
     }
 
     /// Generation and number of the last commit that the node has acknowledged.
-    pub(super) fn answered(self) -> Option<(Life, u64)> {
+    pub(super) fn answered(self) -> Option<(Generation, u64)> {
         match self {
             Watermark::Until { life, number } => Some((life, number)),
             _ => None,
@@ -76,7 +76,7 @@ impl Watermark {
 pub(super) struct WatermarkFile {
     file: File,
     /// The generation that the file on disk names.
-    life: Option<Life>,
+    life: Option<Generation>,
 }
 
 impl WatermarkFile {
@@ -104,7 +104,7 @@ impl WatermarkFile {
     }
 
     /// Records that all commits up to `number` are on disk.
-    pub(super) fn keep(&mut self, life: Life, number: u64) -> io::Result<()> {
+    pub(super) fn keep(&mut self, life: Generation, number: u64) -> io::Result<()> {
         let mut bytes = [life.0, number, 0, 0, 0, 0].map(u64::to_le_bytes).concat();
         bytes.extend(checksum(&bytes));
         self.file.write_all_at(&bytes, 0)?;

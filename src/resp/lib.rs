@@ -13,6 +13,7 @@
 //! | `store` | gets and puts, contexts and siblings |
 //! | `writes` | orders slow writes of one key across connections |
 //! | `scan` | cursors and patterns |
+#![warn(missing_docs)]
 
 mod commands;
 mod line;
@@ -40,19 +41,25 @@ use wire::{Command, Reply};
 /// Bytes that are read from a connection at once. Only commands that have arrived whole can overlap.
 const BUFFER_BYTES: usize = 32 << 10;
 
+/// The settings of a gateway.
 pub struct Settings {
+    /// The nodes to ask.
     pub nodes: Vec<SocketAddr>,
+    /// The cluster's client secrets, if it has any.
     pub secrets: Option<Secrets>,
     /// How long to wait for a node.
     pub timeout: Duration,
     /// How long a client may take to log in, to finish a command, and to take a reply.
     pub patience: Duration,
+    /// The gateway refuses further connections.
     pub max_connections: usize,
+    /// The password that clients must give with `AUTH`.
     pub password: Option<String>,
     /// The certificate chain and its private key, in PEM.
     pub tls: Option<(PathBuf, PathBuf)>,
 }
 
+/// A gateway that is ready to serve.
 pub struct Gateway {
     settings: Settings,
     #[cfg(feature = "tls")]
@@ -85,6 +92,7 @@ impl Drop for Place {
 }
 
 impl Gateway {
+    /// Fails if the settings cannot be used, for example if a TLS file cannot be read.
     pub fn new(settings: Settings) -> Result<Gateway> {
         let is_possible = cfg!(feature = "tls") || settings.tls.is_none();
         anyhow::ensure!(is_possible, "this build has no TLS; build with `--features tls`");
@@ -99,6 +107,7 @@ impl Gateway {
         })
     }
 
+    /// Serves each connection in a thread of its own, until the process exits.
     pub fn serve(self, listener: &TcpListener) -> ! {
         let gateway = Arc::new(self);
         loop {

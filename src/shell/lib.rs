@@ -1,43 +1,65 @@
-//! A whole node without I/O, and what else the real and the simulated cluster share. The driver of a [`Shell`] carries
-//! its datagrams, shows it the time, and commits its store.
+//! A whole node without I/O (sans-I/O), shared by real and simulated clusters. A driver sends and
+//! receives the datagrams of a `Shell`, gives it the time, and commits its store.
+//!
+//! The modules serve the project's own drivers, and are not a library API.
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`node`] | the node: one turn after the other |
+//! | `node` | the node, and one iteration of its event loop |
 //! | `driver` | the order of an iteration: inputs, timers, commit, send |
-//! | [`wire`] | frames, datagrams, and what waits to be sent |
+//! | `wire` | frames, datagrams, and what waits to be sent |
 //! | `addresses`, `names` | which address belongs to which member; names for ids |
-//! | [`delays`], [`timers`] | how long the core's delays are, and which timers run |
-//! | [`gossip`] | when to gossip, and with which peer |
-//! | [`admission`] | which requests are refused under load, and how long bulk work waits |
-//! | [`counters`], [`metrics`] | counts of what the core notes; all figures for Prometheus |
-//! | [`log`] | the store: an append-only log |
-//! | [`trees`] | a store whose Merkle trees are in memory |
-//! | [`latency`], [`leg`] | distributions of network latency, for each leg of a request |
-//! | [`cluster`], [`mod@file`] | the table `[cluster]`, and files that contain it |
-//! | [`text`] | text files as people save them |
-//! | [`moment`] | points in time |
+//! | `delays`, `timers` | how long the core's delays are, and which timers run |
+//! | `gossip` | when to gossip, and with which peer |
+//! | `admission` | which requests are refused under load, and how long bulk work waits |
+//! | `counters`, `metrics` | counts of what the core notes; all figures for Prometheus |
+//! | `log` | the store: an append-only log |
+//! | `trees` | a store whose Merkle trees are in memory |
+//! | `latency`, `leg` | distributions of network latency, for each leg of a request |
+//! | `cluster`, `file` | the table `[cluster]`, and files that contain it |
+//! | `text` | text files as people save them |
+//! | `moment` | points in time |
+#![warn(missing_docs)]
 
+#[doc(hidden)]
 pub mod addresses;
+#[doc(hidden)]
 pub mod admission;
+#[doc(hidden)]
 pub mod cluster;
+mod compat;
+#[doc(hidden)]
 pub mod counters;
+#[doc(hidden)]
 pub mod delays;
 #[doc(hidden)]
 pub mod driver;
+#[doc(hidden)]
 pub mod file;
+#[doc(hidden)]
 pub mod gossip;
+#[doc(hidden)]
 pub mod latency;
+#[doc(hidden)]
 pub mod leg;
+#[doc(hidden)]
 pub mod log;
+#[doc(hidden)]
 pub mod metrics;
+#[doc(hidden)]
 pub mod moment;
 mod names;
+#[doc(hidden)]
 pub mod node;
 mod recent;
+#[doc(hidden)]
 pub mod text;
+#[doc(hidden)]
 pub mod timers;
+#[doc(hidden)]
 pub mod trees;
+#[doc(hidden)]
 pub mod wire;
 
+#[doc(hidden)]
 pub use node::Shell;

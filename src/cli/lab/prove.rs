@@ -18,7 +18,7 @@ use std::time::Duration;
 /// model in every step explored. Needs z3 or cvc5 on the PATH.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 all is proved, 1 an obligation has a counterexample, 2 a limit or Ctrl-C came first, 64 bad usage or
+Exit codes: 0 all is proved, 1 an obligation has a counterexample, 2 a limit or Ctrl-C came first, 64 bad usage or \
 input, or no solver.
 
 Examples:

@@ -29,7 +29,7 @@ use dynamo_journal::words::of_name;
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_shell::log::records::Unread;
-use dynamo_shell::log::{Failure, Life, Log, Opened};
+use dynamo_shell::log::{Failure, Generation, Log, Opened};
 use std::cell::RefCell;
 use std::fs;
 use std::io::{Error, ErrorKind};
@@ -182,9 +182,9 @@ impl Disk {
                 let next = (life, number.max(log.last().durable));
                 log = repair::repair(folder, log, next, &mut watermark_file, reserve_mib)?;
             }
-            log.begin_life(life);
+            log.begin_generation(life);
         } else if last.is_none() {
-            log.begin_life(Life::of_new_store(rand::random()));
+            log.begin_generation(Generation::of_new_store(rand::random()));
             watermark_file
                 .keep(log.last().life, 0)
                 .and_then(|()| sync_folder(folder))
@@ -554,7 +554,7 @@ mod tests {
     fn a_damaged_record_fails_the_commit() {
         let folder = tempfile::tempdir().unwrap();
         let mut disk = Disk::open(folder.path()).unwrap();
-        disk.put(object("a"), Record::Session(77), Durability::Durable);
+        disk.put(object("damaged"), Record::Session(77), Durability::Durable);
         disk.put(object("b"), Record::Session(1), Durability::Durable);
         disk.commit().unwrap();
         drop(disk);
@@ -563,13 +563,14 @@ mod tests {
         let disk = Disk::open(folder.path()).unwrap();
         let path = last_log(folder.path());
         let mut bytes = fs::read(&path).unwrap();
-        *bytes.iter_mut().find(|byte| **byte == 77).unwrap() ^= 1;
+        let at = bytes.windows(7).position(|part| part == b"damaged").unwrap();
+        bytes[at] ^= 1;
         fs::write(&path, bytes).unwrap();
         assert_eq!(disk.get(&object("b")), Some(Record::Session(1)));
         disk.check().unwrap();
-        assert_eq!(disk.get(&object("a")), None);
+        assert_eq!(disk.get(&object("damaged")), None);
         let error = disk.check().unwrap_err().to_string();
-        assert!(error.contains("the object of key a"), "{error}");
+        assert!(error.contains("the object of key damaged"), "{error}");
         drop(disk);
         let disk = Disk::open(folder.path()).unwrap();
         assert!(disk.is_older, "the next start knows that something is missing");
@@ -579,14 +580,15 @@ mod tests {
     fn a_damaged_store_is_replaced_by_what_can_be_read() {
         let folder = tempfile::tempdir().unwrap();
         let mut disk = Disk::open(folder.path()).unwrap();
-        for (key, value) in [("a", 75), ("b", 77), ("c", 76)] {
+        for (key, value) in [("a", 75), ("damaged", 77), ("c", 76)] {
             disk.put(object(key), Record::Session(value), Durability::Durable);
             disk.commit().unwrap();
         }
         drop(disk);
         let path = last_log(folder.path());
         let mut bytes = fs::read(&path).unwrap();
-        *bytes.iter_mut().find(|byte| **byte == 77).unwrap() ^= 1;
+        let at = bytes.windows(7).position(|part| part == b"damaged").unwrap();
+        bytes[at] ^= 1;
         fs::write(&path, &bytes).unwrap();
         drop(Disk::open(folder.path()).unwrap());
         let mut disk = Disk::open(folder.path()).unwrap();

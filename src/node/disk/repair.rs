@@ -6,7 +6,7 @@ use super::{DiskError, STORE, failed};
 use crate::files::{LogFiles, sync_folder};
 use crate::watermark::WatermarkFile;
 use crate::{replace, room};
-use dynamo_shell::log::{Life, Log, Opened};
+use dynamo_shell::log::{Generation, Log, Opened};
 use std::io::Result;
 use std::path::Path;
 
@@ -18,7 +18,7 @@ const SPARE_MIB: u64 = 2;
 pub(super) fn repair(
     folder: &Path,
     log: Log<LogFiles>,
-    next: (Life, u64),
+    next: (Generation, u64),
     watermark_file: &mut WatermarkFile,
     reserve_mib: u64,
 ) -> std::result::Result<Log<LogFiles>, DiskError> {
@@ -37,7 +37,7 @@ pub(super) fn repair(
     })
 }
 
-fn copy(folder: &Path, life: Life, log: &Log<LogFiles>) -> Result<Log<LogFiles>> {
+fn copy(folder: &Path, life: Generation, log: &Log<LogFiles>) -> Result<Log<LogFiles>> {
     replace::build::<std::io::Error>(folder, life, log.last().number, log.readable().map(Ok))?;
     replace::finish(folder)?;
     tracing::warn!(
@@ -50,7 +50,7 @@ fn copy(folder: &Path, life: Life, log: &Log<LogFiles>) -> Result<Log<LogFiles>>
 fn patch(
     folder: &Path,
     log: Log<LogFiles>,
-    (life, number): (Life, u64),
+    (life, number): (Generation, u64),
     watermark_file: &mut WatermarkFile,
 ) -> Result<Log<LogFiles>> {
     // No batch has this generation yet. So until the node's first commit, each start treats the
@@ -70,6 +70,6 @@ fn patch(
     Ok(opened.log)
 }
 
-fn open(folder: &Path, answered: Option<(Life, u64)>) -> Result<Opened<LogFiles>> {
+fn open(folder: &Path, answered: Option<(Generation, u64)>) -> Result<Opened<LogFiles>> {
     Log::open(LogFiles::open(&folder.join(STORE))?, answered)
 }

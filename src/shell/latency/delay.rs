@@ -83,7 +83,7 @@ impl Delay {
         }
     }
 
-    pub(super) fn check(&self) -> Result<()> {
+    pub fn check(&self) -> Result<()> {
         let positive = 1.0 / MOST;
         match self {
             Delay::Constant(ms) => within("a constant delay", *ms, 0.0),

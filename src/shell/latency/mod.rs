@@ -9,6 +9,8 @@ mod number;
 mod random;
 mod rows;
 
+#[allow(deprecated)]
+pub use crate::compat::{BadDelay, EachLeg};
 pub use delay::{Delay, Delay as Spec, Draws, Part};
 pub use random::{LANES, stream, uniform};
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! 0       4        8          12     20       28        36       44
-//! | magic | length | checksum | life | number | durable | oldest | entries ...
+//! | magic | length | checksum | generation | number | durable | oldest | entries ...
 //! ```
 //!
 //! Numbers are little-endian. `length` is that of the entries; the checksum is the CRC-32 of all that follows it. An entry is
@@ -15,29 +15,29 @@ pub(super) const ENTRY_BYTES: usize = 6;
 /// The length of the content of a removed record.
 pub(super) const REMOVED: u32 = u32::MAX;
 
-/// The number of a history: a random number for the store, and how many histories it has begun.
+/// A generation of the log: a random number for the store, and how many generations the store has begun.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Life(pub u64);
+pub struct Generation(pub u64);
 
-impl Life {
+impl Generation {
     const COUNT_BITS: u32 = 16;
 
-    pub fn of_new_store(random: u64) -> Life {
-        Life(random >> Life::COUNT_BITS << Life::COUNT_BITS)
+    pub fn of_new_store(random: u64) -> Generation {
+        Generation(random >> Generation::COUNT_BITS << Generation::COUNT_BITS)
     }
 
-    /// The next history after this one and `other`.
+    /// The next generation after this one and `other`.
     #[must_use]
-    pub fn after(self, other: Life) -> Life {
-        Life(self.max(other).0.wrapping_add(1))
+    pub fn after(self, other: Generation) -> Generation {
+        Generation(self.max(other).0.wrapping_add(1))
     }
 
-    /// The random number that all lives of one store share.
+    /// The random number that all generations of one store share.
     pub fn store(self) -> u64 {
-        self.0 >> Life::COUNT_BITS
+        self.0 >> Generation::COUNT_BITS
     }
 
-    fn is_of_store(self, other: Life) -> bool {
+    fn is_of_store(self, other: Generation) -> bool {
         self.store() == other.store()
     }
 }
@@ -45,8 +45,8 @@ impl Life {
 /// The position of a batch in the history of a store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Commit {
-    /// The history that the batch belongs to. A store begins a new one when it continues after it went back in time.
-    pub life: Life,
+    /// The generation that the batch belongs to. A store begins a new one when it continues after it went back in time.
+    pub life: Generation,
     /// One more than in the batch before.
     pub number: u64,
     /// The latest commit that was on disk when this one was written.
@@ -72,22 +72,23 @@ impl<'a> Batch<'a> {
             return None;
         }
         let [life, number, durable, oldest] = [12, 20, 28, 36].map(|at| u64_at(head, at));
-        let commit = Commit { life: Life(life), number, durable };
+        let commit = Commit { life: Generation(life), number, durable };
         Some(Batch { commit, oldest, entries: &rest[..length] })
     }
 
     /// The next batch, and the number of damaged bytes before it.
-    pub(super) fn next(bytes: &'a [u8], life: Life) -> Option<(usize, Batch<'a>)> {
+    pub(super) fn next(bytes: &'a [u8], life: Generation) -> Option<(usize, Batch<'a>)> {
         Batch::parse(bytes).map(|batch| (0, batch)).or_else(|| Batch::find(bytes, life))
     }
 
     /// The next batch after damage, and the number of bytes before it. A client's value that looks like a batch is none:
     /// nobody else knows the number of a store.
-    fn find(bytes: &'a [u8], life: Life) -> Option<(usize, Batch<'a>)> {
+    fn find(bytes: &'a [u8], life: Generation) -> Option<(usize, Batch<'a>)> {
         let heads = bytes.windows(HEAD_BYTES).enumerate();
         // The checksum comes last: a value can be full of what looks like long batches.
-        let mut ours = heads
-            .filter(|(_, head)| head[..4] == MAGIC && Life(u64_at(head, 12)).is_of_store(life));
+        let mut ours = heads.filter(|(_, head)| {
+            head[..4] == MAGIC && Generation(u64_at(head, 12)).is_of_store(life)
+        });
         ours.find_map(|(at, _)| Some((at, Batch::parse(&bytes[at..])?)))
     }
 

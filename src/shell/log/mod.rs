@@ -27,7 +27,8 @@ mod recover;
 mod tests;
 mod usage;
 
-pub use batch::{Commit, Life};
+pub use crate::compat::Life;
+pub use batch::{Commit, Generation};
 pub use recover::Opened;
 pub use usage::Usage;
 
@@ -115,8 +116,8 @@ impl<F: Files> Log<F> {
         self.is_buffered
     }
 
-    /// Begins a new history. The log goes on.
-    pub fn begin_life(&mut self, life: Life) {
+    /// Begins a new generation, in the same files.
+    pub fn begin_generation(&mut self, life: Generation) {
         self.last.life = life;
     }
 

@@ -5,7 +5,7 @@
 //! the node has to deal with that; the intact batches after the damage still count. A log with a gap is never continued as it is,
 //! or the next gap could hide behind it: it is copied ([`Log::take_over`]) or patched ([`Log::patch`]).
 
-use super::batch::{self, Batch, Commit, ENTRY_BYTES, HEAD_BYTES, Life};
+use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
 use super::clean::Cleaner;
 use super::files::Files;
 use super::index::{Index, Name};
@@ -29,7 +29,7 @@ pub struct Opened<F> {
 impl<F: Files> Log<F> {
     /// Reads all files, or begins the first one. `life` and `number` are those of the last commit that the node has
     /// answered for, if it is known.
-    pub fn open(files: F, answered: Option<(Life, u64)>) -> io::Result<Opened<F>> {
+    pub fn open(files: F, answered: Option<(Generation, u64)>) -> io::Result<Opened<F>> {
         let found = files.list()?;
         let mut log = Log {
             files,
@@ -45,7 +45,7 @@ impl<F: Files> Log<F> {
             cleaner: Cleaner::default(),
             gaps: Gaps::default(),
         };
-        let life = answered.map_or(Life::default(), |(life, _)| life);
+        let life = answered.map_or(Generation::default(), |(life, _)| life);
         let mut survey = Survey { life, ..Survey::default() };
         let last_file = found.keys().next_back().copied();
         for (number, length) in found.iter().map(|(number, length)| (*number, *length)) {
@@ -134,8 +134,8 @@ struct Survey {
     last: Option<Commit>,
     /// The first file that the last commit needs.
     oldest: u64,
-    /// A history of this store.
-    life: Life,
+    /// A generation of this store.
+    life: Generation,
     has_gap: bool,
     /// Whether a whole file was no use.
     has_skipped: bool,
@@ -160,7 +160,7 @@ impl Survey {
 }
 
 /// The highest commit that was on disk, by what the last file and the node know.
-fn durable_in(bytes: &[u8], answered: Option<(Life, u64)>) -> u64 {
+fn durable_in(bytes: &[u8], answered: Option<(Generation, u64)>) -> u64 {
     let (mut life, mut durable) = answered.unwrap_or_default();
     let mut at = 0;
     while let Some((skipped, batch)) = Batch::next(&bytes[at..], life) {

@@ -1,7 +1,7 @@
 //! Random histories of a log on a simulated disk, with power cuts that tear pages, and with damage.
 
 use super::files::Files;
-use super::{Commit, Failure, Life, Log};
+use super::{Commit, Failure, Generation, Log};
 use crate::latency::stream;
 use dynamo_protocol::ids::{ClientId, Key, NodeId};
 use dynamo_protocol::membership::Step;
@@ -14,7 +14,7 @@ use std::io::{Error, Result};
 use std::rc::Rc;
 
 const PAGE_BYTES: usize = 4096;
-const LIFE: Life = Life(7 << 16);
+const GENERATION: Generation = Generation(7 << 16);
 
 /// What was synced of a file, and what was written.
 #[derive(Clone, Debug, Default)]
@@ -146,7 +146,7 @@ impl History {
     fn new(random: &mut Xoshiro256PlusPlus, commits: u64) -> History {
         let disk = Disk::default();
         let mut log = Log::open(disk.clone(), None).unwrap().log;
-        log.begin_life(LIFE);
+        log.begin_generation(GENERATION);
         let mut history = History { disk, log, states: vec![Records::new()] };
         (0..commits).for_each(|_| history.commit(random));
         history
@@ -198,7 +198,7 @@ fn a_power_cut_takes_only_the_latest_commits_that_were_not_synced() {
             torn += usize::from(found + 1 < history.states.len());
             history.states.truncate(found + 1);
             history.log = opened.log;
-            history.log.begin_life(LIFE);
+            history.log.begin_generation(GENERATION);
             (0..random.next_u64() % 6).for_each(|_| history.commit(random));
         }
     }
@@ -240,18 +240,18 @@ fn damage_is_noticed_or_harms_nothing() {
             noticed += usize::from(is_older);
             let left: Records = opened.log.readable().collect();
             assert!(is_older || left == *history.states.last().unwrap(), "{seed}");
-            // The node has dealt with it, and begins a new life. From then on it must notice the next damage.
+            // The node has dealt with it, and begins a new generation. From then on it must notice the next damage.
             let life = answered.life.after(answered.life);
             history.log = opened.log;
             if opened.has_gap {
                 history.disk = Disk::default();
                 let mut copy = Log::open(history.disk.clone(), None).unwrap().log;
-                copy.begin_life(life);
+                copy.begin_generation(life);
                 let records = left.clone().into_iter().map(Ok::<_, Error>);
                 copy.take_over(history.log.last().number, records).unwrap();
                 history.log = copy;
             }
-            history.log.begin_life(life);
+            history.log.begin_generation(life);
             history.states.push(left);
             (0..1 + random.next_u64() % 6).for_each(|_| history.commit(random));
             history.log.flush().unwrap();
