@@ -18,6 +18,7 @@ mod hostile;
 mod judges;
 mod large;
 mod largest;
+mod levels;
 mod machine;
 mod measure;
 mod membership;

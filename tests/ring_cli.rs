@@ -243,3 +243,41 @@ fn bad_input_is_refused_in_one_sentence() {
         assert!(refusal(arguments).contains("error:"), "{arguments}");
     }
 }
+
+#[test]
+fn a_node_stores_more_than_it_owns() {
+    let answer = json("--node A:1:x B:1:y C:1:z D:1:z");
+    let percent = |of: &Value| (100.0 * of.as_f64().unwrap()).round();
+    let nodes = answer["ownership"].as_array().unwrap();
+    assert!(nodes.iter().all(|node| percent(&node["share"]) == 25.0), "{answer}");
+    let stored = Vec::from_iter(nodes.iter().map(|node| percent(&node["stores"])));
+    assert_eq!((stored[0], stored[1], stored[2] + stored[3]), (100.0, 100.0, 100.0));
+}
+
+#[test]
+fn even_placement_never_puts_three_of_five_replicas_in_one_of_three_zones() {
+    let ring = "--n 5 --node A:1:x B:1:x C:1:x D:1:y E:1:y F:1:y G:1:z H:1:z I:1:z";
+    assert!(text(ring).contains("of the keys have 3 replicas in one zone"));
+    let even = text(&format!("{ring} --placement even"));
+    assert!(even.contains("100.00 % of the keys have 2 replicas in one zone"), "{even}");
+    assert!(refusal(&format!("{ring} --placement even --strategy 1")).contains("only strategy 3"));
+}
+
+#[test]
+fn given_tokens_answer_a_textbook_exercise() {
+    let answer = json("--token A=10 B=40 C=70 --n 2 --position 35 --position 40 --join D=55");
+    assert_eq!(strings(&answer["keys"][0]["owners"]), ["B", "C"]);
+    assert_eq!(strings(&answer["keys"][1]["owners"]), ["C", "A"], "a token ends its range");
+    let row = |it: &Value| format!("{} {} {}", it["from"], it["to"], it["ranges"]).replace('"', "");
+    let moves = Vec::from_iter(answer["moves"].as_array().unwrap().iter().map(row));
+    assert_eq!(moves, ["A D [[40,55]]", "C D [[10,40]]"]);
+    for (arguments, said) in [
+        ("--token A=10 B=10 --n 1", "two tokens are at 10"),
+        ("--token A=10 A=20 --n 1", "named twice"),
+        ("--token A=100 --n 1", "raise --size"),
+        ("--token A --n 1", "write it as A=10"),
+        ("--node A --n 1 --join A", "cannot join"),
+    ] {
+        assert!(refusal(arguments).contains(said), "{arguments}");
+    }
+}

@@ -48,6 +48,12 @@ impl Report {
         if self.model.scenario().batches == Batches::Small {
             text += ", one item in each page, batch and leaf";
         }
+        if faults.zones.cuts {
+            text += ", partitions only between zones";
+        }
+        if let Some(zone) = self.model.scenario().lost_zone() {
+            text += &format!(", disks are lost only in zone {zone}");
+        }
         if faults.skewed_clocks {
             text += match self.model.scenario().cluster.versioning.has_stamps() {
                 true => ", the clocks that stamp versions disagree",

@@ -144,7 +144,7 @@ impl Promise {
 /// With R + W nodes, sloppy read and write quorums can be disjoint.
 pub fn enough_nodes(settings: &Settings) -> u8 {
     match settings.quorum {
-        Quorum::Strict => settings.n,
+        Quorum::Strict | Quorum::Level(_) => settings.n,
         Quorum::Sloppy => {
             settings.least_nodes().max(settings.r.saturating_add(settings.w).min(MAX_NODES))
         }

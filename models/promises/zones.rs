@@ -69,7 +69,7 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
         let breaks = |zone: &[NodeId], list: PreferenceList<'_>| {
             let copies = shared(zone, list.primaries());
             let left = match settings.quorum {
-                Quorum::Strict => usize::from(settings.n) - copies,
+                Quorum::Strict | Quorum::Level(_) => usize::from(settings.n) - copies,
                 Quorum::Sloppy => ring.members() - zone.len(),
             };
             match property {

@@ -9,6 +9,7 @@
 //! 5. Write a scenario with it. The test `every_fault_is_an_action` names a fault that no action commits;
 //!    `coverage_adds_up_and_keeps_to_the_budgets` names an action that no scenario takes.
 
+use super::zones::{self, ZoneFaults};
 use super::{Cluster, MAX_BUDGET, Problem};
 use dynamo_protocol::named;
 use serde::{Deserialize, Serialize};
@@ -120,7 +121,7 @@ impl Fault {
 }
 
 pub(super) const KEYS: &[&str] = &{
-    let mut keys = ["total"; Fault::ALL.len() + 3];
+    let mut keys = ["total"; Fault::ALL.len() + 5];
     let mut place = 0;
     while place < Fault::ALL.len() {
         keys[place] = Fault::ALL[place].budget();
@@ -128,6 +129,8 @@ pub(super) const KEYS: &[&str] = &{
     }
     keys[place] = "restored-disks";
     keys[place + 1] = "skewed-clocks";
+    keys[place + 2] = zones::CUTS;
+    keys[place + 3] = zones::LOSS;
     keys
 };
 
@@ -229,6 +232,8 @@ pub struct Faults {
     /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
     pub skewed_clocks: bool,
+    /// Whether partitions and lost disks follow the zones.
+    pub zones: ZoneFaults,
 }
 
 impl Index<Fault> for Faults {

@@ -62,6 +62,7 @@ mod cluster;
 mod error;
 mod exhibit;
 mod faults;
+mod levels;
 mod mechanism;
 mod membership;
 mod parse;
@@ -72,6 +73,7 @@ mod print;
 mod setup;
 mod steps;
 mod table;
+mod zones;
 
 pub use cluster::{Cluster, Switch};
 pub use dynamo_judge::{Property, Subject};
@@ -208,7 +210,8 @@ impl Scenario {
     #[doc(hidden)]
     pub fn asks_sloppily(&self) -> bool {
         let mut steps = self.clients.iter().flatten();
-        self.cluster.quorum == Quorum::Sloppy || steps.any(|s| s.quorum == Some(Quorum::Sloppy))
+        self.cluster.quorum == Quorum::Sloppy
+            || steps.any(|s| s.quorum.is_some_and(Quorum::is_sloppy))
     }
 
     #[doc(hidden)]

@@ -8,6 +8,7 @@ use super::{
     faults::{self, Fault, FaultCounts},
     past, setup,
     table::{Source, Table, wrong_type},
+    zones,
 };
 pub(super) use dynamo_protocol::settings::CLUSTER_KEYS;
 use dynamo_protocol::settings::Settings;
@@ -87,6 +88,7 @@ pub(super) fn of_root<'t>(
         placement,
         cluster,
     };
+    zones::read(root, &mut scenario)?;
     scenario.past = past::read(root, &scenario)?;
     scenario.reaches = reaches(root, &scenario)?;
     scenario.expect = expect(root, &scenario)?;
@@ -284,6 +286,7 @@ fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> 
         restored_disks: restored != Restored::Off,
         unnoticed: restored == Restored::Unnoticed,
         skewed_clocks: table.name_or("skewed-clocks", Switch::Off)?.is_on(),
+        ..Faults::default()
     };
     faults.check(cluster).map_err(|problem| table.problem_with("partitions", problem))?;
     Ok(faults)

@@ -130,7 +130,8 @@ impl Feature {
                 // Keep at least two nodes: a partition needs them.
                 let needed = cluster.n.max(asked).max(2);
                 let spare = cluster.nodes.saturating_sub(needed);
-                return if scenario.membership.is_none() { spare } else { 0 };
+                let is_fixed = scenario.membership.is_some() || scenario.refers_to_zones();
+                return if is_fixed { 0 } else { spare };
             }
             Feature::Sloppy => scenario.asks_sloppily(),
             Feature::AntiEntropy => cluster.anti_entropy,
@@ -159,7 +160,9 @@ impl Feature {
                 scenario.placement.shorten(scenario.cluster.nodes);
             }
             Feature::Sloppy => {
-                steps.for_each(|(_, step)| step.quorum = None);
+                for (_, step) in steps {
+                    step.quorum = Quorum::of_request(None, step.level().unwrap_or_default());
+                }
                 scenario.cluster.quorum = Quorum::Strict;
             }
             Feature::AntiEntropy => scenario.cluster.anti_entropy = false,

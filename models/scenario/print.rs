@@ -162,6 +162,9 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     let faults = &scenario.faults;
     let budget = |&fault: &Fault| {
         let implied = faults[fault] == 0 && !fault.is_always_printed();
+        if fault == Fault::Partition && faults.zones.cuts {
+            return line(format!("zone-cuts = {}", faults[fault]), "partitions between zones");
+        }
         Line { implied, ..plain(format!("{} = {}", fault.budget(), faults[fault])) }
     };
     let total = faults.total.map(|total| line(format!("total = {total}"), "of all kinds together"));
@@ -175,11 +178,14 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     let skewed = faults
         .skewed_clocks
         .then(|| line("skewed-clocks = \"on\"", "n1's clock is a tick ahead of n0's, and so on"));
+    let lost = scenario.lost_zone();
+    let lost =
+        lost.map(|zone| line(format!("zone-loss = \"{zone}\""), "no other zone loses disks"));
     let head = [line("[faults]", "total budgets")].into_iter();
     // Omit newer kinds of fault whose budget is 0, so that earlier versions can read the file.
     let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;
     let budgets = Fault::ALL.iter().filter(is_printed).map(budget);
-    head.chain(budgets).chain(restored).chain(skewed).chain(total).collect()
+    head.chain(budgets).chain(restored).chain(skewed).chain(lost).chain(total).collect()
 }
 
 /// The `[expect]` table. Empty if nothing is expected: the file then checks all properties.

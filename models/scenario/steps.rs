@@ -1,7 +1,7 @@
 //! The steps of a client's script: `get KEY`, `put KEY`, `put-blind KEY` or `delete KEY`. Each may be followed
-//! by `@NODE`, and then by a quorum.
+//! by `@NODE`, and then by a consistency level and a kind of quorum.
 
-use super::{MAX_KEY_CHARS, Problem, Quorum};
+use super::{MAX_KEY_CHARS, Problem, Quorum, levels};
 use dynamo_protocol::named;
 use std::{fmt, str::FromStr};
 
@@ -29,8 +29,8 @@ pub struct Step {
     pub key: String,
     /// The node that the client asks, from 0. If `None`, the checker tries every node.
     pub contact: Option<u8>,
-    /// Whether this request uses a strict or a sloppy quorum. If `None`, the cluster's setting
-    /// applies.
+    /// The request's own kind of quorum or consistency level. If `None`, the cluster's settings
+    /// apply.
     pub quorum: Option<Quorum>,
 }
 
@@ -52,10 +52,7 @@ impl fmt::Display for Step {
         if let Some(node) = self.contact {
             write!(f, "@{node}")?;
         }
-        match self.quorum {
-            Some(quorum) => write!(f, " {quorum}"),
-            None => Ok(()),
-        }
+        levels::write(f, self)
     }
 }
 
@@ -72,19 +69,10 @@ impl FromStr for Step {
         let op: Op = op.parse()?;
         let form = format!("write `{op} KEY` or `{op} KEY@NODE`");
         let target = words.next().ok_or_else(|| wrong("names no key", &form))?;
-        let quorum = words.next();
-        if quorum.is_some_and(|word| word.starts_with('@')) {
+        if words.clone().any(|word| word.starts_with('@')) {
             return Err(wrong("has a space before the `@`", &format!("write `{op} KEY@NODE`")));
         }
-        let quorum = quorum.map(str::parse).transpose();
-        let quorum = quorum.map_err(|Problem { message, help }| match op {
-            Op::Get => Problem { message, help },
-            _ => Problem::new(format!("a {op} has no value here, and {message}"), help),
-        })?;
-        if words.next().is_some() {
-            let form = format!("{form}, then `strict` or `sloppy` if need be");
-            return Err(wrong("has more than an operation, a key and a quorum", &form));
-        }
+        let quorum = levels::read(text, op, words)?;
         let (key, node) = target.split_once('@').unzip();
         let is_number = |node: &&str| node.bytes().all(|byte| byte.is_ascii_digit());
         let contact: Option<u8> = node.filter(is_number).and_then(|node| node.parse().ok());

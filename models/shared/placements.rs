@@ -102,6 +102,7 @@ fn shape(scenario: &Scenario, list: PreferenceList<'_>, has_zones: bool) -> Shap
     let names_all = !scenario.begins_empty()
         || scenario.membership.is_some()
         || scenario.faults.skewed_clocks
+        || scenario.refers_to_zones()
         || scenario.keys().len() > 1;
     let name = |node: NodeId| {
         let is_asked = steps().any(|step| step.contact.map(u64::from) == Some(node.0));

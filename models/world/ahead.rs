@@ -309,7 +309,8 @@ impl ClusterModel {
             }
             _ => Operation::Get,
         };
-        Request { id, key: self.plan().keys()[question.key].clone(), operation, quorum: None }
+        let quorum = self.scenario().probing_quorum(operation != Operation::Get);
+        Request { id, key: self.plan().keys()[question.key].clone(), operation, quorum }
     }
 
     fn let_handle(&self, mut state: State, node: NodeId, event: Event) -> (State, Option<bool>) {

@@ -50,7 +50,10 @@ impl ClusterModel {
         if host.disk().has_buffered() && !self.faults().unnoticed {
             actions.push(Action::Flush(node));
         }
-        if left[Fault::DiskLoss] > 0 && host.disk().next(None).is_some() {
+        if left[Fault::DiskLoss] > 0
+            && host.disk().next(None).is_some()
+            && self.scenario().may_lose_disk(node)
+        {
             actions.push(Action::LoseDisk(node));
         }
         if left[Fault::Suspicion] > 0 && host.up().is_some() {
@@ -73,7 +76,8 @@ impl ClusterModel {
         let (left, all) = (self.faults().left(state.spent), (1 << state.nodes.len()) - 1);
         if left[Fault::Partition] > 0 {
             // n0 is always on the near side. Otherwise each partition would be tried twice.
-            actions.extend((1..all).filter(|set| set & 1 == 0).map(Action::Partition));
+            let sides = (1..all).filter(|set| set & 1 == 0 && self.scenario().may_separate(*set));
+            actions.extend(sides.map(Action::Partition));
         }
         if left[Fault::OneWayPartition] > 0 {
             actions.extend((1..all).map(Action::OneWayPartition));

@@ -16,6 +16,7 @@ impl Scenario {
         Outside::of(&self.cluster.settings)
             .or(self.membership.is_some().then_some(Outside::LayoutChange))
             .or(self.faults.unnoticed.then_some(Outside::UnnoticedBackup))
+            .or(self.levels().next().map(|_| Outside::Levels))
     }
 }
 

@@ -83,6 +83,9 @@ fn flag(setting: &'static Setting, assumed: &Settings) -> Arg {
     };
     let help = format!("{}{default}", setting.about.trim_end_matches('.'));
     let flag = Arg::new(setting.key).long(setting.key).help(help);
+    if matches!(setting.key, "r" | "w") {
+        return flag.value_name("NUMBER|one|quorum|all");
+    }
     if setting.names.is_empty() {
         return flag.value_name("NUMBER").value_parser(value_parser!(i64));
     }

@@ -5,7 +5,7 @@ use super::watch::{Event, Watch};
 use super::{Client, ClientError, Key, Read, outcome};
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::RequestId;
-use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -102,6 +102,9 @@ impl Client {
                 Event::Other => {}
             }
         }
+        if gets.answers.iter().all(Option::is_none) && self.is_too_old(self.current, false)? {
+            gets.answers.fill(Some(Answer::Refused(Refusal::NoLevels)));
+        }
         Ok(gets.answers)
     }
 
@@ -133,6 +136,11 @@ impl Client {
     /// Nodes keep no record of gets, so one session can have many in flight.
     fn get_request(&mut self, key: &Key) -> Request {
         self.last = self.sessions[0].next_id();
-        Request { id: self.last, key: key.clone(), operation: Operation::Get, quorum: self.quorum }
+        Request {
+            id: self.last,
+            key: key.clone(),
+            operation: Operation::Get,
+            quorum: self.quorum(false),
+        }
     }
 }

@@ -18,6 +18,7 @@
 mod bulk;
 mod compat;
 mod gets;
+mod levels;
 mod outcome;
 mod puts;
 mod recorder;
@@ -33,6 +34,7 @@ pub use crate::wire::seal::Secrets;
 pub use bulk::Bulk;
 pub use dynamo_protocol::config::Quorum;
 pub use dynamo_protocol::ids::{Key, Value};
+pub use dynamo_protocol::level::{Count, Level};
 pub use dynamo_protocol::versions::Context;
 pub use outcome::{ClientError, Doubt, PutError, Read};
 pub use puts::Put;
@@ -88,6 +90,7 @@ pub struct Client {
     sessions: Vec<Session>,
     timeout: Duration,
     quorum: Option<Quorum>,
+    levels: levels::Levels,
     /// The id of the latest request.
     last: RequestId,
     recorder: Option<Recorder>,
@@ -119,6 +122,7 @@ impl Client {
             sessions: vec![session],
             timeout: DEFAULT_TIMEOUT,
             quorum: None,
+            levels: levels::Levels::default(),
             last: session.last_id(),
             recorder: None,
             recorded: None,
@@ -197,7 +201,8 @@ impl Client {
     /// The nodes to ask for `key`, in this order. Fetches the layout first if it is due.
     fn candidates(&mut self, key: &Key, is_put: bool) -> std::io::Result<Vec<SocketAddr>> {
         self.poll_layout()?;
-        let nodes = match &self.routing {
+        let is_local = self.level(is_put).is_some_and(Level::is_local);
+        let nodes = match self.routing.as_ref().filter(|_| !is_local) {
             Some(routing) => routing.order(key, is_put, &self.nodes, Instant::now()),
             None => self.given_nodes(),
         };

@@ -31,11 +31,17 @@ type Outcome = (RequestId, Result<Replicas, PutError>);
 
 /// Whether the put was not applied, and another node may accept it.
 fn can_move(outcome: &Outcome) -> bool {
-    use Refusal::{Busy, DiskFull, NotAMember};
+    use Refusal::{Busy, DiskFull, NoLevels, NotAMember};
     matches!(
         outcome.1,
-        Err(PutError::NobodyThere | PutError::Refused(Busy | DiskFull | NotAMember))
+        Err(PutError::NobodyThere | PutError::Refused(Busy | DiskFull | NoLevels | NotAMember))
     )
+}
+
+/// Refuses the puts that no node has accepted.
+fn refuse(outcomes: &mut [Outcome], refusal: Refusal) {
+    let left = outcomes.iter_mut().filter(|outcome| can_move(outcome));
+    left.for_each(|outcome| outcome.1 = Err(PutError::Refused(refusal)));
 }
 
 fn copy(error: &io::Error) -> io::Error {
@@ -111,9 +117,12 @@ impl Client {
         while outcomes.iter().any(can_move)
             && let Some(node) = self.choose(&mut nodes)?
         {
+            if self.is_too_old(node, true)? {
+                refuse(outcomes, Refusal::NoLevels);
+                continue;
+            }
             if !is_wanted() {
-                let left = outcomes.iter_mut().filter(|outcome| can_move(outcome));
-                left.for_each(|outcome| outcome.1 = Err(PutError::Refused(Refusal::Busy)));
+                refuse(outcomes, Refusal::Busy);
                 break;
             }
             self.current = node;
@@ -152,8 +161,12 @@ impl Client {
             self.last = session.next_id();
             let operation =
                 Operation::Put { context: put.context.clone(), value: put.value.clone() };
-            let request =
-                Request { id: self.last, key: put.key.clone(), operation, quorum: self.quorum };
+            let request = Request {
+                id: self.last,
+                key: put.key.clone(),
+                operation,
+                quorum: self.quorum(true),
+            };
             self.recorded = self.recorder.as_ref().map(|it| it.call(&request)).transpose()?;
             open.insert(self.last, place);
             self.caller.queue(node, &Frame::Request(request))?;

@@ -15,7 +15,7 @@ const HEAD: &str =
     "# What this node's cluster was founded on. The node reads it to say what has changed.\n";
 
 /// Settings in `[cluster]` that can never change, because data is placed and versioned by them.
-const FIXED: [&str; 10] = [
+const FIXED: [&str; 11] = [
     "name",
     "n",
     "r",
@@ -26,6 +26,7 @@ const FIXED: [&str; 10] = [
     "strategy",
     "partitions",
     "tokens",
+    "placement",
 ];
 
 type Settings = BTreeMap<String, String>;

@@ -109,6 +109,7 @@ pub mod door;
 #[doc(hidden)]
 pub mod encoding;
 pub mod ids;
+pub mod level;
 pub mod limits;
 pub mod membership;
 pub mod merkle;

@@ -2,6 +2,7 @@
 //! must not complete a quorum (bug E5).
 
 use crate::ids::NodeId;
+use crate::level::Demand;
 use crate::message::Replicas;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -35,6 +36,14 @@ pub enum Standing {
     Reached,
     /// So many replicas have refused that the quorum can no longer be reached.
     Failed,
+}
+
+/// How far a request is from one condition of its quorum.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Score {
+    pub(crate) standing: Standing,
+    pub(crate) got: u8,
+    pub(crate) need: u8,
 }
 
 impl Tally {
@@ -120,6 +129,28 @@ impl Tally {
         let counts = self.quorums.iter().map(|quorum| quorum.intersection(&places).count());
         // The number of owners is a `u8`, so the count fits.
         counts.min().unwrap_or(places.len()) as u8
+    }
+
+    /// The score for the tally's own quorum.
+    pub(crate) fn score(&self) -> Score {
+        Score { standing: self.standing(), got: self.got(), need: self.need() }
+    }
+
+    /// The score for a condition of a request's level.
+    pub(crate) fn score_for(&self, demand: &Demand) -> Score {
+        let answers = |nodes: &BTreeSet<NodeId>, owner: NodeId| {
+            let stands_in = |node: &NodeId| self.home(*node) == Some(owner);
+            nodes.contains(&owner) || (demand.counts_fallbacks && nodes.iter().any(stands_in))
+        };
+        let (owners, need) = (demand.owners.iter().copied(), demand.need);
+        let got = owners.clone().filter(|it| answers(&self.yes, *it)).count() as u8;
+        let possible = owners.filter(|it| answers(&self.yes, *it) || answers(&self.silent, *it));
+        let standing = match () {
+            () if got >= need => Standing::Reached,
+            () if possible.count() < need.into() => Standing::Failed,
+            () => Standing::Pending,
+        };
+        Score { standing, got, need }
     }
 
     pub fn got(&self) -> u8 {

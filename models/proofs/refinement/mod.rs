@@ -75,6 +75,8 @@ pub enum Outside {
     UnnoticedBackup,
     /// An operator brings objects that this cluster has not built.
     Import,
+    /// A request has a consistency level of its own.
+    Levels,
 }
 
 impl Outside {
@@ -98,6 +100,7 @@ impl fmt::Display for Outside {
             Outside::LayoutChange => "changes of the layout",
             Outside::UnnoticedBackup => "backups that are restored unnoticed",
             Outside::Import => "imported objects",
+            Outside::Levels => "consistency levels of single requests",
         })
     }
 }

@@ -107,7 +107,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
         // Restored disks exclude reaping, which is on in half of these clusters.
         restored_disks: false,
         unnoticed: false,
-        skewed_clocks: false,
+        ..Faults::default()
     });
     // Make quotes, backslashes, line breaks and control characters frequent.
     let note = option::of("([\"\\\\\n\r\t\u{0}\u{7f}\u{85}# a-z]|\\PC){0,60}");

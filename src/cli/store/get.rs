@@ -1,6 +1,7 @@
 //! `dynamo get`: read a key.
 
 use super::connect::ConnectArgs;
+use super::levels::ReadLevel;
 use super::{fail, replicas, say, say_bytes, tell, visible, write};
 use crate::contexts::Origin;
 use crate::hex;
@@ -37,7 +38,7 @@ usage or input.
 Examples:
   dynamo get cart
   dynamo get photo > cat.jpg
-  dynamo get cart --json --node 127.0.0.1:7402")]
+  dynamo get cart --r all --json --node 127.0.0.1:7402")]
 pub(crate) struct GetArgs {
     /// The key
     key: String,
@@ -45,6 +46,8 @@ pub(crate) struct GetArgs {
     /// names
     #[arg(long, value_name = "FOLDER", conflicts_with = "json")]
     into: Option<PathBuf>,
+    #[command(flatten)]
+    level: ReadLevel,
     #[command(flatten)]
     connect: ConnectArgs,
 }
@@ -56,7 +59,9 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     let key = Key::from(args.key.as_str());
     let contexts = args.connect.contexts(&args.key);
     contexts.forget();
-    let read = match args.connect.client()?.get(&key) {
+    let mut client = args.connect.client()?;
+    client.set_read_level(&args.level);
+    let read = match client.get(&key) {
         Ok(read) => read,
         Err(error) => return fail(&error.into(), args.connect.json),
     };

@@ -6,6 +6,7 @@ pub(super) mod bulk;
 pub(super) mod cluster;
 mod connect;
 pub(super) mod get;
+mod levels;
 mod motion;
 pub(super) mod node;
 pub(super) mod put;

@@ -23,27 +23,46 @@ pub(super) fn changes<'a>(before: &'a Layout, after: &'a Layout) -> Vec<Changed<
     all.into_values().filter(|(before, after)| before != after).collect()
 }
 
-/// The ranges that move, by old and new owner. A new owner reads from all old ones.
-pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId), Move> {
-    let (old, new) = (Ring::new(before), Ring::new(after));
-    let starts: BTreeSet<Position> = old.starts().chain(new.starts()).collect();
-    let mut moves: BTreeMap<(NodeId, NodeId), Move> = BTreeMap::new();
+/// The positions from `start` up to `end`, of which the node `to` takes over the replica of `from`.
+pub(super) struct Moved {
+    pub(super) start: Position,
+    pub(super) end: Position,
+    pub(super) from: NodeId,
+    pub(super) to: NodeId,
+}
+
+impl Moved {
+    /// The range's part of the ring.
+    pub(super) fn share(&self) -> f64 {
+        // A length of 0 means that a single range covers the whole ring.
+        let length = self.end.0.wrapping_sub(self.start.0);
+        if length == 0 { 1.0 } else { length as f64 / 2f64.powi(128) }
+    }
+}
+
+pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
+    let starts = Vec::from_iter(BTreeSet::from_iter(old.starts().chain(new.starts())));
     let owners = |list: PreferenceList<'_>| -> BTreeSet<NodeId> {
         list.primaries().iter().copied().collect()
     };
-    let starts: Vec<Position> = starts.into_iter().collect();
-    for (index, start) in starts.iter().enumerate() {
-        let next = starts[(index + 1) % starts.len()];
-        let length = next.0.wrapping_sub(start.0);
-        // A length of 0 means that a single range covers the whole ring.
-        let share = if length == 0 { 1.0 } else { length as f64 / 2f64.powi(128) };
-        let had = owners(old.preference_list_at(*start));
-        let has = owners(new.preference_list_at(*start));
+    let mut moved = Vec::new();
+    for (index, &start) in starts.iter().enumerate() {
+        let end = starts[(index + 1) % starts.len()];
+        let had = owners(old.preference_list_at(start));
+        let has = owners(new.preference_list_at(start));
         // A key has N owners before and after, so as many leave as join.
-        for (from, to) in had.difference(&has).zip(has.difference(&had)) {
-            let entry = moves.entry((*from, *to)).or_default();
-            (entry.ranges, entry.share) = (entry.ranges + 1, entry.share + share);
-        }
+        let pairs = had.difference(&has).zip(has.difference(&had));
+        moved.extend(pairs.map(|(&from, &to)| Moved { start, end, from, to }));
+    }
+    moved
+}
+
+/// The ranges that move, by old and new owner. A new owner reads from all old ones.
+pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId), Move> {
+    let mut moves: BTreeMap<(NodeId, NodeId), Move> = BTreeMap::new();
+    for range in moved_ranges(&Ring::new(before), &Ring::new(after)) {
+        let entry = moves.entry((range.from, range.to)).or_default();
+        (entry.ranges, entry.share) = (entry.ranges + 1, entry.share + range.share());
     }
     moves
 }

@@ -1,6 +1,7 @@
 //! `dynamo put` and `dynamo delete`: write a key.
 
 use super::connect::ConnectArgs;
+use super::levels::WriteLevel;
 use super::{replicas, say, tell};
 use crate::contexts::{Contexts, Loaded};
 use anyhow::{Context, Result, bail};
@@ -28,7 +29,7 @@ use std::process::ExitCode;
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
 
 Examples:
-  dynamo put cart apples --replace
+  dynamo put cart apples --replace --w all
   date | dynamo put now -
   dynamo put temperature -- -5")]
 pub(crate) struct PutArgs {
@@ -43,6 +44,8 @@ pub(crate) struct PutArgs {
     /// Read the key first, and replace all values that the read returns
     #[arg(long, conflicts_with_all = ["context", "no_context"])]
     replace: bool,
+    #[command(flatten)]
+    level: WriteLevel,
     #[command(flatten)]
     connect: ConnectArgs,
 }
@@ -66,22 +69,25 @@ pub(crate) struct DeleteArgs {
     #[arg(long, conflicts_with_all = ["context", "no_context"])]
     replace: bool,
     #[command(flatten)]
+    level: WriteLevel,
+    #[command(flatten)]
     connect: ConnectArgs,
 }
 
 pub(crate) fn run(args: PutArgs) -> Result<ExitCode> {
     let value = value(&args)?;
-    write(&args.connect, &args.key, Some(value), args.replace)
+    write(&args.connect, &args.level, &args.key, Some(value), args.replace)
 }
 
 pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
-    write(&args.connect, &args.key, None, args.replace)
+    write(&args.connect, &args.level, &args.key, None, args.replace)
 }
 
 /// Writes `value`, or deletes the key. With `replace` the write covers a read of its own; otherwise
 /// it covers the last read of this shell or script.
 fn write(
     connect: &ConnectArgs,
+    level: &WriteLevel,
     key: &str,
     value: Option<Value>,
     replace: bool,
@@ -89,6 +95,8 @@ fn write(
     let contexts = connect.contexts(key);
     let loaded = if replace { None } else { load(connect, &contexts, key)? };
     let (mut client, name) = (connect.client()?, Key::from(key));
+    client.set_write_level(level);
+    client.set_read_level(level.of_replace());
     let context = match replace.then(|| read_context(&mut client, &name)).transpose() {
         Ok(read) => read.or_else(|| loaded.as_ref().map(|loaded| loaded.context.clone())),
         Err(why) => {

@@ -17,7 +17,7 @@ pub struct Request {
     pub key: Key,
     /// The get or put.
     pub operation: Operation,
-    /// The kind of quorum; `None` means that of the cluster's configuration.
+    /// The kind of quorum, or a consistency level; `None` means that of the cluster's configuration.
     pub quorum: Option<Quorum>,
 }
 
@@ -125,4 +125,14 @@ pub enum Refusal {
     /// The coordinator's disk is full.
     #[error("the node's disk is full; make room on it, or add nodes")]
     DiskFull,
+    /// The request's level asks for more replicas than the key has, in the cluster or in the node's zone.
+    #[error(
+        "the key has too few replicas for this level, in the cluster or in the node's zone; ask for fewer"
+    )]
+    LevelTooHigh,
+    /// The node's version has no consistency levels. The client finds that out; no node sends this.
+    #[error(
+        "the node is of a version without consistency levels; upgrade it, or ask without a level"
+    )]
+    NoLevels,
 }

@@ -27,8 +27,8 @@ impl Layout {
         let mut sorted = members.clone();
         sorted.sort();
         strategy::check(strategy, n, &sorted)?;
-        let owners = match strategy {
-            Strategy::EqualPartitions { partitions } => owners::found(partitions, &members),
+        let owners = match strategy.sizes() {
+            (None, Some(partitions)) => owners::found(partitions, &members),
             _ => Vec::new(),
         };
         Ok(Layout { strategy, n, members: sorted, owners })
@@ -142,8 +142,8 @@ impl TryFrom<Unchecked> for Layout {
         let Unchecked { strategy, n, mut members, owners } = layout;
         members.sort();
         strategy::check(strategy, n, &members)?;
-        let wanted = match strategy {
-            Strategy::EqualPartitions { partitions } => partitions as usize,
+        let wanted = match strategy.sizes() {
+            (None, Some(partitions)) => partitions as usize,
             _ => 0,
         };
         let is_member = |id: &NodeId| members.binary_search_by_key(id, |member| member.id).is_ok();

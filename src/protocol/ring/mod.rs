@@ -62,7 +62,7 @@ impl Ring {
                 let tokens = strategy::random_tokens(layout.members(), tokens);
                 over_partitions(tokens, EqualPartitions(partitions), nodes)
             }
-            Strategy::EqualPartitions { partitions } => {
+            Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions } => {
                 let index = |id| nodes.ids.binary_search(id).expect("owners are members") as u16;
                 let owners = layout.owners().iter().map(index).collect();
                 (Ranges::Equal(EqualPartitions(partitions)), Lists::of_walks(owners, nodes))
@@ -85,7 +85,8 @@ impl Ring {
         let index = |id| ids.binary_search(&id).expect("every id was collected above") as u16;
         let mut tokens: Vec<_> = tokens.iter().map(|(at, node)| (*at, index(*node))).collect();
         tokens.sort_unstable();
-        let nodes = Nodes { zones: (0..).take(ids.len()).collect(), ids, n: usize::from(n) };
+        let zones = (0..).take(ids.len()).collect();
+        let nodes = Nodes { zones, ids, n: usize::from(n), is_even: false };
         let (ranges, lists) = between_tokens(tokens, nodes);
         Ok(Ring { ranges, lists })
     }
@@ -248,6 +249,7 @@ fn nodes_of(layout: &Layout) -> Nodes {
         ids: members.iter().map(|member| member.id).collect(),
         zones: members.iter().enumerate().map(zone_of).collect(),
         n: layout.n() as usize,
+        is_even: matches!(layout.strategy(), Strategy::EvenZones { .. }),
     }
 }
 
@@ -261,7 +263,8 @@ mod tests {
         let half = 1 << 127;
         for (token, first) in [(half - 1, 1), (half, 0), (half + 1, 0)] {
             let tokens = vec![(Position(token), 0), (Position(half + 2), 1)];
-            let nodes = Nodes { ids: vec![NodeId(0), NodeId(1)], zones: vec![0, 1], n: 1 };
+            let nodes =
+                Nodes { ids: vec![NodeId(0), NodeId(1)], zones: vec![0, 1], n: 1, is_even: false };
             let (_, lists) = over_partitions(tokens, EqualPartitions(2), nodes);
             assert_eq!(lists.get(0).primaries()[0], NodeId(first), "token at {token:x}");
         }

@@ -84,6 +84,8 @@ pub(super) struct Nodes {
     /// The zone of each member, as the index of a member in that zone.
     pub(super) zones: Vec<u16>,
     pub(super) n: usize,
+    /// Whether all replicas are spread over the zones, and not only one for each zone.
+    pub(super) is_even: bool,
 }
 
 impl Nodes {
@@ -91,14 +93,19 @@ impl Nodes {
         0..self.ids.len() as u16
     }
 
-    /// The first N nodes of a walk, spread over as many zones as possible (paper §4.6): first the nodes that
-    /// add a new zone, then the others in the order of the walk.
+    /// The first N nodes of a walk, spread over as many zones as possible (paper §4.6). A round takes
+    /// the next node of each zone. After one round, unless placement is even, the other nodes follow in
+    /// the order of the walk.
     fn first(&self, walk: &[u16]) -> impl Iterator<Item = NodeId> {
-        let (mut zones, mut taken) = (IndexSet::default(), IndexSet::default());
-        let brings_zone = |node: &&u16| zones.insert(self.zones[usize::from(**node)]);
-        let first: Vec<u16> = walk.iter().filter(brings_zone).take(self.n).copied().collect();
-        for node in &first {
-            taken.insert(*node);
+        let (mut first, mut taken) = (Vec::new(), IndexSet::default());
+        for _ in 0..if self.is_even { self.n } else { 1 } {
+            let mut zones = IndexSet::default();
+            let brings_zone = |node: &&u16| {
+                !taken.has(**node)
+                    && zones.insert(self.zones[usize::from(**node)])
+                    && taken.insert(**node)
+            };
+            first.extend(walk.iter().filter(brings_zone).take(self.n - first.len()).copied());
         }
         let rest = walk.iter().filter(move |node| taken.insert(**node)).copied();
         first.into_iter().chain(rest).take(self.n).map(|node| self.ids[usize::from(node)])
@@ -153,6 +160,10 @@ fn move_to_front(walk: &mut [u16], node: u16) {
 struct IndexSet([u64; MAX_MEMBERS / 64]);
 
 impl IndexSet {
+    fn has(&self, index: u16) -> bool {
+        self.0[usize::from(index / 64)] >> (index % 64) & 1 == 1
+    }
+
     /// Adds a member. Returns whether it is new.
     fn insert(&mut self, index: u16) -> bool {
         let (word, bit) = (usize::from(index / 64), 1 << (index % 64));

@@ -36,6 +36,12 @@ pub enum Strategy {
         /// Q: the number of partitions. It should be much larger than S.
         partitions: u32,
     },
+    /// Strategy 3 with `placement = "even"`: a zone gets a further replica of a key only when every
+    /// other zone has as many, or has no more nodes.
+    EvenZones {
+        /// Q: the number of partitions.
+        partitions: u32,
+    },
 }
 
 impl Strategy {
@@ -44,7 +50,7 @@ impl Strategy {
         match self {
             Strategy::RandomTokens { .. } => 1,
             Strategy::RandomTokensEqualPartitions { .. } => 2,
-            Strategy::EqualPartitions { .. } => 3,
+            Strategy::EqualPartitions { .. } | Strategy::EvenZones { .. } => 3,
         }
     }
 
@@ -55,7 +61,9 @@ impl Strategy {
             Strategy::RandomTokensEqualPartitions { tokens, partitions } => {
                 (Some(tokens), Some(partitions))
             }
-            Strategy::EqualPartitions { partitions } => (None, Some(partitions)),
+            Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions } => {
+                (None, Some(partitions))
+            }
         }
     }
 }

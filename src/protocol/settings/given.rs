@@ -1,5 +1,6 @@
 //! The values that files and command lines give to settings, and the errors for wrong ones.
 
+use crate::level::Count;
 use crate::names::{Problem, unknown};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -72,6 +73,21 @@ impl Choice<'_> {
                 format!("set {key} to at most {most}"),
             )),
             _ => self.number(1, most.min(u8::MAX.into())).map(|number| number as u8),
+        }
+    }
+
+    /// Reads R or W: a number, or the name of a level that is the same number for all keys.
+    pub(super) fn quorum_size(&self, n: u8, why: &str) -> Result<u8, Problem> {
+        let (key, Given::Text(text)) = (self.key, &self.value) else {
+            return self.replicas(n.into(), "n", why);
+        };
+        match text.parse() {
+            Ok(count @ (Count::LocalQuorum | Count::EachQuorum)) => Err(Problem::new(
+                format!("{key} is `{count}`, which only a request can ask for"),
+                "use a number, `one`, `quorum` or `all`",
+            )),
+            Ok(count) if text.parse::<u8>().is_err() => Ok(count.of(n)),
+            _ => Err(self.is("write a whole number, `one`, `quorum` or `all`")),
         }
     }
 

@@ -9,6 +9,7 @@ mod given;
 mod promises;
 mod table;
 
+pub use crate::level::Quorum;
 pub use given::{BadSetting, Given};
 pub use table::{CLUSTER_KEYS, SETTINGS, Setting};
 
@@ -29,16 +30,6 @@ pub const DEFAULT_PARTITIONS: u32 = 1024;
 
 /// The default number of tokens of a node of weight 1 under strategies 1 and 2.
 pub const DEFAULT_TOKENS: u32 = 128;
-
-named! {
-    /// Whose answers count towards R and W.
-    pub enum Quorum: "quorum" {
-        /// Only the key's top N nodes count.
-        Strict = "strict",
-        /// The first N healthy nodes of the key's preference list count (paper §4.6).
-        Sloppy = "sloppy",
-    }
-}
 
 named! {
     /// What a get does about replicas that hold an old copy (paper §5).
@@ -180,10 +171,7 @@ impl Settings {
     /// The smallest cluster in which all these settings have an effect: N nodes, and one fallback if quorums
     /// are sloppy.
     pub fn least_nodes(&self) -> u8 {
-        match self.quorum {
-            Quorum::Strict => self.n,
-            Quorum::Sloppy => self.n.saturating_add(1),
-        }
+        self.n.saturating_add(self.quorum.is_sloppy().into())
     }
 }
 

@@ -45,7 +45,7 @@ pub const SETTINGS: &[Setting] = &[
         get: |it| Some(u32::from(it.r).into()),
         set: |it, to| {
             let why = "a read cannot wait for more replicas than there are";
-            it.r = to.replicas(it.n.into(), "n", why)?;
+            it.r = to.quorum_size(it.n, why)?;
             Ok(())
         },
     },
@@ -56,7 +56,7 @@ pub const SETTINGS: &[Setting] = &[
         get: |it| Some(u32::from(it.w).into()),
         set: |it, to| {
             let why = "a write cannot wait for more replicas than there are";
-            it.w = to.replicas(it.n.into(), "n", why)?;
+            it.w = to.quorum_size(it.n, why)?;
             Ok(())
         },
     },
@@ -188,7 +188,8 @@ pub const SETTINGS: &[Setting] = &[
         set: |it, to| match &mut it.strategy {
             Strategy::RandomTokens { .. } => Err(has_no(1, "partitions")),
             Strategy::RandomTokensEqualPartitions { partitions, .. }
-            | Strategy::EqualPartitions { partitions } => {
+            | Strategy::EqualPartitions { partitions }
+            | Strategy::EvenZones { partitions } => {
                 *partitions = to.number(to.nodes.unwrap_or(1), MAX_PARTITIONS)? as u32;
                 Ok(())
             }
@@ -200,7 +201,9 @@ pub const SETTINGS: &[Setting] = &[
         names: &[],
         get: |it| it.strategy.sizes().0.map(Given::from),
         set: |it, to| match &mut it.strategy {
-            Strategy::EqualPartitions { .. } => Err(has_no(3, "tokens")),
+            Strategy::EqualPartitions { .. } | Strategy::EvenZones { .. } => {
+                Err(has_no(3, "tokens"))
+            }
             Strategy::RandomTokensEqualPartitions { tokens, .. }
             | Strategy::RandomTokens { tokens } => {
                 *tokens = to.number(1, MAX_TOKENS_PER_NODE)? as u32;
@@ -208,6 +211,28 @@ pub const SETTINGS: &[Setting] = &[
             }
         },
     },
+    Setting {
+        key: "placement",
+        about: "Where the replicas go that remain after each zone has one; under strategy 3.",
+        names: PLACEMENTS,
+        // The default is not printed, so that earlier versions can read the file.
+        get: |it| matches!(it.strategy, Strategy::EvenZones { .. }).then(|| "even".into()),
+        set: |it, to| {
+            let (None, Some(partitions)) = it.strategy.sizes() else {
+                return Err(has_no(it.strategy.number(), "placement"));
+            };
+            it.strategy = match to.one_of(PLACEMENTS)? {
+                "even" => Strategy::EvenZones { partitions },
+                _ => Strategy::EqualPartitions { partitions },
+            };
+            Ok(())
+        },
+    },
+];
+
+const PLACEMENTS: &[(&str, &str)] = &[
+    ("ring", "They go to the next nodes on the ring, in any zone. This is the default."),
+    ("even", "They are spread evenly over the zones."),
 ];
 
 /// The keys of the table `[cluster]`: `nodes`, the settings, then `weights`, `zones` and the cluster's `name`. Three of the

@@ -5,7 +5,7 @@ use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
-    CUT_OFF, DISK_FULL, Digests, INDEXING, MOVED_TO, Members, STORE_ID, Status,
+    CUT_OFF, DISK_FULL, Digests, INDEXING, LEVELS, MOVED_TO, Members, STORE_ID, Status,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
@@ -183,6 +183,7 @@ impl Shell {
                 .iter()
                 .chain(states.into_iter().filter(|(_, is)| *is).map(|(name, _)| (name, 1)))
                 .chain(store_id.map(|id| (STORE_ID, id)))
+                .chain((asked.digests == Digests::Layout).then_some((LEVELS, 1)))
                 .map(|(name, value)| (name.into(), value))
                 .chain(moved.map(|(node, address)| (format!("{MOVED_TO}{address}"), node.0)))
                 .collect(),

@@ -139,7 +139,9 @@ fn own_lists(ring: &Ring, me: NodeId) -> impl Iterator<Item = PreferenceList<'_>
 fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<NodeId>) -> bool {
     let reached = |nodes: &[NodeId]| nodes.iter().filter(|node| !suspects.contains(node)).count();
     let most = match settings.quorum {
-        Quorum::Strict => own_lists(ring, me).map(|it| reached(it.primaries())).max().unwrap_or(0),
+        Quorum::Strict | Quorum::Level(_) => {
+            own_lists(ring, me).map(|it| reached(it.primaries())).max().unwrap_or(0)
+        }
         // Any node can be a fallback.
         Quorum::Sloppy => reached(ring.nodes()),
     };

@@ -65,6 +65,10 @@ pub const INDEXING: &str = "indexing";
 /// created with. It tells a cluster from an earlier one with the same configuration.
 pub const STORE_ID: &str = "store-id";
 
+/// The entry of [`Status::counters`], under [`Digests::Layout`], of a node that understands consistency levels.
+#[doc(hidden)]
+pub const LEVELS: &str = "levels";
+
 /// Under [`Digests::Layout`], the entry `moved-to ADDRESS` of [`Status::counters`] has the id of a member that was heard at the
 /// new address of its host name.
 pub(crate) const MOVED_TO: &str = "moved-to ";

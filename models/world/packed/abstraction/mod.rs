@@ -125,6 +125,8 @@ impl Abstraction {
             (scenario.faults.restored_disks, "disks are restored"),
             (scenario.batches == Batches::Small, "batches are small"),
             (scenario.faults[Fault::Suspicion] > 0, "a failure detector suspects nodes"),
+            (scenario.levels().next().is_some(), "requests have consistency levels"),
+            (scenario.refers_to_zones(), "faults follow the zones"),
             (!scenario.setup.is_empty(), "the scenario has a setup"),
         ];
         reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)

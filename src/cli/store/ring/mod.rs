@@ -1,15 +1,17 @@
 //! `dynamo ring`: which nodes store which keys (paper §4.2, §4.3, §4.6 and §6.2).
 
 mod balance;
+mod shares;
+mod tokens;
 
-use super::motion::ownership;
-use super::{percent, table, visible};
-use anyhow::{Context as _, Result, bail};
-use dynamo_protocol::ids::{Key, NodeId};
+use super::{table, visible};
+use anyhow::{Context as _, Result, anyhow, bail};
+use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member, Position, Ring, Strategy};
 use serde::Serialize;
 use serde_json::json;
 use std::process::ExitCode;
+use tokens::Scale;
 
 const DEFAULT_TOKENS: u32 = 128;
 const DEFAULT_PARTITIONS: u32 = 1024;
@@ -17,14 +19,14 @@ const DEFAULT_PARTITIONS: u32 = 1024;
 /// Show which nodes store a key, and how evenly the ring is shared.
 ///
 /// The ring is computed from the options; no cluster needs to run. With --key the command shows the
-/// owners and fallbacks of a key, with --down the fallbacks that stand in. With --balance it
-/// compares the three partitioning strategies of the paper (§6.2, Figure 8). For the owners in a
+/// owners and fallbacks of a key, with --down the fallbacks that stand in, and with --join the data
+/// that moves to a new node. With --balance it compares the three partitioning strategies of the paper (§6.2, Figure 8). For the owners in a
 /// running cluster ask `dynamo admin ring --key KEY`.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
-  dynamo ring --node A B C:2
-  dynamo ring --node A:1:east B:1:east C:1:west D:1:west --key cart:1 --down B
+  dynamo ring --node A:1:east B:1:east C:2:west D:1:west --key cart:1 --down B
+  dynamo ring --token A=10 B=40 C=70,90 --n 2 --position 35 --join D=55
   dynamo ring --balance --rings 2 --svg balance.svg")]
 pub(crate) struct RingArgs {
     /// Partitioning strategy of the paper: 1 random tokens, 2 random tokens over equal partitions,
@@ -35,6 +37,35 @@ pub(crate) struct RingArgs {
     /// The nodes in the order in which they join. The default weight is 1.
     #[arg(long = "node", value_name = "NAME[:WEIGHT[:ZONE]]", num_args = 1.., value_parser = node)]
     nodes: Vec<Member>,
+
+    /// The nodes with given tokens, as in a textbook exercise. A position belongs to the first token
+    /// that is greater, not equal.
+    #[arg(long = "token", value_name = "NAME=POSITION,...", num_args = 1..,
+        conflicts_with_all = ["nodes", "strategy", "tokens", "partitions", "placement"])]
+    given: Vec<String>,
+
+    /// With --token: the number of positions on the ring [default: 100].
+    #[arg(long, value_name = "COUNT", requires = "given", conflicts_with = "nodes",
+        value_parser = clap::value_parser!(u64).range(2..))]
+    size: Option<u64>,
+
+    /// With --token: a position to look up; may be repeated.
+    #[arg(
+        long = "position",
+        value_name = "POSITION",
+        requires = "given",
+        conflicts_with = "nodes"
+    )]
+    positions: Vec<u64>,
+
+    /// Show what moves when this node joins. Write it as for --node or --token.
+    #[arg(long, value_name = "NODE")]
+    join: Option<String>,
+
+    /// Where the replicas go that remain after each zone has one, under strategy 3: to the next nodes
+    /// on the ring, or evenly to the zones [default: ring].
+    #[arg(long, value_parser = ["ring", "even"])]
+    placement: Option<String>,
 
     /// Tokens per unit of weight, for strategies 1 and 2 [default: 128].
     #[arg(long, value_name = "T")]
@@ -61,38 +92,89 @@ pub(crate) struct RingArgs {
     json: bool,
 
     /// Compare how evenly the three strategies share requests.
-    #[arg(long, conflicts_with_all = ["strategy", "nodes", "tokens", "keys", "down"])]
+    #[arg(long, conflicts_with_all = ["strategy", "nodes", "tokens", "keys", "down", "given", "join", "placement"])]
     balance: bool,
 
     #[command(flatten)]
     study: balance::StudyArgs,
 }
 
+/// A ring, and what the output needs to describe it. A member's id is its index.
+struct NamedRing {
+    ring: Ring,
+    members: Vec<Member>,
+    /// `None` unless the tokens were given.
+    scale: Option<Scale>,
+}
+
 pub(crate) fn run(args: RingArgs) -> Result<ExitCode> {
     if args.balance {
         return balance::run(&args);
     }
-    let layout = layout(&args)?;
-    let down = args.down.iter().map(|name| down(&layout, name)).collect::<Result<Vec<_>>>()?;
-    let ring = Ring::new(&layout);
-    let places = args.keys.iter().map(|key| Place::of(key, &layout, &ring, &down));
-    let places: Vec<Place> = places.collect();
+    let ring = NamedRing::of(&args, None)?;
+    let joined = args.join.as_deref().map(|it| NamedRing::of(&args, Some(it))).transpose()?;
+    let down = args.down.iter().map(|name| ring.id(name)).collect::<Result<Vec<_>>>()?;
+    let mut places = Vec::new();
+    for key in &args.keys {
+        places.push(Place::of(key, Position::of(key.as_bytes()), &ring, &down));
+    }
+    for &position in &args.positions {
+        places.push(Place::of("-", Scale::of(&args).position(position)?, &ring, &down));
+    }
     let text = if args.json {
-        let share = |(node, (_, share))| json!({ "node": name(&layout, node), "share": share });
-        let object = json!({
-            "strategy": args.strategy,
+        let mut object = json!({
+            "strategy": if ring.scale.is_some() { 1 } else { args.strategy },
             "n": args.n,
             "keys": places,
-            "ownership": ownership(&layout).into_iter().map(share).collect::<Vec<_>>(),
+            "ownership": shares::ownership_json(&ring),
         });
+        if let Some(joined) = &joined {
+            object["moves"] = shares::moves_json(&ring, joined);
+        }
         format!("{object:#}")
-    } else if places.is_empty() {
-        balance_table(&layout)
     } else {
-        place_table(&places, !down.is_empty())
+        let first = match places.is_empty() {
+            true => shares::ownership_table(&ring),
+            false => place_table(&places, !down.is_empty()),
+        };
+        first + &joined.map(|joined| shares::moves_table(&ring, &joined)).unwrap_or_default()
     };
     super::say(format_args!("{text}\n"))?;
     Ok(ExitCode::SUCCESS)
+}
+
+impl NamedRing {
+    /// The ring of the options, after `joiner` has joined.
+    fn of(args: &RingArgs, joiner: Option<&str>) -> Result<NamedRing> {
+        if !args.given.is_empty() {
+            return tokens::ring(args, joiner);
+        }
+        let mut layout = layout(args)?;
+        if let Some(joiner) = joiner {
+            let id = NodeId(args.nodes.len() as u64);
+            let member = node(joiner).map_err(|why| anyhow!("--join {joiner}: {why}"))?;
+            layout = layout.join(Member { id, ..member }).context("the node cannot join")?;
+        }
+        Ok(NamedRing { ring: Ring::new(&layout), members: layout.members().to_vec(), scale: None })
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        self.members[node.0 as usize].name.clone()
+    }
+
+    /// The node that `--down` names.
+    fn id(&self, name: &str) -> Result<NodeId> {
+        let node = self.members.iter().find(|member| member.name == name);
+        let node = node.with_context(|| {
+            let names: Vec<&str> = self.members.iter().map(|it| it.name.as_str()).collect();
+            format!("--down names {name:?}, which is not a node; use one of {}", names.join(", "))
+        })?;
+        Ok(node.id)
+    }
+
+    fn show(&self, position: Position) -> String {
+        self.scale.map_or(position.to_string(), |scale| scale.number(position).to_string())
+    }
 }
 
 /// Parses one value of `--node`. [`layout`] sets the id.
@@ -129,24 +211,14 @@ fn strategy(args: &RingArgs) -> Result<Strategy> {
         3 if args.tokens.is_some() => {
             bail!("strategy 3 has no --tokens; leave it out or choose strategy 1 or 2")
         }
+        1 | 2 if args.placement.is_some() => {
+            bail!("only strategy 3 has --placement; leave it out or choose strategy 3")
+        }
+        3 if args.placement.as_deref() == Some("even") => Ok(Strategy::EvenZones { partitions }),
         1 => Ok(Strategy::RandomTokens { tokens }),
         2 => Ok(Strategy::RandomTokensEqualPartitions { tokens, partitions }),
         _ => Ok(Strategy::EqualPartitions { partitions }),
     }
-}
-
-fn name(layout: &Layout, node: NodeId) -> String {
-    layout.members()[node.0 as usize].name.clone()
-}
-
-/// The node that `--down` names.
-fn down(layout: &Layout, name: &str) -> Result<NodeId> {
-    let node = layout.members().iter().find(|member| member.name == name);
-    let node = node.with_context(|| {
-        let names: Vec<&str> = layout.members().iter().map(|it| it.name.as_str()).collect();
-        format!("--down names {name:?}, which is not a node; use one of {}", names.join(", "))
-    })?;
-    Ok(node.id)
 }
 
 /// The nodes that store one key, by name.
@@ -169,14 +241,14 @@ struct StandIn {
 }
 
 impl Place {
-    fn of(key: &str, layout: &Layout, ring: &Ring, down: &[NodeId]) -> Place {
-        let list = ring.preference_list(&Key::from(key));
+    fn of(key: &str, position: Position, ring: &NamedRing, down: &[NodeId]) -> Place {
+        let list = ring.ring.preference_list_at(position);
         let is_up = |node| !down.contains(&node);
-        let name = |node| name(layout, node);
+        let name = |node| ring.name(node);
         let stand_in = |(node, absent)| StandIn { node: name(node), r#for: name(absent) };
         Place {
             key: key.to_string(),
-            position: Position::of(key.as_bytes()).to_string(),
+            position: ring.show(position),
             owners: list.primaries().iter().copied().map(name).collect(),
             fallbacks: list.fallbacks().map(name).collect(),
             healthy: list.healthy(is_up).into_iter().map(name).collect(),
@@ -200,21 +272,6 @@ fn place_table(places: &[Place], some_down: bool) -> String {
             stand_ins.collect::<Vec<_>>().join(", "),
         ];
         table.add_row(row.into_iter().take(columns));
-    }
-    table.to_string()
-}
-
-fn balance_table(layout: &Layout) -> String {
-    let total: f64 = layout.members().iter().map(|member| f64::from(member.weight)).sum();
-    let mut table = table(["node", "weight", "zone", "owns", "fair share"]);
-    for (member, (_, share)) in layout.members().iter().zip(ownership(layout).into_values()) {
-        table.add_row([
-            member.name.clone(),
-            member.weight.to_string(),
-            member.zone.clone().unwrap_or("-".to_string()),
-            percent(share),
-            percent(f64::from(member.weight) / total),
-        ]);
     }
     table.to_string()
 }

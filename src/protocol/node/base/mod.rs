@@ -5,6 +5,7 @@
 mod copies;
 mod counts;
 mod indexes;
+pub(crate) mod levels;
 mod rings;
 mod targets;
 

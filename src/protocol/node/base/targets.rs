@@ -17,7 +17,8 @@ impl Base {
     /// Whose answers count for this request: as it says, or as the cluster is configured.
     pub(crate) fn quorum(&self, request: &Request) -> Quorum {
         let asked = request.quorum.filter(|_| !self.policy().has(Wrong::RequestQuorumIgnored));
-        asked.unwrap_or(self.config.settings().quorum)
+        let usual = self.config.settings().quorum;
+        asked.map_or(usual, |asked| asked.in_cluster(usual))
     }
 
     pub(crate) fn read_targets(&self, key: &Key, quorum: Quorum) -> Vec<Target> {
@@ -55,7 +56,7 @@ impl Base {
     /// are asked after all where there are too few healthy nodes.
     fn targets(&self, list: PreferenceList<'_>, quorum: Quorum) -> Vec<Target> {
         let primary = |&node: &NodeId| Target { node, home: None };
-        if quorum == Quorum::Strict || self.suspects.is_empty() {
+        if !quorum.is_sloppy() || self.suspects.is_empty() {
             return list.primaries().iter().map(primary).collect();
         }
         let is_up = |node| !self.suspects.contains(&node);

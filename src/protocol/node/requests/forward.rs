@@ -3,7 +3,6 @@
 //! make two siblings (bugs A9, A10).
 
 use super::{Coordinator, Origin, Pending, answer, sessions};
-use crate::config::Quorum;
 use crate::door::{Ambient, Ignored, Timer};
 use crate::ids::{NodeId, RequestId};
 use crate::message::{Answer, AnyLayout, Operation, Refusal, Request};
@@ -50,7 +49,7 @@ impl Coordinator<'_> {
         }
         // With a sloppy quorum, the forwarder coordinates as a fallback if no earlier node is
         // healthy.
-        let stands_in = self.base.quorum(&request) == Quorum::Sloppy && !self.base.is_leaving();
+        let stands_in = self.base.quorum(&request).is_sloppy() && !self.base.is_leaving();
         let is_mine = stands_in || self.base.owns(&request.key);
         let not_mine = (!is_mine).then_some(Refusal::NotAnOwner);
         match not_mine.or_else(|| self.refusal(&request)) {
@@ -99,7 +98,9 @@ impl Coordinator<'_> {
 
 /// Sends the put to the first other node that is left, suspects last; `None` if none is left.
 fn send_on(base: &mut Base, request: Request, refused: BTreeSet<NodeId>) -> Option<Forward> {
-    let targets = base.write_targets(&request.key, base.quorum(&request)).into_iter();
+    let quorum = base.quorum(&request);
+    let targets = base.write_targets(&request.key, quorum).into_iter();
+    let targets = targets.filter(|target| base.may_forward_to(target.node, quorum));
     let is_left = |node: &NodeId| *node != base.id && !refused.contains(node);
     let left = targets.map(|target| target.node).filter(is_left);
     let to = left.min_by_key(|node| base.suspects.contains(node))?;

@@ -7,9 +7,10 @@ use crate::door::{Delay, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};
 use crate::message::{Answer, AnyLayout, Replicas, SameLayout};
 use crate::node::OpenRequest;
+use crate::node::base::levels::Access;
 use crate::node::base::{Base, Place};
 use crate::policy::Wrong;
-use crate::quorum::{Standing, Tally, Target};
+use crate::quorum::{Score, Standing, Tally, Target};
 use crate::settings::Settings;
 use crate::versions::Object;
 use alloc::collections::BTreeMap;
@@ -43,7 +44,7 @@ impl Coordinator<'_> {
         let mut get = Get { key, tally, quorum, copies: BTreeMap::new(), stage: Stage::Reading };
         get.ask_myself(self.base);
         // Without read repair, further copies are not needed.
-        let is_enough = get.tally.standing() == Standing::Reached
+        let is_enough = get.score(self.base).standing == Standing::Reached
             && self.base.config.settings().read_repair == ReadRepair::Off;
         if !is_enough {
             ask(self.base, id, &get.key, targets);
@@ -83,9 +84,10 @@ impl Coordinator<'_> {
     /// Advances the get as far as the received copies allow.
     fn advance_get(&mut self, id: RequestId, mut get: Get) {
         if let Stage::Reading = get.stage {
-            match (get.tally.standing(), self.base.config.settings().read_repair) {
+            let score = get.score(self.base);
+            match (score.standing, self.base.config.settings().read_repair) {
                 (Standing::Pending, _) => {}
-                (Standing::Failed, _) => return give_up(self.base, id, &get.tally),
+                (Standing::Failed, _) => return give_up(self.base, id, score),
                 (Standing::Reached, ReadRepair::Off) => {
                     self.base.cancel(Timer::Request(id));
                     return get.answer(self.base, id, get.merged());
@@ -94,10 +96,11 @@ impl Coordinator<'_> {
                 (Standing::Reached, ReadRepair::Blocking) => get.confirm(self.base, id),
             }
         }
+        let score = get.score(self.base);
         match &get.stage {
-            Stage::Confirming { result, holders } => match holders.standing() {
+            Stage::Confirming { result, .. } => match score.standing {
                 Standing::Pending => {}
-                Standing::Failed => return give_up(self.base, id, holders),
+                Standing::Failed => return give_up(self.base, id, score),
                 Standing::Reached => {
                     self.base.cancel(Timer::Request(id));
                     return get.answer(self.base, id, Some(result.clone()));
@@ -115,7 +118,7 @@ impl Coordinator<'_> {
     /// Handles the timeout of a get. A sloppy get asks further fallbacks while there are any.
     pub(super) fn get_timed_out(&mut self, id: RequestId, mut get: Get) {
         let tally = match &get.stage {
-            Stage::Reading if get.quorum == Quorum::Sloppy => {
+            Stage::Reading if get.quorum.is_sloppy() => {
                 let others = self.base.turn_to_others(&mut get.tally, Some(&get.key));
                 if !others.is_empty() {
                     get.ask_myself(self.base);
@@ -130,11 +133,20 @@ impl Coordinator<'_> {
             Stage::Straggling => return get.repair_copies(self.base),
         };
         self.base.suspect(tally.silent());
-        self.base.reply(id, unavailable(tally));
+        self.base.reply(id, unavailable(get.score(self.base)));
     }
 }
 
 impl Get {
+    /// The score of the present stage. A get with a level of its own confirms its result at that level.
+    fn score(&self, base: &Base) -> Score {
+        let (tally, access) = match &self.stage {
+            Stage::Confirming { holders, .. } => (holders, Access::Write),
+            Stage::Reading | Stage::Straggling => (&self.tally, Access::Read),
+        };
+        base.score(tally, &self.key, self.quorum, access)
+    }
+
     pub(super) fn progress(&self) -> OpenRequest {
         let Get { key, quorum, copies, stage, .. } = self.clone();
         let result = match stage {
@@ -204,7 +216,8 @@ impl Get {
                 holders.accept(node);
             }
         }
-        if holders.standing() == Standing::Pending {
+        if base.score(&holders, &self.key, self.quorum, Access::Write).standing == Standing::Pending
+        {
             for Target { node, home } in holders.silent_targets() {
                 let (key, object) = (self.key.clone(), result.clone());
                 base.note(Note::Repaired(node));
@@ -265,6 +278,7 @@ impl Get {
     /// Whether the order of further copies cannot matter.
     pub(super) fn takes_copies_in_any_order(&self, read_repair: ReadRepair) -> bool {
         match self.stage {
+            _ if self.quorum.level().is_some() => false,
             Stage::Reading => {
                 let missing = usize::from(self.tally.need() - self.tally.got());
                 let looks_at_first_only = read_repair == ReadRepair::Off;
@@ -305,9 +319,9 @@ fn ask(base: &mut Base, id: RequestId, key: &Key, targets: impl IntoIterator<Ite
 }
 
 /// Too many nodes refused: the quorum cannot be reached any more.
-fn give_up(base: &mut Base, id: RequestId, tally: &Tally) {
+fn give_up(base: &mut Base, id: RequestId, score: Score) {
     base.cancel(Timer::Request(id));
-    base.reply(id, unavailable(tally));
+    base.reply(id, unavailable(score));
 }
 
 /// The answer for a client that has read `object`.

@@ -7,6 +7,7 @@ pub(crate) mod sessions;
 mod version;
 
 use super::base::Base;
+use super::base::levels::Access;
 use super::{Node, OpenRequest};
 use crate::config::ReadRepair;
 use crate::door::{Ambient, Delay, Ignored, Timer};
@@ -14,7 +15,7 @@ use crate::ids::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::membership::Phase;
 use crate::message::{Answer, AnyLayout, Operation, Refusal, Request};
-use crate::quorum::{Tally, Target};
+use crate::quorum::{Score, Target};
 use crate::versions::Object;
 use alloc::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
@@ -131,6 +132,11 @@ impl Coordinator<'_> {
         }
         if request.key.0.len() > limits::MAX_KEY_BYTES {
             return Some(Refusal::KeyTooLong);
+        }
+        let access = if request.operation == Operation::Get { Access::Read } else { Access::Write };
+        let level = self.base.quorum(request).level();
+        if level.is_some_and(|level| !self.base.can_meet(&request.key, level, access)) {
+            return Some(Refusal::LevelTooHigh);
         }
         if let Operation::Put { context, value } = &request.operation {
             let admits = |context| self.base.config.versioning().admits_context(context);
@@ -370,6 +376,6 @@ fn answer(base: &mut Base, origin: Origin, id: RequestId, answer: Answer) {
     }
 }
 
-fn unavailable(tally: &Tally) -> Answer {
-    Answer::QuorumUnavailable { got: tally.got(), need: tally.need() }
+fn unavailable(Score { got, need, .. }: Score) -> Answer {
+    Answer::QuorumUnavailable { got, need }
 }

@@ -9,9 +9,10 @@ use crate::ids::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::message::{Answer, Operation, Refusal, Request, SameLayout};
 use crate::node::base::Base;
+use crate::node::base::levels::Access;
 use crate::node::{OpenRequest, museum};
 use crate::policy::Wrong;
-use crate::quorum::{Standing, Tally, Target};
+use crate::quorum::{Score, Standing, Tally, Target};
 use crate::store::{Durability, Record, RecordKey};
 use crate::versions::{Context, Dot, Object, Written};
 use alloc::vec::Vec;
@@ -111,9 +112,9 @@ impl Coordinator<'_> {
     /// §4.6).
     fn advance_put(&mut self, id: RequestId, mut put: Put) {
         let is_silent = put.tally.silent().next().is_some();
-        let is_sloppy = put.quorum == Quorum::Sloppy;
+        let is_sloppy = put.quorum.is_sloppy();
         let follows_up = is_silent && is_sloppy && self.base.rings.have_fallbacks();
-        match put.tally.standing() {
+        match put.score(self.base).standing {
             Standing::Pending => {}
             Standing::Reached if follows_up && put.is_answered => {}
             Standing::Reached if follows_up => {
@@ -153,6 +154,10 @@ impl Put {
         OpenRequest::Put { key, quorum, dot, tally }
     }
 
+    fn score(&self, base: &Base) -> Score {
+        base.score(&self.tally, &self.key, self.quorum, Access::Write)
+    }
+
     /// Sends the put's object to `node` again.
     pub(super) fn ask_again(&self, base: &mut Base, id: RequestId, node: NodeId) {
         let target = self.tally.silent_targets().filter(|target| target.node == node);
@@ -172,7 +177,7 @@ impl Put {
     /// Asks other nodes in place of the silent ones. `false` if there are none, or if the put is no
     /// longer held here.
     fn turn_to_others(&mut self, base: &mut Base, id: RequestId) -> bool {
-        let key = (self.quorum == Quorum::Sloppy).then_some(&self.key);
+        let key = self.quorum.is_sloppy().then_some(&self.key);
         let others = base.turn_to_others(&mut self.tally, key);
         let Some(object) = self.held_by(base, id) else { return false };
         send_replicas(base, id, others.iter().copied(), &self.key, &object);
@@ -181,10 +186,11 @@ impl Put {
     }
 
     fn finish(&self, base: &mut Base, id: RequestId) {
-        let result = match self.tally.standing() {
+        let score = self.score(base);
+        let result = match score.standing {
             Standing::Reached => Answer::Stored { replicas: self.tally.replicas() },
             _ if base.policy().has(Wrong::FailedPutNotApplied) => Answer::Refused(Refusal::Busy),
-            Standing::Pending | Standing::Failed => unavailable(&self.tally),
+            Standing::Pending | Standing::Failed => unavailable(score),
         };
         answer(base, self.origin, id, result);
     }

@@ -1,0 +1,80 @@
+//! The words at the end of a step: a consistency level and a kind of quorum, as in
+//! `get k@0 r=quorum pr=1 sloppy`.
+
+use super::{Op, Problem, Quorum, Scenario, Step};
+use dynamo_protocol::level::Level;
+use std::fmt;
+
+/// The names of a level's two counts, for gets and for writes.
+fn names(op: Op) -> [&'static str; 2] {
+    if op == Op::Get { ["r", "pr"] } else { ["w", "pw"] }
+}
+
+/// Parses the words after the key. `step` is the whole text, for error messages.
+pub(super) fn read<'t>(
+    step: &str,
+    op: Op,
+    words: impl Iterator<Item = &'t str>,
+) -> Result<Option<Quorum>, Problem> {
+    let (mut kind, mut level) = (None, Level::default());
+    let [replicas, owners] = names(op);
+    for word in words {
+        match word.split_once('=') {
+            Some((name, count)) if name == replicas && level.replicas.is_none() => {
+                level.replicas = Some(count.parse()?);
+            }
+            Some((name, count)) if name == owners && level.owners.is_none() => {
+                level.owners = Some(count.parse()?);
+            }
+            None if kind.is_none() => kind = Some(word.parse().map_err(|it| no_value(op, it))?),
+            _ => {
+                let help = format!(
+                    "write `{op} KEY@NODE`, then if need be `{replicas}=LEVEL`, `{owners}=LEVEL`, and `strict` or `sloppy`"
+                );
+                return Err(Problem::new(format!("step `{step}` has no use for `{word}`"), help));
+            }
+        }
+    }
+    Ok(Quorum::of_request(kind, level))
+}
+
+/// An unknown word after a put's key is usually meant as its value.
+fn no_value(op: Op, Problem { message, help }: Problem) -> Problem {
+    match op {
+        Op::Get => Problem { message, help },
+        _ => Problem::new(format!("a {op} has no value here, and {message}"), help),
+    }
+}
+
+/// Prints the words after the key, each with a space before it.
+pub(super) fn write(f: &mut fmt::Formatter<'_>, step: &Step) -> fmt::Result {
+    let level = step.level().unwrap_or_default();
+    for (name, count) in names(step.op).into_iter().zip([level.replicas, level.owners]) {
+        count.iter().try_for_each(|count| write!(f, " {name}={count}"))?;
+    }
+    step.quorum.and_then(Quorum::kind).iter().try_for_each(|kind| write!(f, " {kind}"))
+}
+
+impl Step {
+    pub(crate) fn level(&self) -> Option<Level> {
+        self.quorum?.level()
+    }
+}
+
+impl Scenario {
+    /// The consistency levels of all steps that have one.
+    pub(crate) fn levels(&self) -> impl Iterator<Item = Level> {
+        self.clients.iter().flatten().filter_map(Step::level)
+    }
+
+    /// The quorum with which `available-*` sends its put or get: that of the first such step with a level.
+    pub(crate) fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
+        let mut steps = self.clients.iter().flatten();
+        steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum
+    }
+
+    /// Whether a level or a fault refers to zones.
+    pub(crate) fn refers_to_zones(&self) -> bool {
+        self.faults.zones != Default::default() || self.levels().any(Level::has_zones)
+    }
+}

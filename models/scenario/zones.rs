@@ -1,0 +1,74 @@
+//! Faults of whole zones: the keys `zone-cuts` and `zone-loss` in `[faults]`.
+//!
+//! Neither is a new action of the model. A cut is a partition that splits no zone. A zone is lost when
+//! its nodes lose their disks, in any order and with any steps in between.
+
+use super::table::Table;
+use super::{Fault, MAX_BUDGET, Placement, Problem, Scenario, ScenarioError};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::names::unknown;
+
+pub(super) const CUTS: &str = "zone-cuts";
+pub(super) const LOSS: &str = "zone-loss";
+
+/// Limits on where partitions and lost disks occur.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct ZoneFaults {
+    /// Whether partitions run only between zones.
+    pub(crate) cuts: bool,
+    /// The first node of the only zone that loses disks.
+    pub(crate) lost: Option<u8>,
+}
+
+/// Reads the two keys into the scenario's faults.
+pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+    let Some(table) = root.table("[faults]")? else { return Ok(()) };
+    let (Placement { zones, .. }, faults) = (&scenario.placement, &mut scenario.faults);
+    let fail = |key, message: &str, help| table.problem_with(key, Problem::new(message, help));
+    let add_zones = "add `zones = [\"a\", \"a\", \"b\"]` to [cluster], one for each node";
+    if let Some(cuts) = table.bounded(CUTS, 0, MAX_BUDGET)? {
+        if zones.iter().all(|zone| *zone == zones[0]) {
+            return Err(fail(CUTS, "zone-cuts needs two zones", add_zones));
+        }
+        if faults[Fault::Partition] > 0 {
+            return Err(fail(
+                CUTS,
+                "partitions include the cuts between zones",
+                "remove one of the two keys",
+            ));
+        }
+        (faults.zones.cuts, faults.budgets[Fault::Partition]) = (true, cuts);
+    }
+    if let Some(zone) = table.string(LOSS)? {
+        let Some(first) = zones.iter().position(|known| known == zone) else {
+            return Err(match Vec::from_iter(zones.iter().map(String::as_str)).as_slice() {
+                [] => fail(LOSS, "zone-loss needs zones", add_zones),
+                names => table.problem_with(LOSS, unknown("zone", zone, names)),
+            });
+        };
+        faults.zones.lost = Some(first as u8);
+        if table.integer(Fault::DiskLoss.budget())?.is_none() {
+            let nodes = zones.iter().filter(|known| *known == zone).count() as u8;
+            faults.budgets[Fault::DiskLoss] = nodes.min(MAX_BUDGET);
+        }
+    }
+    Ok(())
+}
+
+impl Scenario {
+    /// The only zone that loses disks, if the scenario names one.
+    pub(crate) fn lost_zone(&self) -> Option<&String> {
+        self.placement.zone(self.faults.zones.lost?.into())
+    }
+
+    pub(crate) fn may_lose_disk(&self, node: NodeId) -> bool {
+        self.lost_zone().is_none_or(|zone| self.placement.zone(node.0) == Some(zone))
+    }
+
+    /// Whether a partition may separate the nodes of a bit set from the others.
+    pub(crate) fn may_separate(&self, side: u8) -> bool {
+        let all = (1 << self.cluster.nodes) - 1;
+        let zones = |nodes| self.placement.zones_of(nodes);
+        !self.faults.zones.cuts || zones(side.into()) + zones(all & !u32::from(side)) == zones(all)
+    }
+}

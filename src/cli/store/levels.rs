@@ -1,0 +1,49 @@
+//! The flags for the consistency level of one request.
+
+use dynamo_protocol::level::{Count, Level};
+
+#[derive(clap::Args)]
+pub(super) struct ReadLevel {
+    /// Replicas that the read waits for: a number, one, quorum, all, each-quorum, or local-quorum in
+    /// the zone of --node [default: R of the cluster]
+    #[arg(long, value_name = "LEVEL")]
+    r: Option<Count>,
+    /// How many of them must be owners of the key, instead of fallbacks
+    #[arg(long, value_name = "LEVEL")]
+    pr: Option<Count>,
+}
+
+#[derive(clap::Args)]
+pub(super) struct WriteLevel {
+    /// Replicas that the write waits for: a number, one, quorum, all, each-quorum, or local-quorum in
+    /// the zone of --node [default: W of the cluster]
+    #[arg(long, value_name = "LEVEL")]
+    w: Option<Count>,
+    /// How many of them must be owners of the key, instead of fallbacks
+    #[arg(long, value_name = "LEVEL")]
+    pw: Option<Count>,
+}
+
+impl WriteLevel {
+    /// The level of the read of `--replace`. A write that stays in its zone reads there, too, so that it
+    /// succeeds while the other zones are cut off. Other writes read at the cluster's R.
+    pub(super) fn of_replace(&self) -> Level {
+        level(self.w.filter(|count| *count == Count::LocalQuorum), None)
+    }
+}
+
+impl From<&ReadLevel> for Level {
+    fn from(flags: &ReadLevel) -> Level {
+        level(flags.r, flags.pr)
+    }
+}
+
+impl From<&WriteLevel> for Level {
+    fn from(flags: &WriteLevel) -> Level {
+        level(flags.w, flags.pw)
+    }
+}
+
+fn level(replicas: Option<Count>, owners: Option<Count>) -> Level {
+    owners.into_iter().fold(replicas.map(Level::from).unwrap_or_default(), Level::with_owners)
+}

@@ -1,0 +1,100 @@
+//! The share of the keys that each node stores, and the shares that move when a node joins.
+
+use super::NamedRing;
+use crate::store::motion::{Moved, moved_ranges};
+use crate::store::{percent, table};
+use dynamo_protocol::ids::NodeId;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+fn share(positions: u128) -> f64 {
+    positions as f64 / 2f64.powi(128)
+}
+
+/// For each member, the share of the keys of which it is the first owner, and the share that it stores.
+fn ownership(named: &NamedRing) -> impl Iterator<Item = (f64, f64)> {
+    let shares = named.ring.ownership().into_values().zip(named.ring.load().into_values());
+    shares.map(|(first, stored)| (share(first), share(stored)))
+}
+
+pub(super) fn ownership_json(named: &NamedRing) -> Value {
+    let members = named.members.iter().zip(ownership(named));
+    members
+        .map(|(it, (first, stored))| json!({ "node": it.name, "share": first, "stores": stored }))
+        .collect()
+}
+
+pub(super) fn ownership_table(named: &NamedRing) -> String {
+    let total: f64 = named.members.iter().map(|member| f64::from(member.weight)).sum();
+    let mut table = table(["node", "weight", "zone", "owns", "fair share", "stores"]);
+    for (member, (first, stored)) in named.members.iter().zip(ownership(named)) {
+        table.add_row([
+            member.name.clone(),
+            member.weight.to_string(),
+            member.zone.clone().unwrap_or("-".to_string()),
+            percent(first),
+            percent(f64::from(member.weight) / total),
+            percent(stored),
+        ]);
+    }
+    let legend = "A node owns the keys whose first replica it has, and stores the keys of which it has any replica.";
+    format!("{table}\n{legend}{}", crowding(named))
+}
+
+/// A sentence on the keys that have the most replicas in one zone. Empty without zones.
+fn crowding(named: &NamedRing) -> String {
+    let zone = |node: &NodeId| named.members[node.0 as usize].zone.as_ref();
+    let mut shares: BTreeMap<usize, f64> = BTreeMap::new();
+    for (size, list) in named.ring.ranges() {
+        let zones = || list.primaries().iter().filter_map(zone);
+        let most = zones().map(|zone| zones().filter(|other| *other == zone).count()).max();
+        *shares.entry(most.unwrap_or(0)).or_default() += share(size);
+    }
+    match shares.pop_last() {
+        Some((1, _)) => "\nNo key has two replicas in one zone.".into(),
+        Some((most @ 2.., keys)) => {
+            format!(
+                "\n{} of the keys have {most} replicas in one zone, and none has more.",
+                percent(keys)
+            )
+        }
+        _ => String::new(),
+    }
+}
+
+/// The ranges that move, by the node that stops storing them and the node that begins.
+fn moves(before: &NamedRing, after: &NamedRing) -> BTreeMap<(NodeId, NodeId), Vec<Moved>> {
+    let mut moves: BTreeMap<_, Vec<Moved>> = BTreeMap::new();
+    for range in moved_ranges(&before.ring, &after.ring) {
+        moves.entry((range.from, range.to)).or_default().push(range);
+    }
+    moves
+}
+
+fn total(ranges: &[Moved]) -> f64 {
+    ranges.iter().map(Moved::share).sum()
+}
+
+pub(super) fn moves_json(before: &NamedRing, after: &NamedRing) -> Value {
+    let row = |((from, to), ranges): ((NodeId, NodeId), Vec<Moved>)| {
+        let bounds = ranges.iter().map(|it| [after.show(it.start), after.show(it.end)]);
+        let bounds = Vec::from_iter(bounds);
+        json!({ "from": after.name(from), "to": after.name(to), "share": total(&ranges), "ranges": bounds })
+    };
+    moves(before, after).into_iter().map(row).collect()
+}
+
+/// Lists the ranges if the tokens were given; otherwise there are too many, so it counts them.
+pub(super) fn moves_table(before: &NamedRing, after: &NamedRing) -> String {
+    let mut table = table(["from", "to", "keys", "ranges"]);
+    for ((from, to), ranges) in moves(before, after) {
+        let interval = |it: &Moved| format!("[{}, {})", after.show(it.start), after.show(it.end));
+        let listed = match after.scale {
+            Some(_) => Vec::from_iter(ranges.iter().map(interval)).join(" "),
+            None => ranges.len().to_string(),
+        };
+        table.add_row([after.name(from), after.name(to), percent(total(&ranges)), listed]);
+    }
+    let joiner = after.name(NodeId(before.members.len() as u64));
+    format!("\n\nWhen {joiner} joins, these replicas move:\n{table}")
+}

@@ -1,0 +1,62 @@
+//! Consistency levels of a client's requests.
+
+use super::{Client, Level, Quorum};
+use crate::wire::caller::PING_TIMEOUT;
+use crate::wire::status::{Digests, LEVELS};
+use std::collections::BTreeSet;
+use std::io;
+use std::net::SocketAddr;
+
+/// The levels of gets and puts.
+#[derive(Debug, Default)]
+pub(super) struct Levels {
+    read: Level,
+    write: Level,
+    /// The nodes that have said that they understand levels.
+    understood_by: BTreeSet<SocketAddr>,
+}
+
+impl Client {
+    /// Sets the consistency level of the following gets. `Level::default()` is the cluster's R.
+    ///
+    /// A local level refers to the zone of the node that is asked. So give the client only nodes of
+    /// its own zone; with a local level it asks no others, even if it is partition-aware.
+    ///
+    /// ```no_run
+    /// # use dynamo_client::{Client, Count};
+    /// # let mut client = Client::connect(&["127.0.0.1:7400".parse()?])?;
+    /// client.set_read_level(Count::All);
+    /// client.get(&"cart".into())?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn set_read_level(&mut self, level: impl Into<Level>) {
+        self.levels.read = level.into();
+    }
+
+    /// Sets the consistency level of the following puts and deletes, as [`Client::set_read_level`]
+    /// does for gets.
+    pub fn set_write_level(&mut self, level: impl Into<Level>) {
+        self.levels.write = level.into();
+    }
+
+    /// The quorum of the next put or get.
+    pub(super) fn quorum(&self, is_put: bool) -> Option<Quorum> {
+        Quorum::of_request(self.quorum, if is_put { self.levels.write } else { self.levels.read })
+    }
+
+    pub(super) fn level(&self, is_put: bool) -> Option<Level> {
+        self.quorum(is_put)?.level()
+    }
+
+    /// Whether the request has a level, and `node` is of a version without levels. Such a node drops
+    /// the request without an answer. Call this only while no request is in flight.
+    pub(super) fn is_too_old(&mut self, node: SocketAddr, is_put: bool) -> io::Result<bool> {
+        if self.level(is_put).is_none() || self.levels.understood_by.contains(&node) {
+            return Ok(false);
+        }
+        let status = self.caller.examine(node, Digests::Layout, PING_TIMEOUT)?;
+        let understands = status.map(|status| status.counters.contains_key(LEVELS));
+        self.levels.understood_by.extend((understands == Some(true)).then_some(node));
+        Ok(understands == Some(false))
+    }
+}

@@ -1,0 +1,57 @@
+//! Decides whether a request has its quorum: the cluster's R or W, or the request's own level.
+
+use super::Base;
+use crate::ids::{Key, NodeId};
+use crate::level::{Demand, Level, Quorum};
+use crate::quorum::{Score, Standing, Tally};
+use alloc::vec::Vec;
+
+/// What the replicas in a tally were asked to do. It decides in which layouts a level must be met.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// In the layout that gets act on.
+    Read,
+    /// In each live layout.
+    Write,
+}
+
+impl Base {
+    /// The score of the condition that the request is furthest from.
+    pub(crate) fn score(&self, tally: &Tally, key: &Key, quorum: Quorum, access: Access) -> Score {
+        let Some(level) = quorum.level() else { return tally.score() };
+        let usual = level.replicas.is_none().then(|| tally.score());
+        let demands = self.demands(key, level, access);
+        let scores = demands.iter().map(|demand| tally.score_for(demand)).chain(usual);
+        let distance =
+            |it: &Score| (it.standing == Standing::Failed, it.need.saturating_sub(it.got));
+        scores.max_by_key(distance).unwrap_or(tally.score())
+    }
+
+    /// Whether the key has enough owners for the level.
+    pub(crate) fn can_meet(&self, key: &Key, level: Level, access: Access) -> bool {
+        let demands = self.demands(key, level, access);
+        demands.iter().all(|demand| usize::from(demand.need) <= demand.owners.len())
+    }
+
+    /// Whether `node` may coordinate a put that this node has received. A local level refers to the
+    /// coordinator's zone, so the put must stay in this zone.
+    pub(crate) fn may_forward_to(&self, node: NodeId, quorum: Quorum) -> bool {
+        !quorum.level().is_some_and(Level::is_local) || self.zone(node) == self.zone(self.id)
+    }
+
+    fn demands(&self, key: &Key, level: Level, access: Access) -> Vec<Demand> {
+        let rings = &self.rings;
+        let read = if rings.reads_next { rings.target() } else { &rings.current };
+        let lists: Vec<_> = match access {
+            Access::Read => [read.preference_list(key)].into(),
+            Access::Write => rings.lists(key).collect(),
+        };
+        let zone = |node| self.zone(node);
+        lists.iter().flat_map(|list| level.demands(list.primaries(), self.id, zone)).collect()
+    }
+
+    /// The zone of a member. For levels, the members without a zone form one zone.
+    fn zone(&self, node: NodeId) -> Option<&str> {
+        self.rings.membership.as_ref()?.members().find(|member| member.id == node)?.zone.as_deref()
+    }
+}

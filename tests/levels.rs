@@ -1,0 +1,107 @@
+//! Consistency levels and zones on real nodes.
+
+use crate::support::{Cluster, patient, wait_until};
+use dynamo_node::client::{Client, ClientError, Count, Key, PutError, Read};
+use dynamo_node::faults::{FaultConfig, Partition};
+use dynamo_node::local::Plan;
+use dynamo_protocol::message::Refusal;
+use dynamo_protocol::ring::Strategy;
+use dynamo_protocol::settings::Settings;
+use std::thread;
+
+fn client_at(cluster: &Cluster, node: usize, level: Count) -> Client {
+    let mut client = cluster.client(node);
+    client.set_read_level(level);
+    client.set_write_level(level);
+    client
+}
+
+#[test]
+fn a_level_decides_whether_a_request_needs_the_dead_node() {
+    let mut cluster = Cluster::start_plan(&patient(3));
+    cluster.succeeds("put k v --w all");
+    assert_eq!(cluster.succeeds("get k --r ALL --pr 3"), "v");
+    assert!(cluster.exits(1, "get k --r 4").contains("too few replicas for this level"));
+    assert!(cluster.exits(1, "put k v --pw 4").contains("not applied"));
+    assert!(cluster.exits(64, "get k --r most").contains("level `most` is unknown"));
+    cluster.kill(1);
+    cluster.kill(2);
+    assert_eq!(cluster.succeeds("get k --r one"), "v");
+    cluster.succeeds("put other v --w 1");
+    let read = client_at(&cluster, 0, Count::Quorum).get(&"k".into()).unwrap();
+    assert!(
+        matches!(read, Read::QuorumUnavailable { got: 1, need: 2 } | Read::TimedOut),
+        "{read:?}"
+    );
+}
+
+/// Seven nodes, of which the first four are in the east. The zones hear nothing of each other.
+fn cut_zones() -> Cluster {
+    let strategy = Strategy::EvenZones { partitions: 64 };
+    let plan = Plan { cluster: Settings { strategy, ..Settings::new(6, 4, 4) }, ..patient(7) };
+    Cluster::start_changed(&plan, &|cluster| {
+        let addresses = cluster.addresses();
+        for (node, config) in cluster.configs.iter_mut().enumerate() {
+            for member in &mut config.nodes {
+                member.zone = Some(if member.id < 4 { "east" } else { "west" }.into());
+            }
+            let others = if node < 4 { &addresses[4..] } else { &addresses[..4] }.to_vec();
+            let partitions = vec![Partition { from_ms: 0, until_ms: 3_600_000, others }];
+            config.faults = Some(FaultConfig { partitions, ..FaultConfig::default() });
+        }
+    })
+}
+
+#[test]
+fn local_quorum_goes_on_while_the_other_zone_is_cut_off_and_a_node_is_dead() {
+    let mut cluster = cut_zones();
+    let write_and_read = |cluster: &Cluster, [writer, reader]: [usize; 2], round: &str| {
+        let [mut writes, mut reads] =
+            [writer, reader].map(|it| client_at(cluster, it, Count::LocalQuorum));
+        for number in 0..40 {
+            let key = Key::from(format!("{round}-{writer}-{number}").as_str());
+            // A put fails if it is forwarded to the dead node before that node is suspected.
+            wait_until("a local put", || writes.put(&key, "v".into(), None).is_ok());
+            let read = reads.get(&key).unwrap();
+            assert!(matches!(read, Read::Found { .. }), "{key}: {read:?}");
+        }
+    };
+    let load = |cluster: &Cluster, round| {
+        thread::scope(|scope| {
+            for nodes in [[0, 1], [1, 2], [2, 0], [4, 5]] {
+                scope.spawn(move || write_and_read(cluster, nodes, round));
+            }
+        });
+    };
+    load(&cluster, "whole");
+    cluster.kill(3);
+    load(&cluster, "killed");
+    let elsewhere = client_at(&cluster, 4, Count::LocalQuorum).get(&"whole-0-0".into()).unwrap();
+    assert!(
+        matches!(elsewhere, Read::NotFound { .. }),
+        "the west has not heard of it: {elsewhere:?}"
+    );
+    let each = client_at(&cluster, 4, Count::EachQuorum).put(&"k".into(), "v".into(), None);
+    assert!(matches!(each, Err(PutError::MaybeApplied(_))), "{each:?}");
+}
+
+/// `DYNAMO_RELEASED` names the command of 46cc41b, which has no levels.
+#[test]
+#[ignore = "needs the released program"]
+fn installed_release_refuses_levels_and_serves_as_a_replica() {
+    let released = std::env::var("DYNAMO_RELEASED").unwrap();
+    let mut cluster = Cluster::start_changed(&patient(3), &|it| it.program = (&released).into());
+    cluster.program = crate::support::DYNAMO.into();
+    cluster.stop(0);
+    cluster.restart(0);
+    let key = Key::from("k");
+    let put = client_at(&cluster, 1, Count::All).put(&key, "old".into(), None);
+    assert!(matches!(put, Err(PutError::Refused(Refusal::NoLevels))), "{put:?}");
+    let read = client_at(&cluster, 1, Count::All).get(&key);
+    assert!(matches!(read, Err(ClientError::Refused(Refusal::NoLevels))), "{read:?}");
+    assert_eq!(cluster.values(1, "k"), [""; 0]);
+    let mut new = client_at(&cluster, 0, Count::All);
+    wait_until("a put on all three", || {
+        new.put(&key, "new".into(), None).is_ok_and(|replicas| replicas.primaries.len() == 3)
+    });
+}
