@@ -2,12 +2,23 @@
 #![cfg(feature = "lab")]
 
 use crate::support::Cluster;
+use dynamo_journal::files::Files;
+use dynamo_journal::format::Header;
+use dynamo_journal::recorder::{self, Recorder};
+use dynamo_models::world::Disk;
 use dynamo_node::client::Read;
 use dynamo_node::disk::Sabotage;
 use dynamo_node::faults::FaultConfig;
 use dynamo_node::local::Plan;
-use dynamo_protocol::ids::{Key, Value};
+use dynamo_protocol::config::{Config, DurabilityMode};
+use dynamo_protocol::door::{Ambient, Input, Start};
+use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
+use dynamo_protocol::message::{Operation, Request};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::policy::Policy;
+use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::Settings;
+use dynamo_protocol::versions::Incarnation;
 use serde_json::Value as Json;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -75,6 +86,8 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     assert_eq!(code, Some(if nodes.iter().any(is_torn) { 2 } else { 0 }), "{said:#}");
     assert!(nodes.iter().all(|node| node["result"] == result(node)), "{said:#}");
     assert!(nodes.iter().all(|node| node["inputs"].as_u64() > Some(100)), "{said:#}");
+    let inputs = nodes.iter().map(|node| node["inputs"].as_u64()).sum::<Option<u64>>();
+    assert_eq!(said["refinement"]["followed"].as_u64(), inputs, "{said:#}");
     assert!(!folder.join("n0-000000.journal").exists(), "{:?}", segments(&folder));
     let bytes: u64 = segments(&folder).iter().map(|file| file.metadata().unwrap().len()).sum();
     assert!(bytes < 3 * (3 << 19), "{bytes} bytes of three nodes");
@@ -277,4 +290,49 @@ fn nodes_of_a_named_cluster_conform() {
     (0..3).for_each(|node| _ = cluster.stop(node));
     let (code, object) = audit(&cluster.folder().join("journals"));
     assert_eq!(code, Some(0), "{object:#}");
+}
+
+/// The journal of a lone node that takes two puts of one key, and then imports an object.
+fn journal_of(settings: Settings, policy: Policy) -> tempfile::TempDir {
+    let (folder, id) = (tempfile::tempdir().unwrap(), NodeId(0));
+    let me = Member { id, name: "n0".into(), weight: 1, zone: None, address: String::new() };
+    let config = Config::founded_on(settings, settings.layout(vec![me]).unwrap()).unwrap();
+    let config = config.with_policy(policy);
+    let files = Files::new(folder.path(), Header::new(&config, id, "n0", 1).unwrap(), 1 << 20);
+    let mut node = Node::new(config.into(), id, Recorder::new(Disk::default()));
+    recorder::open(&mut node, files, 0).unwrap();
+    let put = |sequence| {
+        let operation = Operation::Put { context: None, value: Some("v".into()) };
+        let id = RequestId { client: ClientId(1), sequence };
+        let request = Request { id, key: key(0), operation, quorum: None };
+        Input::Client { request, ambient: Ambient::default() }
+    };
+    let import = Input::Import { key: key(1), object: settings.versioning.empty_object() };
+    let start = Input::Start(Start::Bootstrap { incarnation: Incarnation(1) });
+    [start, put(1), put(2), import].into_iter().for_each(|input| drop(node.handle(input)));
+    recorder::end_turn(&mut node, 1, 1).unwrap();
+    folder
+}
+
+#[test]
+fn a_core_that_deviates_from_the_proved_model_is_found_although_the_node_conforms_to_it() {
+    let (settings, mut wrong) = (Settings::new(1, 1, 1), Policy::default());
+    let (code, said) = audit(journal_of(settings, wrong).path());
+    let expected = serde_json::json!({
+        "followed": 3, "deviated": 0, "outside": { "imported objects": 1 }, "first-deviation": null,
+    });
+    assert_eq!((code, &said["refinement"]), (Some(0), &expected));
+
+    let buffered = Settings { durability: DurabilityMode::Buffered, ..settings };
+    let text = String::from_utf8(run(journal_of(buffered, wrong).path(), &[]).stdout).unwrap();
+    assert!(text.contains("No step was compared") && text.contains("buffered"), "{text}");
+
+    assert!(wrong.choose("counter", "of-context"));
+    let folder = journal_of(settings, wrong);
+    let (code, said) = audit(folder.path());
+    assert_eq!((code, &said["nodes"][0]["result"]), (Some(1), &"conforms".into()), "{said:#}");
+    assert_eq!(said["refinement"]["first-deviation"]["number"], 3, "{said:#}");
+    let text = String::from_utf8(run(folder.path(), &[]).stdout).unwrap();
+    assert!(text.starts_with("Differs: n0 took a step that the proved model forbids."), "{text}");
+    assert!(run(folder.path(), &["--no-refinement"]).status.success());
 }

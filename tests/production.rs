@@ -32,7 +32,7 @@ fn packages_of(package: &str, arguments: &[&str]) -> String {
 #[test]
 fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
     let (node, all) = (packages(&["--no-default-features"]), packages(&[]));
-    for name in ["dynamo-engine", "dynamo-models", "dynamo-sim", "stateright"] {
+    for name in ["dynamo-engine", "dynamo-models", "dynamo-proofs", "dynamo-sim", "stateright"] {
         assert!(has(&all, name), "{name}");
         assert!(!has(&node, name), "{name}");
     }

@@ -107,6 +107,55 @@ fn json(arguments: &str) -> Value {
     serde_json::from_str(&said(&format!("{arguments} --json"))).expect("JSON")
 }
 
+/// The names of the answers that have this basis.
+fn with_basis(arguments: &str, basis: &str) -> Vec<String> {
+    let answers = json(arguments);
+    let answers = answers["promises"].as_array().expect("a list").iter();
+    let name = |answer: &Value| {
+        assert_eq!(answer["by-rule"], basis == "rule");
+        assert!(basis != "proof" || answer["verdict"] == "holds", "{answer}");
+        answer["name"].as_str().expect("a name").to_owned()
+    };
+    answers.filter(|answer| answer["basis"] == basis).map(name).collect()
+}
+
+#[test]
+fn each_answer_says_whether_it_is_proved_searched_or_by_rule() {
+    let proved = [
+        "no-lost-write",
+        "durable-f",
+        "concurrent-writes",
+        "read-your-writes",
+        "regular",
+        "converges",
+    ];
+    for flags in ["--n 5 --r 3 --w 3 --quorum strict", "--n 9 --quorum strict"] {
+        assert_eq!(with_basis(flags, "proof"), proved, "{flags}");
+        assert_eq!(with_basis(flags, "rule"), ["monotonic-reads", "linearizable"], "{flags}");
+        assert!(with_basis(&format!("{flags} --durability buffered"), "proof").is_empty());
+        let text = said(flags).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(text.matches("Basis: proved of the model for any size").count(), 6, "{text}");
+        assert!(text.contains("the code follows the model in every step explored"), "{text}");
+    }
+    assert!(with_basis("--n 9", "rule").contains(&"regular".into()), "sloppy quorums");
+    assert_eq!(
+        with_basis("--n 2 --quorum strict", "search"),
+        ["durable-f", "monotonic-reads", "linearizable"]
+    );
+    assert!(with_basis("--n 1 --quorum strict --search", "proof").is_empty());
+}
+
+#[test]
+fn a_cluster_that_is_too_large_for_the_checker_is_not_searched() {
+    for flags in ["--n 9 --search", "--n 9 --show regular", "--n 9 --nodes 8"] {
+        assert_eq!(promises(flags).status.code(), Some(64), "{flags}");
+    }
+    assert!(!said("--n 9").contains("See how"));
+    let open = promises("--n 9 --durability one-durable");
+    assert_eq!(open.status.code(), Some(2), "{open:?}");
+    assert!(String::from_utf8_lossy(&open.stdout).contains("too large to search"), "{open:?}");
+}
+
 /// What `dynamo check` prints.
 fn checked(arguments: &str) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));

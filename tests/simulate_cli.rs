@@ -59,12 +59,34 @@ fn shards_are_merged_to_the_whole_sweep() {
     let merged = json(&text(folder.path(), "merge 2.json 0.json 1.json --json", 0));
     assert_eq!(merged["outcome"], json(&whole)["outcome"]);
     assert_eq!(merged["outcome"]["runs"], 9);
+    assert_eq!(merged["refinement"], json(&whole)["refinement"]);
+    assert!(merged["refinement"]["steps"]["followed"].as_u64() > Some(100), "{merged}");
     let some = text(folder.path(), "merge 0.json 2.json", 2);
     assert!(some.contains("6 runs, seeds 5 to 13, 2 of 3 shares"), "{some}");
     let twice = refusal(folder.path(), "merge 0.json 1.json 0.json");
     assert!(twice.contains("0.json: shard 0/3 is there twice"), "{twice}");
     let none = refusal(folder.path(), "merge s.toml");
     assert!(none.contains("s.toml is not the output of `dynamo simulate --json`"), "{none}");
+}
+
+#[test]
+fn a_step_that_the_proved_model_forbids_is_named_and_fails_the_sweep() {
+    let folder = folder();
+    fs::write(folder.path().join("s.toml"), SMALL).unwrap();
+    assert!(text(folder.path(), "simulate s.toml", 0).contains("The code follows the model"));
+    assert!(!text(folder.path(), "simulate s.toml --refine off", 0).contains("dynamo prove"));
+    // The command has no flag for a wrong core, so its result comes from a file.
+    let setup = dynamo_sim::Setup::read(&folder.path().join("s.toml")).unwrap();
+    let mut policy = dynamo_protocol::policy::Policy::default();
+    assert!(policy.choose("replaces", "nothing-read"));
+    let (_, refinement) = dynamo_sim::run_with_policy(&setup, 0, policy).unwrap();
+    let mut sum: Value = text(folder.path(), "simulate s.toml --json", 0).parse().unwrap();
+    sum["refinement"] = serde_json::to_value(refinement).unwrap();
+    fs::write(folder.path().join("sum.json"), sum.to_string()).unwrap();
+    let told = text(folder.path(), "merge sum.json", 1);
+    for words in ["The code DEVIATES", "`siblings`", "dynamo simulate --seed 0 --refine all"] {
+        assert!(told.contains(words), "{words}: {told}");
+    }
 }
 
 #[test]

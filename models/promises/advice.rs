@@ -1,7 +1,7 @@
 //! Suggests settings that give a cluster a guarantee that it lacks. It tries the cluster's
 //! *neighbours*: the same cluster with some settings made stronger.
 
-use super::{Promise, explored, settled, smallest};
+use super::{Promise, explored, is_searchable, settled, smallest};
 use crate::explore::{Limits, Progress};
 use crate::scenario::{Cluster, Durability, FaultCounts, Quorum, ReadRepair, Settings, Versioning};
 use dynamo_protocol::settings::Given;
@@ -153,7 +153,7 @@ fn broken_by(
         return Some((settled.by, settled.is_example));
     }
     let limits = Limits { states: Some(MAX_STATES), ..limits };
-    if promise.is_about_reads() {
+    if promise.is_about_reads() || !is_searchable(other) {
         return None;
     }
     let found = explored(&smallest(*other), promise, 1, limits, report).ok()?;

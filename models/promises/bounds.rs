@@ -6,9 +6,8 @@ use crate::scenario::Fault;
 /// Describes the bounds of the answers, for runs with at most `most` faults.
 pub fn bounds(most: u8) -> String {
     format!(
-        "{} Answers for N above {LARGEST_SEARCHED} follow from rules, and so do those about two writes at the same time, \
-         anti-entropy, buffered writes, strict quorums on more than N nodes, and versions other than dotted ones. The \
-         rules were compared with searches up to N = {LARGEST_SEARCHED}. {WITH_ANTI_ENTROPY}",
+        "{PROVED} {} Some answers follow from rules, which were compared with such searches up to N = \
+         {LARGEST_SEARCHED}. {WITH_ANTI_ENTROPY}",
         explored_within(most)
     )
 }
@@ -23,8 +22,11 @@ pub fn bounds_of_searches(most: u8) -> String {
     )
 }
 
+const PROVED: &str = "A proved \"Yes\" is proved of the model for any size (`dynamo prove`); the code follows the model \
+    in every step explored.";
+
 const WITH_ANTI_ENTROPY: &str = "Where anti-entropy is on, lost disks and repeated messages were left out of the \
-    question whether replicas become equal again.";
+    searches that ask whether replicas become equal again.";
 
 fn explored_within(most: u8) -> String {
     let faults = match most {
@@ -33,7 +35,7 @@ fn explored_within(most: u8) -> String {
         _ => "with at most two faults",
     };
     format!(
-        "\"Yes\" means: it held in every run of a small cluster, in every order of messages, {faults}. The \
+        "A searched \"Yes\" held in every run of a small cluster, in every order of messages, {faults}. The \
          cluster has one key, at most two writes, and two reads at any nodes. This is no proof for larger ones."
     )
 }

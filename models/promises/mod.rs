@@ -1,8 +1,9 @@
 //! What a cluster configuration guarantees (`dynamo promises`): for each [`Promise`], all minimal
-//! sets of faults that break it. An answer has one of three sources:
+//! sets of faults that break it. An answer has one of four sources:
 //!
 //! | source | covers |
 //! |---|---|
+//! | [`proved`] | what the theorems of `dynamo prove` guarantee, for any size; it comes first |
 //! | [`table`] | most settings with N up to 3, precomputed by searches that take minutes |
 //! | `rules` | larger N, where a search does not finish, and the cases that the table lacks |
 //! | [`explored`] | all other settings: a search of the standard scenarios ([`Promise::scenarios`]) |
@@ -11,7 +12,9 @@
 //! [`zones`] covers the loss of a zone.
 
 mod advice;
+mod basis;
 mod bounds;
+mod proved;
 mod rules;
 pub mod table;
 mod terms;
@@ -20,6 +23,7 @@ mod worlds;
 pub mod zones;
 
 pub use advice::{Remedy, changes, remedies};
+pub use proved::{Proved, proved};
 pub use rules::broken_by as by_rule;
 pub use terms::{Condition, Terms};
 pub use worlds::{enough_nodes, smallest, without_bystanders};
@@ -29,8 +33,8 @@ use worlds::ample_nodes;
 use crate::check::{Verdict, check};
 use crate::explore::{Limits, Progress};
 use crate::scenario::{
-    Cluster, Durability, FaultCounts, Faults, Property, Quorum, ReadRepair, Settings, Subject,
-    Switch, Versioning,
+    Cluster, Durability, FaultCounts, Faults, MAX_NODES, Property, Quorum, ReadRepair, Settings,
+    Subject, Switch, Versioning,
 };
 use crate::trace::{self, Found, model_for};
 use crate::ways::{Aim, Search, SearchOptions};
@@ -131,6 +135,8 @@ pub enum Source {
     Rule,
     /// A search that was run for this answer.
     Search,
+    /// Theorems about the abstract model, which hold for any size.
+    Proof,
 }
 
 /// An answer that needs no search.
@@ -145,9 +151,13 @@ pub(crate) struct Settled {
     pub states: u64,
 }
 
-/// The sets of at most one fault that break the guarantee, if the table or a rule covers the
-/// cluster.
+/// The sets of at most one fault that break the guarantee, if a theorem, the table or a rule
+/// covers the cluster.
 pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
+    if proved(cluster, promise, 1).is_some() {
+        let (by, source) = (Vec::new(), Source::Proof);
+        return Some(Settled { by, is_example: false, source, states: 0 });
+    }
     let own = settled_for_one_put(cluster, promise)?;
     let ways = |promise| settled_for_one_put(cluster, promise).map(|it| (it.by, it.is_example));
     let (by, is_example) = rules::with_replaced_writes(cluster, promise, &ways)?;
@@ -180,7 +190,14 @@ fn settled_for_one_put(cluster: &Cluster, promise: Promise) -> Option<Settled> {
 
 /// Whether the answer is known without a search, if `most` faults may happen.
 pub fn is_settled(cluster: &Cluster, promise: Promise, most: u8) -> bool {
-    settled(cluster, promise).is_some_and(|known| most <= 1 || !known.by.is_empty())
+    proved(cluster, promise, most).is_some()
+        || settled(cluster, promise).is_some_and(|known| most <= 1 || !known.by.is_empty())
+}
+
+/// Whether the checker can model the standard scenarios of this cluster.
+#[doc(hidden)]
+pub fn is_searchable(cluster: &Cluster) -> bool {
+    smallest(*cluster).nodes <= MAX_NODES
 }
 
 /// The largest N whose standard scenarios can be searched in seconds.

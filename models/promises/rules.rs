@@ -2,6 +2,9 @@
 //! to search. For every N they also cover what the table lacks: concurrent writes, anti-entropy,
 //! buffered writes, strict quorums with more than N nodes, and versions other than dotted ones.
 //!
+//! No answer comes from a rule where a theorem applies (`proved.rs`). A rule says "Yes" only for the
+//! settings and guarantees that the proved model leaves out.
+//!
 //! A test compares the rules with every row of the table, and others with searches of some clusters with N up to 3.
 //! `tests/falsifier/` tries to refute each "Yes" in random scenarios.
 

@@ -4,7 +4,7 @@
 //! terms. So if a necessary condition is missing from the answer, the falsifier finds a
 //! counterexample.
 
-use super::{Promise, ample_nodes, settled};
+use super::{Promise, ample_nodes, proved, settled};
 use crate::numbers::counted;
 use crate::scenario::{Cluster, Faults, Quorum, Versioning};
 
@@ -51,7 +51,9 @@ impl Terms {
         let is_within = |it: super::Settled| it.by.iter().any(|way| way.total() <= most);
         let larger_breaks = settled(&larger, promise).filter(|_| !is_ample).map(is_within);
         conditions.extend((larger_breaks == Some(true)).then_some(Condition::FewNodes));
-        let covers_all = is_ample || (larger_breaks == Some(false) && most <= 1);
+        let covers_all = is_ample
+            || (larger_breaks == Some(false) && most <= 1)
+            || proved(cluster, promise, most).is_some();
         let most_nodes = (!covers_all).then_some(cluster.nodes);
         Terms { faults: promise.faults(cluster, most), conditions, most_nodes }
     }

@@ -5,7 +5,8 @@ pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 use super::terms::listed;
 use super::{
     Condition, Explored, LARGEST_SEARCHED, Promise, Remedy, Source, Terms, changes, enough_nodes,
-    explored, may_be_down, may_be_down_by_rule, needs_fault, remedies, settled, smallest,
+    explored, is_searchable, may_be_down, may_be_down_by_rule, needs_fault, proved, remedies,
+    settled, smallest,
 };
 use crate::check::CheckError;
 use crate::explore::{Limits, Progress};
@@ -31,15 +32,15 @@ pub struct Answer {
     pub remedies: Vec<Remedy>,
     /// The runs in which it holds, if it does.
     pub terms: Terms,
-    cluster: Cluster,
+    pub(super) cluster: Cluster,
 }
 
 /// The largest number of faults in one run for which answers are searched.
 pub const MOST_FAULTS: u8 = 2;
 
 impl Answer {
-    /// Finds the answer for runs with at most `most` faults: from the table or a rule if possible,
-    /// otherwise by a search.
+    /// Finds the answer for runs with at most `most` faults: from a theorem, the table or a rule if
+    /// possible, otherwise by a search.
     ///
     /// # Errors
     /// The cluster's settings are invalid.
@@ -50,6 +51,10 @@ impl Answer {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Answer, ModelError> {
+        if proved(cluster, promise, most).is_some() {
+            let found = Explored { broken_by: Some(Vec::new()), is_example: false, states: 0 };
+            return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
+        }
         // The table and the rules cover one fault. For two faults only their refutations carry
         // over.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
@@ -78,7 +83,7 @@ impl Answer {
         Ok(Answer { remedies, ..answer })
     }
 
-    /// Finds the answer by a search, even if the table or a rule has one. Suggests no remedies.
+    /// Finds the answer by a search, even if it is known. Suggests no remedies.
     pub fn searched(
         cluster: &Cluster,
         promise: Promise,
@@ -86,7 +91,10 @@ impl Answer {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Answer, ModelError> {
-        let found = explored(&smallest(*cluster), promise, most, limits, report)?;
+        let found = match is_searchable(cluster) {
+            true => explored(&smallest(*cluster), promise, most, limits, report)?,
+            false => Explored { broken_by: None, is_example: false, states: 0 },
+        };
         Ok(Answer::of(cluster, promise, most, found, Source::Search))
     }
 
@@ -170,7 +178,10 @@ impl Answer {
             "condition": self.terms.sentence().filter(|_| verdict == "holds"),
             "states": self.states,
             "by-rule": self.source == Source::Rule,
-            "show": (verdict == "refuted").then_some(show),
+            "basis": self.source.name(),
+            "basis-sentence": self.basis(),
+            "theorems": self.theorems(),
+            "show": (verdict == "refuted" && is_searchable(&self.cluster)).then_some(show),
             "remedies": self.remedies.iter().map(remedy).collect::<Vec<_>>(),
         })
     }

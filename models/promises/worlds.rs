@@ -146,7 +146,7 @@ pub fn enough_nodes(settings: &Settings) -> u8 {
     match settings.quorum {
         Quorum::Strict => settings.n,
         Quorum::Sloppy => {
-            settings.least_nodes().max(settings.r.saturating_add(settings.w).min(MAX_NODES))
+            settings.least_nodes().max(capped(settings, settings.r.saturating_add(settings.w)))
         }
     }
 }
@@ -154,7 +154,12 @@ pub fn enough_nodes(settings: &Settings) -> u8 {
 /// The cluster size beyond which more nodes add no violation. It includes a non-owner even for
 /// strict quorums, because such a node coordinates gets and forwards puts.
 pub(super) fn ample_nodes(settings: &Settings) -> u8 {
-    enough_nodes(settings).max(settings.n.saturating_add(1).min(MAX_NODES))
+    enough_nodes(settings).max(capped(settings, settings.n.saturating_add(1)))
+}
+
+/// At most as many nodes as the checker can model, unless the settings alone need more.
+fn capped(settings: &Settings, nodes: u8) -> u8 {
+    if settings.least_nodes() > MAX_NODES { nodes } else { nodes.min(MAX_NODES) }
 }
 
 /// The smallest cluster that has the same violations as this one.

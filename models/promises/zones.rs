@@ -151,6 +151,7 @@ impl ZoneAnswer {
             "verdict": if self.broken_by.is_none() { "holds" } else { "refuted" },
             "sentence": self.sentence(),
             "share-of-keys": self.broken_by.as_ref().map(|(_, share)| share),
+            "basis": super::Source::Rule.name(),
         })
     }
 }

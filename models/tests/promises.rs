@@ -5,8 +5,8 @@ use crate::{is_whole, sampled};
 use dynamo_models::check::{Strategy, decide};
 use dynamo_models::explore::Limits;
 use dynamo_models::promises::{
-    Promise, by_rule, counterexample, explored, known, may_be_down, may_be_down_by_rule, remedies,
-    smallest, table,
+    Promise, by_rule, counterexample, explored, known, may_be_down, may_be_down_by_rule, proved,
+    remedies, smallest, table,
 };
 use dynamo_models::scenario::{
     Cluster, Durability, Faults, Op, Property, Quorum, Scenario, Schedule, Step, Versioning,
@@ -64,6 +64,59 @@ fn rules_say_what_every_row_of_the_table_says() {
         }
     }
     assert_eq!(compared, 78 * 7);
+}
+
+/// The theorems are about the model. The table's searches of the real core must agree with them.
+#[test]
+fn no_search_of_the_table_contradicts_a_theorem() {
+    let mut compared = 0;
+    for row in table::rows() {
+        let cluster = row.configuration.scenario(0).cluster;
+        let promises = Promise::ALL.iter().filter(|it| **it != Promise::ConcurrentWrites);
+        for (&promise, most) in promises.flat_map(|promise| [(promise, 0), (promise, 1)]) {
+            let found = row.broken_by(promise.property()).expect("a column");
+            if proved(&cluster, promise, most).is_some() {
+                let name = row.configuration;
+                assert!(found.iter().all(|way| way.total() > most), "{name}, {promise}: {found:?}");
+                compared += 1;
+            }
+        }
+    }
+    assert!(compared > 250, "{compared}");
+}
+
+#[test]
+fn a_theorem_applies_only_within_its_assumptions() {
+    let mut base = cluster("323-strict-async");
+    base.anti_entropy = true;
+    let all = |cluster: &Cluster, most| {
+        Vec::from_iter(
+            Promise::ALL.iter().copied().filter(|it| proved(cluster, *it, most).is_some()),
+        )
+    };
+    let lacks = |change: fn(&mut Cluster), most| {
+        let mut changed = base;
+        change(&mut changed);
+        let (before, after) = (all(&base, 1), all(&changed, most));
+        Vec::from_iter(before.into_iter().filter(|it| !after.contains(it)).map(Promise::name))
+    };
+    assert_eq!(all(&base, 1).len(), 6);
+    assert_eq!(lacks(|it| it.reap = true, 0).len(), 6);
+    assert_eq!(lacks(|it| it.durability = Durability::OneDurable, 0).len(), 6);
+    assert_eq!(lacks(|it| it.versioning = Versioning::LastWriterWins, 0).len(), 6);
+    assert_eq!(lacks(|it| assert!(it.policy.choose("store", "overwrite")), 0).len(), 6);
+    assert_eq!(lacks(|it| it.quorum = Quorum::Sloppy, 1), ["read-your-writes", "regular"]);
+    assert_eq!(lacks(|it| (it.r, it.w) = (1, 2), 0), ["read-your-writes", "regular"]);
+    assert_eq!(lacks(|it| it.anti_entropy = false, 1), ["converges"]);
+    assert_eq!(lacks(|_| (), 2), ["durable-f"]);
+    for promise in all(&base, 1) {
+        for theorem in proved(&base, promise, 1).unwrap().theorems {
+            assert!(
+                dynamo_proofs::DYNAMO.contains(&format!("export action {theorem}(")),
+                "{theorem}"
+            );
+        }
+    }
 }
 
 /// With last-writer-wins the table has no column for `linearizable`, so the rule is compared with a

@@ -5,7 +5,9 @@ use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_protocol::door::{Effect, Input};
+use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::message::{Answer, Replicas};
+use dynamo_protocol::store::{Durability, Record, RecordKey};
 
 fn asking_refines(scenario: &Scenario) -> Scenario {
     let mut scenario = scenario.clone();
@@ -70,6 +72,18 @@ fn a_deviation_is_a_shortest_trace_that_names_the_guard_in_both_encodings() {
         assert_eq!((finding.status, trace.steps.len()), (Status::Refuted, 1));
         assert!(trace.why().unwrap().contains("the guard `quorum` forbids acknowledge(c0.1"));
     }
+}
+
+#[test]
+fn a_write_that_a_crash_can_undo_deviates() {
+    let scenario = asking_refines(&scenario(""));
+    let check = Check::new(&scenario).variant(|node, input| {
+        let (effects, name) = (node.handle(input), RecordKey::Session(ClientId(99)));
+        node.store_mut().put(name, Record::Session(1), Durability::Buffered);
+        effects
+    });
+    let trace = check.run().unwrap().finding("refines").unwrap().trace.unwrap();
+    assert!(trace.why().unwrap().contains("a crash can undo the write of Session"));
 }
 
 #[test]

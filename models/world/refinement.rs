@@ -49,6 +49,10 @@ impl ClusterModel {
         let (node, [input]) = (handled.host.up()?, <[_; 1]>::try_from(event.inputs()).ok()?);
         let memory =
             |host: &Host| host.up().map(|it| it.progress(it.pending())).unwrap_or_default();
+        // A disk that goes back to a backup buffers everything. The model loses such a disk.
+        let disk = handled.host.disk();
+        let buffered = (disk.has_buffered() && !disk.goes_back())
+            .then(|| disk.writes_since(&disk.after_crash()));
         let step = Step {
             settings: self.config().settings(),
             node,
@@ -56,7 +60,8 @@ impl ClusterModel {
             effects: &handled.effects,
             memory: [&memory(before), &memory(&handled.host)],
             records: &|name| before.disk().get(name),
-            writes: &handled.host.disk().writes_since(before.disk()),
+            writes: &disk.writes_since(before.disk()),
+            buffered: &Vec::from_iter(buffered.into_iter().flatten().map(|(name, _)| name)),
             keys: self.plan().keys(),
         };
         step.check().err()

@@ -11,6 +11,7 @@ use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Durability, Indexes, Record, RecordKey, Store};
 use serde::de::DeserializeOwned;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -31,6 +32,10 @@ pub(crate) struct Tape {
     /// What the core has read and written in the current step.
     pub(crate) reads: Vec<(RecordKey, Content)>,
     pub(crate) writes: Vec<(RecordKey, Content)>,
+    /// The content of each written record before its first write in the current step.
+    replaced: BTreeMap<RecordKey, Content>,
+    /// The writes of the current step that a crash can undo.
+    pub(crate) buffered: Vec<RecordKey>,
     /// Whether a write of the current iteration must survive a crash.
     pub(crate) is_durable: bool,
     /// The first mismatch with the journal. All later answers are meaningless.
@@ -49,6 +54,8 @@ impl RecordedStore {
             outcome: Vec::new(),
             reads: Vec::new(),
             writes: Vec::new(),
+            replaced: BTreeMap::new(),
+            buffered: Vec::new(),
             is_durable: false,
             trouble: None,
         }))
@@ -56,6 +63,13 @@ impl RecordedStore {
 
     pub(crate) fn tape(&mut self) -> &mut Tape {
         self.0.get_mut()
+    }
+
+    /// The content of a record before the current step; `None` also if it is not known.
+    pub(crate) fn before(&self, name: &RecordKey) -> Option<Record> {
+        let tape = self.0.borrow();
+        let content = tape.replaced.get(name).or_else(|| tape.latest(name));
+        content?.as_deref().cloned()
     }
 }
 
@@ -65,6 +79,12 @@ impl Tape {
         (self.turn, self.at, self.is_durable) = (turn, at, false);
     }
 
+    /// The content of a record that the current step has not written. The cache omits large records.
+    fn latest(&self, name: &RecordKey) -> Option<&Content> {
+        let read = || self.reads.iter().find(|read| read.0 == *name).map(|read| &read.1);
+        self.known.get(name).or_else(read)
+    }
+
     pub(crate) fn is_at_end(&self) -> bool {
         self.at >= self.turn.len()
     }
@@ -72,6 +92,8 @@ impl Tape {
     pub(crate) fn begin<T: DeserializeOwned>(&mut self) -> Option<T> {
         self.reads.clear();
         self.writes.clear();
+        self.replaced.clear();
+        self.buffered.clear();
         self.outcome.clear();
         self.decode()
     }
@@ -152,6 +174,10 @@ impl Tape {
 
     fn write(&mut self, name: &RecordKey, record: Content, durability: Durability) {
         self.is_durable |= durability == Durability::Durable;
+        self.buffered.extend((durability == Durability::Buffered).then(|| name.clone()));
+        if !self.replaced.contains_key(name) {
+            self.replaced.insert(name.clone(), self.latest(name).cloned().flatten());
+        }
         self.outcome.push(durability as u8);
         encode(name, &mut self.outcome);
         append(record.as_deref(), &mut self.outcome);

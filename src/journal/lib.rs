@@ -9,6 +9,7 @@
 //! | [`segment`] | reads a file |
 //! | [`replay`] | re-executes a node, and names the first step that differs |
 //! | [`run`] | does so for all files of a node |
+//! | `observer` | shows each re-executed step to a further check |
 //! | [`join`] | puts the steps of all nodes into one order |
 //! | `words` | says what a step is |
 //! | [`format`](mod@format) | the format of the files |
@@ -23,6 +24,8 @@ pub mod files;
 pub mod format;
 pub mod join;
 mod known;
+#[doc(hidden)]
+pub mod observer;
 #[doc(hidden)]
 pub mod recorder;
 pub mod replay;

@@ -8,12 +8,15 @@ pub use crate::compat::What;
 use crate::answers::{Content, RecordedStore};
 use crate::format::{Checkpoint, Header, TURN_BYTES};
 use crate::known::RecordCache;
+use crate::observer::{Observer, Replayed};
 use crate::recorder::KNOWN_BYTES;
 use crate::segment::{SkipReason, Turn};
+use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effects, Input, Start};
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::RecordKey;
+use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// One input, with the effects and writes that the core produces for it.
@@ -74,6 +77,7 @@ pub enum Mismatch {
 /// A node that is re-executed from its journal.
 pub struct Replay {
     run: u64,
+    config: Arc<Config>,
     node: Node<RecordedStore>,
     inputs: u64,
     time_us: u64,
@@ -92,11 +96,12 @@ impl Replay {
     /// state.
     pub fn new(header: &Header, from: &Checkpoint) -> Result<Replay, SkipReason> {
         let store = RecordedStore::new(from.membership.as_ref());
-        let node = header.config().and_then(|config| Node::recall(config, store, &from.memory));
-        let node = node.ok_or_else(|| SkipReason::OtherCore(header.core.clone()))?;
+        let other_core = || SkipReason::OtherCore(header.core.clone());
+        let config = header.config().ok_or_else(other_core)?;
+        let node = Node::recall(config.clone(), store, &from.memory).ok_or_else(other_core)?;
         let (inputs, commit) = (header.inputs, from.commit);
         let (time_us, memory, durable, lost) = Default::default();
-        Ok(Replay { run: header.run, node, inputs, time_us, memory, commit, durable, lost })
+        Ok(Replay { run: header.run, config, node, inputs, time_us, memory, commit, durable, lost })
     }
 
     /// Continues with the next segment of the same node. Returns the reason if inputs before it are
@@ -140,6 +145,13 @@ impl Replay {
     /// # Errors
     /// The step does not fit the journal. The steps after it mean nothing.
     pub fn step(&mut self) -> Result<Option<Step>, Box<Difference>> {
+        self.observed_step(&mut ())
+    }
+
+    pub(crate) fn observed_step(
+        &mut self,
+        observer: &mut dyn Observer,
+    ) -> Result<Option<Step>, Box<Difference>> {
         let tape = self.node.store_mut().tape();
         if tape.is_at_end() {
             return Ok(None);
@@ -152,6 +164,7 @@ impl Replay {
         };
         let input = input.unwrap_or(Input::Timer(dynamo_protocol::door::Timer::Settle));
         let before: Vec<RequestId> = self.node.pending().collect();
+        observer.before(&self.node, &input);
         let effects = self.node.handle(input.clone());
         let tape = self.node.store_mut().tape();
         let mut what = missing.or(tape.end(&effects));
@@ -166,7 +179,18 @@ impl Replay {
         let tape = self.node.store_mut().tape();
         let writes = std::mem::take(&mut tape.writes);
         let step = Step { number: self.inputs, time_us: self.time_us, input, effects, writes };
-        let Some(what) = what else { return Ok(Some(step)) };
+        let Some(what) = what else {
+            let (buffered, node) = (&std::mem::take(&mut tape.buffered), &self.node);
+            let records = &|name: &RecordKey| node.store().before(name);
+            observer.after(&Replayed {
+                config: &self.config,
+                node,
+                step: &step,
+                records,
+                buffered,
+            });
+            return Ok(Some(step));
+        };
         let reads = std::mem::take(&mut tape.reads);
         let pending = [before, self.node.pending().collect()];
         Err(Box::new(Difference { what, step, pending, reads }))

@@ -5,6 +5,7 @@
 pub use crate::compat::Why;
 
 use crate::format::{CORE, Header};
+use crate::observer::Observer;
 use crate::replay::{Difference, Replay, Step};
 use crate::segment::{Segment, SkipReason};
 use std::io::{self, Read};
@@ -82,12 +83,10 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Run<I, R> {
             }
         }
     }
-}
 
-impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Iterator for Run<I, R> {
-    type Item = Event;
-
-    fn next(&mut self) -> Option<Event> {
+    /// The next event. `observer` sees each step that matches the journal.
+    #[doc(hidden)]
+    pub fn next_observed(&mut self, observer: &mut dyn Observer) -> Option<Event> {
         while !self.is_over {
             let (Some((name, segment)), Some(replay)) = (&mut self.present, &mut self.replay)
             else {
@@ -96,7 +95,7 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Iterator for Run<I, R
                     Err(skipped) => return Some(Event::Skipped(skipped)),
                 }
             };
-            match replay.step() {
+            match replay.observed_step(observer) {
                 Ok(Some(step)) => return Some(Event::Step(step)),
                 Ok(None) => {}
                 Err(difference) => return Some(self.differs(difference)),
@@ -112,5 +111,13 @@ impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Iterator for Run<I, R
             }
         }
         None
+    }
+}
+
+impl<R: Read, I: Iterator<Item = (String, io::Result<R>)>> Iterator for Run<I, R> {
+    type Item = Event;
+
+    fn next(&mut self) -> Option<Event> {
+        self.next_observed(&mut ())
     }
 }

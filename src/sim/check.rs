@@ -72,6 +72,7 @@ impl Setup {
             within(&format!("timers.{name}"), ms, 1, MAX_MS)?;
         }
         for property in self.holds.iter().chain(&self.may_fail) {
+            ensure!(*property != Property::Refines, "a setup cannot name `refines`; use --refine");
             let is_judged = judgement(*property) != Judgement::Unjudged;
             ensure!(is_judged, "`{property}` cannot be simulated; ask `dynamo check`");
         }

@@ -1,6 +1,7 @@
 //! A simulated disk: uncommitted, buffered and durable records, what a crash leaves of them, and
 //! the changes of objects for the oracle.
 
+use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Dot, Object};
@@ -25,6 +26,8 @@ pub(super) struct Disk {
     goes_back: bool,
     /// Whether a replay has marked the disk as full. A crash clears this.
     pub(super) is_full: bool,
+    /// The node's latest steps, while the refinement check wants them.
+    pub(super) steps: Option<Vec<(Input, Effects)>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -87,6 +90,16 @@ impl Disk {
     /// The writes since the last commit; `None` is a removal.
     pub(super) fn uncommitted(&self) -> impl Iterator<Item = (&RecordKey, Option<&Record>)> {
         self.committed.keys().map(|name| (name, self.visible.get(name)))
+    }
+
+    /// A record as the last commit left it.
+    pub(super) fn committed(&self, name: &RecordKey) -> Option<&Record> {
+        self.committed.get(name).map_or_else(|| self.visible.get(name), |it| it.0.as_ref())
+    }
+
+    /// The records whose last write a crash would undo, even after a commit.
+    pub(super) fn buffered(&self) -> impl Iterator<Item = &RecordKey> {
+        self.durable.keys()
     }
 
     /// Applies a crash, after which the log has recovered these records.
@@ -212,6 +225,18 @@ impl Store for Disk {
     fn remove(&mut self, key: &RecordKey, durability: Durability) {
         if self.visible.contains_key(key) || self.durable.contains_key(key) {
             self.write(key.clone(), None, durability);
+        }
+    }
+
+    fn begins(&mut self, input: &Input) {
+        if let Some(steps) = &mut self.steps {
+            steps.push((input.clone(), Effects::default()));
+        }
+    }
+
+    fn ends(&mut self, effects: &Effects) {
+        if let Some((_, noted)) = self.steps.as_mut().and_then(|steps| steps.last_mut()) {
+            noted.clone_from(effects);
         }
     }
 

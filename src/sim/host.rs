@@ -142,16 +142,17 @@ impl World {
 
     /// Starts a process of a node on its disk.
     fn start(
-        &self,
+        &mut self,
         node: u32,
         process: u32,
         skew: i64,
-        disk: Disk,
+        mut disk: Disk,
         start: Start,
     ) -> Shell<WithTrees<Disk>> {
         let id = NodeId(node.into());
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
         let about = About { lengths, queue_bytes, ..about(&self.config, id, self.setup.nodes) };
+        self.refiner.starts(id, &mut disk);
         let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);
@@ -237,6 +238,7 @@ impl World {
     /// Begins the commit of an iteration. `reaps` says that it removes a tombstone.
     pub(super) fn begin_commit(&mut self, node: u32, reaps: bool) {
         let host = &mut self.hosts[node as usize];
+        self.refiner.check(NodeId(node.into()), host.disk_mut(), self.now);
         host.reaps = reaps;
         let ms = match host.node().store().has_uncommitted() {
             true => self.commits.next(&mut self.random.nodes),

@@ -43,12 +43,13 @@ pub const fn judgement(property: Property) -> Judgement {
         | Property::Converges
         | Property::CanConverge
         | Property::OnlyMerges
-        | Property::Refines
         | Property::NoFalseFailure => Judgement::Demanded,
         Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => {
             Judgement::Counted
         }
-        Property::BoundedSiblings
+        // `refinement.rs` checks `refines`, with a result of its own.
+        Property::Refines
+        | Property::BoundedSiblings
         | Property::Linearizable
         | Property::DurableF
         | Property::AvailableWrites

@@ -15,6 +15,7 @@
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
 //! | `judge` | compares answers and disks with the true history (crate `dynamo-judge`) |
+//! | `refinement` | compares the steps of nodes with the proved model (crate `dynamo-proofs`) |
 //! | `outcome`, `sum`, `sweep`, `shrink` | results of many runs; smaller setups that still fail |
 //! | `live` | a cluster that a page shows and breaks |
 //! | [`pbs`] | probabilistically bounded staleness, without the core |
@@ -41,6 +42,7 @@ mod outcome;
 pub mod pbs;
 mod places;
 mod queue;
+mod refinement;
 mod setup;
 mod shrink;
 #[doc(hidden)]
@@ -52,15 +54,24 @@ mod world;
 pub use judge::{Judgement, judgement};
 pub use load::{Contact, Keys};
 pub use outcome::{AGES_MS, FaultKind, Outcome, Probe, Staleness, Tally, Violation};
+pub use refinement::{Deviation, Refine, Refinement};
 pub use setup::*;
 pub use shrink::shrink;
 pub use sum::{FORMAT, Sum};
-pub use sweep::{MAX_RUNS, Seeds, Shard, sweep};
+pub use sweep::{MAX_RUNS, Seeds, Shard, sweep, sweep_refining};
 
 use anyhow::Result;
+use dynamo_protocol::policy::Policy;
 use world::Prepared;
 
 /// Simulates one run. The same setup and seed give the same outcome.
 pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {
     Ok(Prepared::new(setup)?.run(seed))
+}
+
+/// Simulates one run of nodes that make these decisions, and compares each step with the proved model.
+#[doc(hidden)]
+pub fn run_with_policy(setup: &Setup, seed: u64, policy: Policy) -> Result<(Outcome, Refinement)> {
+    let (outcome, steps) = Prepared::new(setup)?.with_policy(policy).run_refining(seed, u64::MAX);
+    Ok((outcome, Refinement { checked: Refine::All, steps }))
 }

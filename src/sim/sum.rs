@@ -2,6 +2,7 @@
 //! files of the shards of one sweep.
 
 use super::outcome::{Outcome, Violation};
+use super::refinement::{Deviation, Refinement};
 use super::setup::{Property, Setup};
 use super::sweep::{Seeds, Shard};
 use anyhow::{Result, bail, ensure};
@@ -31,13 +32,17 @@ pub struct Sum {
     pub is_complete: bool,
     /// The sum of their runs.
     pub outcome: Outcome,
+    /// The comparison of their steps with the proved model, if one was made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refinement: Option<Refinement>,
 }
 
 impl Sum {
     /// The results of one shard.
     pub fn new(setup: Setup, seeds: Seeds, outcome: Outcome, is_complete: bool) -> Sum {
         let Seeds { seed, runs, shard: Shard { index, of } } = seeds;
-        Sum { format: FORMAT, setup, seed, runs, of, shards: [index].into(), is_complete, outcome }
+        let (shards, refinement) = ([index].into(), None);
+        Sum { format: FORMAT, setup, seed, runs, of, shards, is_complete, outcome, refinement }
     }
 
     /// Checks the format and the seeds, after the file was read.
@@ -62,6 +67,14 @@ impl Sum {
         if let Some(shard) = self.shards.intersection(&other.shards).next() {
             bail!("shard {shard}/{} is there twice", self.of);
         }
+        let checked = |sum: &Sum| sum.refinement.as_ref().map(|it| it.checked);
+        ensure!(
+            checked(self) == checked(other),
+            "it was run with another --refine; merge only files of one sweep"
+        );
+        if let (Some(mine), Some(theirs)) = (&mut self.refinement, &other.refinement) {
+            mine.steps.merge(theirs.steps.clone());
+        }
         self.shards.extend(&other.shards);
         self.is_complete &= other.is_complete;
         self.outcome.merge(&other.outcome);
@@ -76,6 +89,11 @@ impl Sum {
     /// Whether the results cover every seed of the sweep.
     pub fn is_whole(&self) -> bool {
         self.is_complete && self.missing().next().is_none()
+    }
+
+    /// The first checked step that the proved model forbids.
+    pub fn deviation(&self) -> Option<&Deviation> {
+        self.refinement.as_ref()?.steps.first_deviation.as_ref()
     }
 
     /// Violations of properties that must hold, in the order of [`Property`].

@@ -1,9 +1,11 @@
 //! Runs many seeds, on all cores of a machine and on many machines.
 
 use super::outcome::Outcome;
+use super::refinement::{Refine, Refinement};
 use super::setup::Setup;
 use super::world::Prepared;
 use anyhow::{Result, ensure};
+use dynamo_proofs::refinement::Tally;
 use std::num::NonZeroUsize;
 use std::str::FromStr;
 use std::sync::Mutex;
@@ -81,13 +83,30 @@ pub fn sweep(
     threads: NonZeroUsize,
     goes_on: &(dyn Fn(u64) -> bool + Sync),
 ) -> Result<(Outcome, bool)> {
+    let (outcome, _, is_complete) = sweep_refining(setup, seeds, Refine::Off, threads, goes_on)?;
+    Ok((outcome, is_complete))
+}
+
+/// Like [`sweep`], and compares steps of the nodes with the proved model. The [`Outcome`] is the same.
+pub fn sweep_refining(
+    setup: &Setup,
+    seeds: Seeds,
+    checked: Refine,
+    threads: NonZeroUsize,
+    goes_on: &(dyn Fn(u64) -> bool + Sync),
+) -> Result<(Outcome, Refinement, bool)> {
     let prepared = Prepared::new(setup)?;
-    let work = |part: &mut Outcome, seed| {
-        part.merge(&prepared.run(seed));
+    let add = |whole: &mut (Outcome, Tally<_>), part: (Outcome, Tally<_>)| {
+        whole.0.merge(&part.0);
+        whole.1.merge(part.1);
+    };
+    let work = |part: &mut _, seed| {
+        add(part, prepared.run_refining(seed, checked.steps_of(seed - seeds.seed)));
         1
     };
-    let add = |whole: &mut Outcome, part: Outcome| whole.merge(&part);
-    Ok(spread(seeds.here(), threads, Outcome::default, work, add, goes_on))
+    let ((outcome, steps), is_complete) =
+        spread(seeds.here(), threads, Default::default, work, add, goes_on);
+    Ok((outcome, Refinement { checked, steps }, is_complete))
 }
 
 /// Spreads jobs over threads. Each thread builds its own partial result, and `add` merges them.

@@ -10,11 +10,14 @@ use super::network::Network;
 use super::outcome::Outcome;
 use super::places::{Line, Place};
 use super::queue::{Queue, Time};
+use super::refinement::{Deviation, Refiner};
 use super::setup::{Event, Property, Setup};
 use anyhow::Result;
+use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::Answer;
+use dynamo_protocol::policy::Policy;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::counters::Counters;
 use dynamo_shell::latency::{Draws, stream};
@@ -59,6 +62,7 @@ pub(super) struct World {
     pub(super) idle: Vec<u32>,
     pub(super) load: Load,
     pub(super) judge: Judge,
+    pub(super) refiner: Refiner,
     pub(super) random: Randoms,
     pub(super) client_link: Draws,
     pub(super) processing: Draws,
@@ -179,10 +183,19 @@ impl Prepared {
         })
     }
 
+    pub(super) fn with_policy(self, policy: Policy) -> Prepared {
+        Prepared { config: Arc::new(Config::clone(&self.config).with_policy(policy)), ..self }
+    }
+
     pub(super) fn run(&self, seed: u64) -> Outcome {
-        let mut outcome = World::new(self, seed).run();
+        self.run_refining(seed, 0).0
+    }
+
+    /// Simulates a run, and compares its first `steps` steps with the proved model.
+    pub(super) fn run_refining(&self, seed: u64, steps: u64) -> (Outcome, Tally<Deviation>) {
+        let (mut outcome, tally) = World::refining(self, seed, steps).run();
         outcome.violations.values_mut().for_each(|violation| violation.seed = seed);
-        outcome
+        (outcome, tally)
     }
 
     pub(super) fn plan(&self, seed: u64) -> Vec<Event> {
@@ -192,6 +205,10 @@ impl Prepared {
 
 impl World {
     pub(super) fn new(prepared: &Prepared, seed: u64) -> World {
+        World::refining(prepared, seed, 0)
+    }
+
+    fn refining(prepared: &Prepared, seed: u64, steps: u64) -> World {
         let Prepared { setup, config, network, load, client_link, processing, commits, .. } =
             prepared;
         let [for_load, for_network, for_nodes] = [0, 1, 2].map(|purpose| stream(seed, purpose));
@@ -212,6 +229,7 @@ impl World {
             idle: Vec::new(),
             load: load.clone(),
             judge: Judge::new(asks.keys, is_register),
+            refiner: Refiner::new(config.clone(), seed, steps),
             random,
             client_link: client_link.clone(),
             processing: processing.clone(),
@@ -258,7 +276,7 @@ impl World {
     }
 
     /// Runs until the clients have stopped, ends all faults, and waits for convergence.
-    fn run(mut self) -> Outcome {
+    fn run(mut self) -> (Outcome, Tally<Deviation>) {
         let end = Time(self.setup.load.duration_ms * 1_000_000);
         while !self.has_ended && self.step(end) {}
         self.now = if self.has_ended { self.now } else { end };
@@ -290,7 +308,7 @@ impl World {
         self.finish()
     }
 
-    fn finish(mut self) -> Outcome {
+    fn finish(mut self) -> (Outcome, Tally<Deviation>) {
         self.outcome.runs = 1;
         self.outcome.requests = self.asked;
         self.hosts.iter().for_each(|host| self.counters.add_all(host.shell.counters()));
@@ -298,7 +316,7 @@ impl World {
             self.outcome.add(name, value);
         }
         self.outcome.violations = self.judge.wrongs;
-        self.outcome
+        (self.outcome, self.refiner.tally)
     }
 
     /// Handles the next event. Returns false if there is none until `end`.

@@ -3,9 +3,8 @@
 use crate::form::fields;
 use crate::run::fault_names;
 use crate::{Query, Refusal, Work};
-use dynamo_models::numbers::grouped;
 use dynamo_models::promises::words::{self, Answer, MOST_FAULTS, bounds, not_covered, notes};
-use dynamo_models::promises::{LARGEST_SEARCHED, Promise, Remedy, Source};
+use dynamo_models::promises::{Promise, Remedy};
 use dynamo_models::scenario::Cluster;
 use maud::{Markup, html};
 
@@ -152,18 +151,13 @@ pub(crate) fn item(cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Marku
         let run = Query::new("run").of_cluster(cluster).with("promise", answer.promise);
         run.with("faults", fault_names(faults))
     });
-    let effort = match answer.source {
-        Source::Table => format!("{} states", grouped(answer.states)),
-        Source::Rule => format!("by rule, compared with searches up to N = {LARGEST_SEARCHED}"),
-        Source::Search => format!("{} states, explored just now", grouped(answer.states)),
-    };
     html! {
         li class=(class) data-promise=(answer.promise) {
             p { b { (word) } " " (answer.sentence()) }
             p.next {
                 @if let Some(run) = run { a.go href={ "#" (run) } { "Watch the run" } }
                 @for part in more { (part) }
-                span.effort { (effort) }
+                span.effort { (answer.basis()) }
             }
         }
     }

@@ -27,6 +27,19 @@ pub fn request_of(input: &Input) -> Option<RequestId> {
     }
 }
 
+/// Whether a record holds facts about a key. A crash of the model keeps these facts.
+pub(super) fn is_on_disk(name: &RecordKey, key: &Key) -> bool {
+    match name {
+        RecordKey::Object(of) | RecordKey::Counter(of) | RecordKey::Hint { key: of, .. } => {
+            of == key
+        }
+        RecordKey::Identity | RecordKey::Sessions | RecordKey::Session(_) | RecordKey::Refill => {
+            true
+        }
+        _ => false,
+    }
+}
+
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Side {
     Before,

@@ -8,6 +8,8 @@
 //! 2. `follow.rs` takes actions of this node until the claims are true. Each guard is evaluated as
 //!    it is written in the model.
 //!
+//! The model checker builds a [`Step`] itself. The simulator and the audit use a [`Watcher`].
+//!
 //! Steps that pass make up a run of the model, for two reasons. A message is the same fact for its
 //! sender and its receiver. And a guard reads only the node's own state and facts that stay true,
 //! so more facts elsewhere cannot make it false; a test checks this for every guard.
@@ -18,6 +20,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 mod universe;
+mod watcher;
 
 use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::door::{Effects, Input};
@@ -45,11 +48,14 @@ pub struct Step<'a> {
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
     /// The records that the step has written or removed, in order.
     pub writes: &'a [(RecordKey, Option<Record>)],
+    /// The records whose last write a crash can undo.
+    pub buffered: &'a [RecordKey],
     /// Keys to check besides those that the step names. A refill concerns keys that it does not name.
     pub keys: &'a [Key],
 }
 
 pub use facts::request_of;
+pub use watcher::{Observed, Tally, Verdict, Watcher};
 
 /// A step that the model does not allow.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -107,6 +113,10 @@ impl Step<'_> {
     pub fn check(&self) -> Result<(), Deviation> {
         for key in self.concerned_keys() {
             let deviation = |reason| Deviation { key: key.clone(), reason };
+            if let Some(name) = self.buffered.iter().find(|name| facts::is_on_disk(name, &key)) {
+                let reason = format!("a crash can undo the write of {name:?}, unlike in the model");
+                return Err(deviation(reason));
+            }
             follow::follow(self, &key).map_err(deviation)?;
         }
         Ok(())

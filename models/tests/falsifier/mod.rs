@@ -5,6 +5,7 @@
 //! --nocapture` takes those seeds.
 
 mod draw;
+mod proved;
 mod zones;
 
 use draw::{Claim, Rng};

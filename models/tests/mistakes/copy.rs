@@ -73,6 +73,7 @@ impl Copy {
             root.extend(b"pub(crate) use dynamo_protocol::planted;\n");
         }
         contents.insert("models/examples/runner.rs".into(), include_bytes!("runner.rs").into());
+        contents.insert("models/examples/refiner.rs".into(), include_bytes!("refiner.rs").into());
         contents.insert("src/sim/examples/seeds.rs".into(), include_bytes!("seeds.rs").into());
         let copy = workspace.join("target/mistakes");
         write(&copy, &contents);
@@ -94,6 +95,13 @@ impl Copy {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         runner.env("DYNAMO_SCENARIOS", mistake.scenarios.unwrap_or(1).to_string());
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
+    }
+
+    /// Checks only `refines` with one mistake, in up to `states` states of each scenario. Returns the
+    /// first deviation, if any.
+    pub(crate) fn refine(&self, mistake: usize, states: u64) -> Option<String> {
+        let mut refiner = Command::new(self.0.join("target/release/examples/refiner"));
+        run(refiner.arg(states.to_string()), mistake)
     }
 
     /// Simulates up to a thousand seeds with one mistake. Returns the first violated property, if

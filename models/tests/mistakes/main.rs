@@ -6,11 +6,13 @@
 //! ```text
 //! cargo test -p dynamo-models --test mistakes                      which entries are out of date
 //! cargo test -p dynamo-models --test mistakes -- --ignored noticed --nocapture
+//! cargo test -p dynamo-models --test mistakes -- --ignored deviates --nocapture
 //! MISTAKE=hint cargo test ...        only those with "hint" in their name or mechanism
 //! ```
 
 mod copy;
 mod list;
+mod refinement;
 mod weave;
 
 use copy::{CORE_TESTS, Copy, REDUCTION_TESTS, sources};

@@ -13,6 +13,7 @@ mod museum;
 mod pbs;
 mod promises;
 mod prove;
+mod refinement;
 mod replay;
 mod report;
 mod scenarios;

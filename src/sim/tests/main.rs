@@ -2,6 +2,7 @@
 
 mod links;
 mod pbs;
+mod refinement;
 mod simulate;
 
 use dynamo_allocator as _;

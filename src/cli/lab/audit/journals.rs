@@ -3,6 +3,8 @@
 use super::AuditArgs;
 use super::clients::{ClientVerdicts, Clients};
 use super::coverage::Coverage;
+use super::difference::{facts, time, told};
+use super::refinement::{self, Deviation, Refiner};
 use crate::lab::{
     INCONCLUSIVE, check, columns, heed_interruptions, incident, is_interrupted, judged,
 };
@@ -18,21 +20,17 @@ use dynamo_journal::segment::Segment;
 use dynamo_journal::words;
 use dynamo_models::explore::Limits;
 use dynamo_models::moment::Moment;
+use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::Versioning;
-use humantime::format_rfc3339_millis;
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, UNIX_EPOCH};
-
-/// The longest text of a value or a record, in characters.
-const MAX_TEXT: usize = 300;
 
 /// The longest text of an input or an effect in a line of `--steps`, in characters.
 const MAX_STEP_TEXT: usize = 10_000;
@@ -48,6 +46,8 @@ struct Audit {
     nodes: Vec<Verdict>,
     clients: ClientVerdicts,
     coverage: Option<Coverage>,
+    /// The comparison with the proved model, if it was made.
+    refinement: Option<Tally<Deviation>>,
 }
 
 #[derive(Default)]
@@ -68,7 +68,7 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
         return from(&journals, (step, key), args.faults, file);
     }
     let coverage = args.coverage.as_deref().map(Coverage::of).transpose()?;
-    let audit = judge(&journals, args.steps, coverage)?;
+    let audit = judge(&journals, args.steps, !args.no_refinement, coverage)?;
     let text = if args.json { format!("{:#}", as_json(&audit)) } else { as_text(&audit) };
     say(format_args!("{text}\n"))?;
     if let Some(file) = &args.minimise {
@@ -77,15 +77,13 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
             None => say("No answer to a client breaks a promise: there is nothing to minimise.\n")?,
         }
     }
-    let any = |is: fn(&Verdict) -> bool| audit.nodes.iter().any(is);
-    Ok(judged(any(|it| it.difference.is_some()), !any(Verdict::is_partial)))
+    Ok(judged(audit.is_wrong(), !audit.nodes.iter().any(Verdict::is_partial)))
 }
 
 /// Re-executes all nodes whose journals are in `folder`. Returns whether all conform, and the result as JSON or text.
 pub(in crate::lab) fn conform(folder: &Path, json: bool) -> Result<(bool, Value)> {
-    let audit = judge(&journals(&[folder.into()])?, false, None)?;
-    let is_good = audit.nodes.iter().all(|verdict| verdict.difference.is_none());
-    Ok((is_good, if json { as_json(&audit) } else { as_text(&audit).into() }))
+    let audit = judge(&journals(&[folder.into()])?, false, true, None)?;
+    Ok((!audit.is_wrong(), if json { as_json(&audit) } else { as_text(&audit).into() }))
 }
 
 /// The files that are named, and the journals in the folders that are named.
@@ -143,14 +141,18 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
 }
 
 /// Merges the events of all journals so that each message is sent before it is received. Each event
-/// comes with its node's index in `journals`. Shows a progress bar.
-fn joined(journals: &[Journal]) -> impl Iterator<Item = (usize, Event)> + use<> {
+/// comes with its node's index in `journals`. Shows a progress bar. `refiners` is empty, or has one for
+/// each journal.
+fn joined<'a>(
+    journals: &[Journal],
+    refiners: &'a [RefCell<Refiner>],
+) -> impl Iterator<Item = (usize, Event)> + use<'a> {
     let size = |path: &PathBuf| path.metadata().map_or(0, |it| it.len());
     let all = journals.iter().flat_map(|it| it.segments.values());
     let progress = ProgressBar::new(all.map(size).sum());
     let style = "{bytes} of {total_bytes}  {elapsed}, {eta} left";
     progress.set_style(ProgressStyle::with_template(style).expect("a constant template"));
-    let runs = journals.iter().map(|Journal { header, segments }| {
+    let runs = journals.iter().enumerate().map(|(at, Journal { header, segments })| {
         let progress = progress.clone();
         let open = move |path: PathBuf| {
             // The progress bar counts whole buffers: counting each frame would take a tenth of the
@@ -159,7 +161,12 @@ fn joined(journals: &[Journal]) -> impl Iterator<Item = (usize, Event)> + use<> 
             (path.display().to_string(), file)
         };
         let segments: Vec<PathBuf> = segments.values().cloned().collect();
-        (header.node, Run::new(segments.into_iter().map(open)))
+        let mut run = Run::new(segments.into_iter().map(open));
+        let next = move || match refiners.get(at) {
+            Some(refiner) => run.next_observed(&mut *refiner.borrow_mut()),
+            None => run.next(),
+        };
+        (header.node, std::iter::from_fn(next))
     });
     let joined = Joined::new(runs.collect::<Vec<_>>());
     // Clear the progress bar after the last event.
@@ -170,15 +177,22 @@ fn joined(journals: &[Journal]) -> impl Iterator<Item = (usize, Event)> + use<> 
 }
 
 /// Re-executes all nodes side by side. Prints the steps if asked to.
-fn judge(journals: &[Journal], steps: bool, mut coverage: Option<Coverage>) -> Result<Audit> {
+fn judge(
+    journals: &[Journal],
+    steps: bool,
+    refines: bool,
+    mut coverage: Option<Coverage>,
+) -> Result<Audit> {
     let nodes: Vec<NodeId> = journals.iter().map(|journal| journal.header.node).collect();
     let mut clients = Clients::new(&nodes);
     let mut verdicts: Vec<Verdict> = journals
         .iter()
         .map(|journal| Verdict { name: journal.header.name.clone(), ..Verdict::default() })
         .collect();
+    let refiners = journals.iter().filter(|_| refines).map(|it| Refiner::of(&it.header.name));
+    let refiners = Vec::from_iter(refiners.map(RefCell::new));
     let mut number = 0;
-    for (at, event) in joined(journals) {
+    for (at, event) in joined(journals, &refiners) {
         let verdict = &mut verdicts[at];
         if let Event::Step(step) = &event {
             number += 1;
@@ -197,7 +211,9 @@ fn judge(journals: &[Journal], steps: bool, mut coverage: Option<Coverage>) -> R
         }
     }
     let clients = clients.verdicts((nodes.len() as u32, journals[0].header.settings));
-    Ok(Audit { nodes: verdicts, clients, coverage })
+    let mut tally = Tally::default();
+    refiners.into_iter().for_each(|refiner| tally.merge(refiner.into_inner().tally));
+    Ok(Audit { nodes: verdicts, clients, coverage, refinement: refines.then_some(tally) })
 }
 
 /// Writes the nodes' copies of `key` after step `number` to `file`, as a scenario. Then checks what
@@ -215,7 +231,7 @@ fn from(
     );
     let mut moment = Moment::of(key.into());
     let (mut now, mut time_us) = (0, 0);
-    for (at, event) in joined(journals) {
+    for (at, event) in joined(journals, &[]) {
         let Header { node, name, .. } = &journals[at].header;
         match event {
             Event::Step(step) => {
@@ -253,6 +269,16 @@ fn line(number: u64, name: &str, step: &Step) -> String {
     format!("{number} {} {name}: {}\n", time(step.time_us), all.join("; "))
 }
 
+impl Audit {
+    fn deviation(&self) -> Option<&Deviation> {
+        self.refinement.as_ref()?.first_deviation.as_ref()
+    }
+
+    fn is_wrong(&self) -> bool {
+        self.deviation().is_some() || self.nodes.iter().any(|it| it.difference.is_some())
+    }
+}
+
 impl Verdict {
     fn take(&mut self, event: Event) {
         match event {
@@ -279,7 +305,8 @@ impl Verdict {
     }
 }
 
-fn as_text(Audit { nodes: verdicts, clients, coverage }: &Audit) -> String {
+fn as_text(audit: &Audit) -> String {
+    let Audit { nodes: verdicts, clients, coverage, .. } = audit;
     let all: u64 = verdicts.iter().map(|verdict| verdict.inputs).sum();
     let inputs = HumanCount(all);
     let wrong = verdicts.iter().filter_map(|it| {
@@ -291,7 +318,9 @@ fn as_text(Audit { nodes: verdicts, clients, coverage }: &Audit) -> String {
             _ => format!("{} did something else than the core", it.name),
         })
     });
-    let wrong: Vec<String> = wrong.collect();
+    let deviates =
+        |it: &Deviation| format!("{} took a step that the proved model forbids", it.node);
+    let wrong: Vec<String> = wrong.chain(audit.deviation().map(deviates)).collect();
     let first = match (wrong.is_empty(), verdicts.iter().any(Verdict::is_partial)) {
         (false, _) => format!("Differs: {}.", wrong.join("; ")),
         (true, false) => format!("Conforms: the core does the same in all {inputs} inputs."),
@@ -314,63 +343,14 @@ fn as_text(Audit { nodes: verdicts, clients, coverage }: &Audit) -> String {
             text += &format!("\n\n{}", told(&verdict.name, difference));
         }
     }
+    if let Some(tally) = &audit.refinement {
+        text += &format!("\n\n{}", refinement::text(tally));
+    }
     text += &format!("\n\n{}", clients.text());
     if let Some(coverage) = coverage {
         text += &format!("\n\n{}", coverage.text());
     }
     text
-}
-
-/// Describes the step that differs. Each line has a label and a text.
-fn told(name: &str, difference: &Difference) -> String {
-    let Difference { step, .. } = difference;
-    let mut lines = vec![format!("{name}, input {}, {} UTC", step.number, time(step.time_us))];
-    lines.extend(facts(difference).into_iter().flat_map(|(title, texts)| {
-        let line = move |(i, text): (usize, String)| {
-            let title = if i == 0 { title } else { "" };
-            columns::paragraph(&format!("  {title:16}"), &text)
-        };
-        texts.into_iter().enumerate().map(line)
-    }));
-    lines.join("\n")
-}
-
-fn facts(difference: &Difference) -> Vec<(&'static str, Vec<String>)> {
-    let Difference { what, step, pending, reads } = difference;
-    let record = |(name, content): &(RecordKey, _)| short(words::of_record(name, content));
-    let open = |ids: &Vec<_>| match ids.len() {
-        0 => "no request".to_owned(),
-        1..4 => ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
-        many => format!("{many} requests"),
-    };
-    let wrong = match what {
-        Mismatch::Outcome => "the node sent, answered or wrote something else than the core".into(),
-        Mismatch::Questions => "the node asked its store something else than the core".into(),
-        Mismatch::Memory => "the node's memory after this step is not that of the core".into(),
-        Mismatch::Store { name, known, answer } => format!(
-            "the store answered {}, but last it held {}",
-            short(words::of_record(name, answer)),
-            short(words::of_record(name, known))
-        ),
-        Mismatch::OldStore { durable, found } => format!(
-            "the store ends with commit {found}, but commit {durable} was on disk before the node answered"
-        ),
-    };
-    let effects = step.effects.0.iter().filter_map(words::of_effect).map(short);
-    let writes = step.writes.iter().map(|write| format!("writes {}", record(write)));
-    let pending = format!("{} before, {} after", open(&pending[0]), open(&pending[1]));
-    let all = [
-        ("input", vec![short(words::of_input(&step.input))]),
-        ("wrong", vec![wrong]),
-        ("store answered", reads.iter().map(record).collect()),
-        ("core", writes.chain(effects).collect()),
-        ("under way", vec![pending]),
-    ];
-    all.into_iter().filter(|(_, texts)| !texts.is_empty()).collect()
-}
-
-fn short(text: String) -> String {
-    columns::shortened(&text, MAX_TEXT)
 }
 
 fn as_json(audit: &Audit) -> Value {
@@ -397,13 +377,8 @@ fn as_json(audit: &Audit) -> Value {
     };
     json!({
         "nodes": audit.nodes.iter().map(node).collect::<Vec<_>>(),
+        "refinement": audit.refinement,
         "clients": audit.clients.json(),
         "coverage": audit.coverage.as_ref().map(Coverage::json),
     })
-}
-
-/// A time in UTC, from microseconds since 1970.
-fn time(us: u64) -> String {
-    let time = UNIX_EPOCH + Duration::from_micros(us);
-    format_rfc3339_millis(time).to_string().replace('T', " ").replace('Z', "")
 }

@@ -42,7 +42,8 @@ pub(super) fn settings(base: Settings, every: &[Every]) -> Vec<Settings> {
 
 const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Letters: it breaks with these faults (c crash, \
     l lost disk, d lost message, u duplicate, t early timeout, p partition; … and others). ?: a limit came first. \
-    -: not asked, because one fault loses a write. *: by a rule; --search asks the checker instead.";
+    -: not asked, because one fault loses a write. +: proved of the model for any size. *: by a rule. No mark: searched; \
+    --search asks the checker for every answer.";
 
 /// The table of answers as `--json` prints them.
 pub(in crate::lab) fn table(answers: &[Value]) -> String {
@@ -99,6 +100,7 @@ fn cell(promise: &Value, conditions: &mut Vec<String>) -> String {
     };
     let mark = |key: &str, mark| if promise[key] == true { mark } else { "" };
     let text = text + mark("others-may-break-it", " …") + mark("by-rule", "*");
+    let text = text + if promise["basis"] == "proof" { "+" } else { "" };
     let Some(condition) = promise["condition"].as_str() else { return text };
     let place = conditions.iter().position(|known| known == condition).unwrap_or_else(|| {
         conditions.push(condition.into());

@@ -19,7 +19,9 @@ use dynamo_models::explore::{Limits, Progress};
 use dynamo_models::promises::words::{
     Answer, MOST_FAULTS, bounds, bounds_of_searches, down, flags, not_covered, notes, title,
 };
-use dynamo_models::promises::{Promise, counterexample, enough_nodes, is_settled, smallest};
+use dynamo_models::promises::{
+    Promise, counterexample, enough_nodes, is_searchable, is_settled, smallest,
+};
 use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_models::trace::Found;
 use dynamo_node::config::NodeConfig;
@@ -37,7 +39,8 @@ use zones::Zones;
 /// Say what a configuration promises, and what breaks each promise.
 ///
 /// For each promise that is not kept, the answer names the smallest faults that break it, the command that shows such a
-/// run, and the settings that would keep it. Most answers are known from `dynamo theorems`; the others are searched for.
+/// run, and the settings that would keep it. Each answer says whether it is proved (`dynamo prove`), searched, or
+/// follows from a rule.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 bad usage or input.
@@ -45,6 +48,7 @@ Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 ba
 Examples:
   dynamo promises --n 3 --r 2 --w 2
   dynamo promises --n 3 --r 2 --w 2 --show regular
+  dynamo promises --n 9 --quorum strict
   dynamo promises --like cassandra-quorum")]
 pub(crate) struct PromisesArgs {
     /// Take the settings from a node's configuration file; flags change them
@@ -69,7 +73,7 @@ pub(crate) struct PromisesArgs {
     /// Stop looking for one answer after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
-    /// Search for every answer, also where the table of theorems or a rule has one
+    /// Search for every answer, also where a proof, the table of theorems or a rule has one
     #[arg(long)]
     search: bool,
     /// Print a table with a row for each value of these settings
@@ -93,6 +97,10 @@ pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
     let (base, nodes) = args.settings()?;
     let clusters = every::settings(base, &args.every).into_iter().map(|it| cluster(it, nodes));
     let clusters = clusters.collect::<anyhow::Result<Vec<_>>>()?;
+    ensure!(
+        (args.show.is_none() && !args.search) || clusters.iter().all(is_searchable),
+        "--show and --search need a cluster of at most {MAX_NODES} nodes; ask with a smaller --n"
+    );
     heed_interruptions()?;
     if let Some(promise) = args.show {
         return args.tell_run(&clusters[0], promise);
@@ -128,13 +136,10 @@ pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
 fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
     let nodes = nodes.unwrap_or(enough_nodes(&settings));
     let cluster = Cluster { nodes, settings, policy: Policy::default() };
-    ensure!(
-        enough_nodes(&settings) <= MAX_NODES,
-        "n is {}; there are answers for n up to {MAX_NODES} with --quorum strict, and {} with sloppy quorums",
-        settings.n,
-        MAX_NODES - 1
-    );
-    smallest(cluster).check()?;
+    match is_searchable(&cluster) {
+        true => smallest(cluster).check()?,
+        false => settings.check(Some(nodes.into())).map_err(|bad| bad.problem)?,
+    }
     Ok(cluster)
 }
 
@@ -319,6 +324,7 @@ impl PromisesArgs {
                 text += &format!("{gap}{}\n", paragraph(&format!("{word:<5}"), &answer.sentence()));
                 match verdict {
                     Some(true) => {}
+                    _ if !is_searchable(cluster) => {}
                     Some(false) => {
                         text +=
                             &format!("     See how:    {}\n", self.show(cluster, answer.promise));
@@ -336,6 +342,7 @@ impl PromisesArgs {
                         text += &format!("{}\n", paragraph("     It costs:   ", &costs));
                     }
                 }
+                text += &format!("{}\n", paragraph("     Basis:      ", &answer.basis()));
             }
         }
         text

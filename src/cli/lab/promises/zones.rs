@@ -40,7 +40,7 @@ impl Zones {
     pub(super) fn text(&self, flags: &str) -> String {
         let answer = |answer: &ZoneAnswer| {
             let sentence = visible(&answer.sentence());
-            match answer.broken_by {
+            let text = match answer.broken_by {
                 None => format!("\n{}\n", paragraph("Yes  ", &sentence)),
                 Some(_) => format!(
                     "\n{}\n     See how:    dynamo check --config {}{flags} --property {}\n",
@@ -48,7 +48,8 @@ impl Zones {
                     quoted(&self.file),
                     answer.property
                 ),
-            }
+            };
+            text + "     Basis:      by rule, from the replicas in each zone of this ring\n"
         };
         let note = self.note.iter().map(|note| format!("\n{}\n", paragraph("", note)));
         self.answers.iter().map(answer).chain(note).collect()

@@ -3,10 +3,10 @@
 mod incident;
 mod text;
 
-use super::{cores, heed_interruptions, is_interrupted, say};
+use super::{cores, heed_interruptions, is_interrupted, judged, say};
 use anyhow::{Context as _, bail};
 use clap::Args;
-use dynamo_sim::{Outcome, Property, Seeds, Setup, Shard, Sum, shrink, sweep};
+use dynamo_sim::{Outcome, Property, Refine, Seeds, Setup, Shard, Sum, shrink, sweep_refining};
 use indicatif::ProgressBar;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -19,11 +19,12 @@ use std::process::ExitCode;
 /// folder models/simulations has setups to start from.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 every property holds, 1 one is violated, 2 Ctrl-C came first, 64 bad usage or input.
+Exit codes: 0 every property holds, 1 one is violated or a step deviates from the proved model, 2 Ctrl-C came first, 64 bad
+usage or input.
 
 Examples:
   dynamo simulate --runs 1000
-  dynamo simulate risky.toml --seed 17
+  dynamo simulate risky.toml --seed 17 --refine all
   dynamo simulate risky.toml --minimise lost.json       # then: dynamo replay lost.json")]
 pub(crate) struct SimulateArgs {
     /// The setup: cluster, clients and faults [default: five nodes and a mix of all faults]
@@ -41,6 +42,10 @@ pub(crate) struct SimulateArgs {
     /// Threads [default: one per core]
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroUsize>,
+    /// The steps to compare with the model that `dynamo prove` proves: off, sample (the first 20,000
+    /// steps of every 100th run) or all (several times slower)
+    #[arg(long, value_name = "STEPS", default_value = "sample", conflicts_with_all = ["shrink", "minimise"])]
+    refine: Refine,
     /// Write the smallest setup found that violates the same property to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json"])]
     shrink: Option<PathBuf>,
@@ -70,13 +75,14 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     seeds.check()?;
     let progress = ProgressBar::new(seeds.here().count() as u64);
     let threads = args.threads.unwrap_or_else(cores);
-    let swept = sweep(&setup, seeds, threads, &|done| {
+    let swept = sweep_refining(&setup, seeds, args.refine, threads, &|done| {
         progress.set_position(done);
         !is_interrupted()
     });
     progress.finish_and_clear();
-    let (outcome, is_complete) = swept?;
-    let sum = Sum::new(setup, seeds, outcome, is_complete);
+    let (outcome, refinement, is_complete) = swept?;
+    let refinement = (args.refine != Refine::Off).then_some(refinement);
+    let sum = Sum { refinement, ..Sum::new(setup, seeds, outcome, is_complete) };
     tell(&sum, args.file.as_deref(), args.json)?;
     Ok(code(&sum, sum.is_complete))
 }
@@ -104,11 +110,7 @@ pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::
 }
 
 fn code(sum: &Sum, is_whole: bool) -> ExitCode {
-    match (sum.wrongs().next(), is_whole) {
-        (Some(_), _) => ExitCode::FAILURE,
-        (None, false) => 2.into(),
-        (None, true) => ExitCode::SUCCESS,
-    }
+    judged(sum.wrongs().next().is_some() || sum.deviation().is_some(), is_whole)
 }
 
 fn tell(sum: &Sum, file: Option<&Path>, json: bool) -> anyhow::Result<()> {

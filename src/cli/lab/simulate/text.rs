@@ -1,14 +1,16 @@
 //! The result of a simulation as text.
 
-use crate::lab::columns;
+use crate::lab::{columns, refinement};
 use comfy_table::presets;
 use dynamo_sim::pbs::{Histogram, Proportion, Quantile, wilson};
-use dynamo_sim::{AGES_MS, Judgement, Outcome, Property, Sum, Violation, judgement};
+use dynamo_sim::{
+    AGES_MS, Deviation, Judgement, Outcome, Property, Refine, Refinement, Sum, Violation, judgement,
+};
 use std::path::Path;
 
 pub(super) fn of(sum: &Sum, file: Option<&Path>) -> String {
     let outcome = &sum.outcome;
-    let mut parts = vec![head(sum), properties(sum), latencies(outcome)];
+    let mut parts = vec![head(sum), properties(sum), steps(sum, file), latencies(outcome)];
     parts.push(match outcome.probes.is_empty() {
         true => staleness(outcome),
         false => probes(outcome),
@@ -71,6 +73,23 @@ fn properties(sum: &Sum) -> String {
         first if first.is_empty() => table,
         first => format!("{table}\n\nWhere each was violated first:{first}"),
     }
+}
+
+/// The comparison with the proved model; empty if none was made.
+fn steps(sum: &Sum, file: Option<&Path>) -> String {
+    let Some(Refinement { checked, steps }) = &sum.refinement else { return String::new() };
+    let mut text = refinement::sentences(steps);
+    if *checked == Refine::Sample {
+        text += " This is a sample; `--refine all` checks every step.";
+    }
+    text = columns::paragraph("", &text);
+    if let Some(Deviation { seed, at_ms, node, what, .. }) = sum.deviation() {
+        let first = format!("seed {seed}, {at_ms} ms, {node}: {}", columns::shortened(what, 500));
+        let file = file.map_or(String::new(), |file| format!(" {}", file.display()));
+        text += &format!("\n{}", columns::paragraph("  First:        ", &first));
+        text += &format!("\n  See it again: dynamo simulate{file} --seed {seed} --refine all");
+    }
+    text
 }
 
 fn latencies(outcome: &Outcome) -> String {

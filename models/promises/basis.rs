@@ -1,0 +1,55 @@
+//! Says how an answer is known: by a proof, by a search, or by a rule.
+
+use super::words::Answer;
+use super::{LARGEST_SEARCHED, Promise, Source, smallest};
+use crate::numbers::{counted, grouped};
+
+impl Source {
+    /// The value of `basis` in JSON. The table holds the results of searches.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Source::Proof => "proof",
+            Source::Table | Source::Search => "search",
+            Source::Rule => "rule",
+        }
+    }
+}
+
+impl Answer {
+    /// How the answer is known, as a phrase.
+    pub fn basis(&self) -> String {
+        let states = grouped(self.states);
+        match self.source {
+            Source::Proof => {
+                let assumed = match self.promise {
+                    Promise::Converges => ", if exchanges keep happening and find each difference",
+                    _ => "",
+                };
+                format!(
+                    "proved of the model for any size ({}){assumed}",
+                    self.theorems().join(", ")
+                )
+            }
+            Source::Rule => format!("by rule, compared with searches up to N = {LARGEST_SEARCHED}"),
+            Source::Search if !super::is_searchable(&self.cluster) => {
+                "no theorem and no rule applies, and the cluster is too large to search".into()
+            }
+            Source::Table | Source::Search => {
+                let nodes = counted(smallest(self.cluster).nodes.into(), "node");
+                let faults = match self.terms.faults.budgets.is_none() {
+                    true => "no fault".into(),
+                    false if self.source == Source::Table => "at most 1 fault".into(),
+                    false => format!("at most {}", counted(self.most.into(), "fault")),
+                };
+                let when = if self.source == Source::Table { "" } else { " just now" };
+                format!("searched{when} with at most {nodes} and {faults} ({states} states)")
+            }
+        }
+    }
+
+    /// The theorems from which the answer follows; empty unless it is proved.
+    pub(super) fn theorems(&self) -> &'static [&'static str] {
+        let proved = super::proved(&self.cluster, self.promise, self.most);
+        proved.filter(|_| self.source == Source::Proof).map_or(&[], |proved| proved.theorems)
+    }
+}

@@ -1,0 +1,48 @@
+//! The answers that the theorems of `models/proofs/dynamo.ivy` give, for any N, R and W.
+//!
+//! A theorem applies only within its assumptions: settings that the model describes, and a bound on
+//! lost disks. The model allows all other faults any number of times. `tests/falsifier/` tries to
+//! refute each of these answers on the real core, up to that bound.
+
+use super::Promise;
+use crate::check::Outside;
+use crate::scenario::{Cluster, Quorum, Settings};
+
+/// The theorems from which a guarantee follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Proved {
+    /// Their names, as `dynamo prove` prints them.
+    pub theorems: &'static [&'static str],
+    /// The most lost disks that they allow at a time; `None` for any number.
+    pub lost_disks: Option<u8>,
+}
+
+/// The theorems that prove a guarantee for runs with at most `most` faults, if there are such.
+pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
+    let Settings { n, r, w, quorum, anti_entropy, handoff, .. } = cluster.settings;
+    if Outside::of(cluster).is_some() || cluster.policy.unsafe_choices().next().is_some() {
+        return None;
+    }
+    let is_strict = quorum == Quorum::Strict;
+    let overlaps = is_strict && u16::from(r) + u16::from(w) > u16::from(n);
+    let (theorems, lost_disks): (&[&str], _) = match promise {
+        Promise::NoLostWrite => (&["no_lost_write"], Some(w.checked_sub(1)?)),
+        // The guarantee itself takes one more disk.
+        Promise::DurableF => (&["no_lost_write"], Some(w.checked_sub(2)?)),
+        Promise::ConcurrentWrites => {
+            (&["no_lost_write", "exact_siblings", "unique_dots"], Some(w.checked_sub(1)?))
+        }
+        Promise::ReadYourWrites | Promise::Regular if overlaps => {
+            (&["regular"], Some(w.checked_sub(1)?))
+        }
+        // `converged` needs exchanges, and the handoff of every hint.
+        Promise::Converges if anti_entropy && (handoff || is_strict) => {
+            (&["never_further", "nearer", "converged"], None)
+        }
+        _ => return None,
+    };
+    // Concurrent writes are asked about without faults.
+    let most = if promise == Promise::ConcurrentWrites { 0 } else { most };
+    lost_disks.is_none_or(|allowed| most <= allowed).then_some(Proved { theorems, lost_disks })
+}

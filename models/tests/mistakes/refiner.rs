@@ -1,0 +1,41 @@
+//! Checks only `refines`, in each scenario of the default suite that the proved model describes, the
+//! smallest first. Fails at the first deviation. The argument limits the states of one scenario.
+//!
+//! This program is compiled in the copy of the workspace that contains the mistakes, as an example
+//! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.
+
+use dynamo_models::check::{Options, Refinement, check};
+use dynamo_models::explore::Limits;
+use dynamo_models::scenario::{Property, Scenario, Tier};
+use std::num::NonZero;
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    let states = std::env::args().nth(1).map(|text| text.parse().expect("a number of states"));
+    let limits = Limits { states, threads: NonZero::new(1), ..Limits::default() };
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
+    let mut scenarios = Scenario::load_all(folder).expect("scenarios can be read");
+    scenarios.retain(|(_, it)| {
+        let is_shipped = it.cluster.policy.unsafe_choices().next().is_none();
+        it.tier == Tier::Default && is_shipped && it.outside_the_proof().is_none()
+    });
+    scenarios.sort_by_cached_key(|(name, _)| size(name));
+    for (name, mut scenario) in scenarios {
+        (scenario.expect, scenario.reaches) = (vec![(Property::Refines, None)], Vec::new());
+        // A mistake may also make a setup impossible. That says nothing about refinement.
+        let Ok(report) = check(&scenario, &Options::from(limits), &mut |_| true) else { continue };
+        if report.refinement() == Refinement::Refuted {
+            let trace = report.finding("refines").and_then(|finding| finding.trace);
+            println!("{name}: {}", trace.and_then(|trace| trace.why()).unwrap_or_default());
+            return ExitCode::FAILURE;
+        }
+    }
+    ExitCode::SUCCESS
+}
+
+/// The number of states of a scenario, from the golden file.
+fn size(name: &str) -> Option<u64> {
+    let mut lines = include_str!("../tests/golden/suite.txt").lines();
+    let counts = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))?;
+    counts.split('/').next()?.parse().ok()
+}

@@ -1,0 +1,65 @@
+//! Compares each re-executed step with the proved model.
+
+use super::difference::{short, time};
+use crate::lab::{columns, refinement};
+use dynamo_journal::observer::{Observer, Replayed};
+use dynamo_journal::words;
+use dynamo_proofs::refinement::{Observed, Tally, Watcher};
+use dynamo_protocol::door::Input;
+use dynamo_protocol::node::Node;
+use serde::Serialize;
+
+/// A step that the core takes too, but that the model forbids.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) struct Deviation {
+    time_us: u64,
+    pub(super) node: String,
+    /// The number of the input since the start of the node's process.
+    number: u64,
+    input: String,
+    what: String,
+}
+
+/// The check of one node.
+pub(super) struct Refiner {
+    name: String,
+    watcher: Watcher,
+    pub(super) tally: Tally<Deviation>,
+}
+
+impl Refiner {
+    pub(super) fn of(name: &str) -> Refiner {
+        Refiner { name: name.into(), watcher: Watcher::default(), tally: Tally::default() }
+    }
+}
+
+impl Observer for Refiner {
+    fn before(&mut self, node: &Node, input: &Input) {
+        self.watcher.before(node, input);
+    }
+
+    fn after(&mut self, &Replayed { config, node, step, records, buffered }: &Replayed<'_>) {
+        let writes = step.writes.iter().map(|(name, it)| (name.clone(), it.as_deref().cloned()));
+        let (input, effects, writes) = (&step.input, &step.effects, &Vec::from_iter(writes));
+        let observed = Observed { input, effects, records, writes, buffered };
+        self.tally.count(self.watcher.after(config, node, &observed), |what| Deviation {
+            time_us: step.time_us,
+            node: self.name.clone(),
+            number: step.number,
+            input: short(words::of_input(input)),
+            what: short(what.to_string()),
+        });
+    }
+}
+
+pub(super) fn text(tally: &Tally<Deviation>) -> String {
+    let mut text = columns::paragraph("", &refinement::sentences(tally));
+    if let Some(Deviation { time_us, node, number, input, what }) = &tally.first_deviation {
+        text += &format!("\n\n{node}, input {number}, {} UTC", time(*time_us));
+        for (title, line) in [("input", input), ("wrong", what)] {
+            text += &format!("\n{}", columns::paragraph(&format!("  {title:16}"), line));
+        }
+    }
+    text
+}

@@ -1,0 +1,25 @@
+//! Says how many steps of a long run are steps of the proved model, for `audit` and `simulate`.
+
+use dynamo_models::numbers::grouped;
+use dynamo_proofs::refinement::Tally;
+
+/// One sentence for the steps within the model, and one for the others.
+pub(super) fn sentences<D>(tally: &Tally<D>) -> String {
+    let steps = |count| format!("{} step{}", grouped(count), if count == 1 { "" } else { "s" });
+    let model = "the model that `dynamo prove` proves";
+    let within = match (tally.followed, tally.deviated) {
+        (0, 0) => format!("No step was compared with {model}."),
+        (followed, 0) => format!("The code follows {model}, in all {} checked.", steps(followed)),
+        (followed, deviated) => {
+            format!(
+                "The code DEVIATES from {model}, in {deviated} of {}.",
+                steps(followed + deviated)
+            )
+        }
+    };
+    let outside = tally.outside.iter().map(|(why, count)| format!("{why} ({})", steps(*count)));
+    match Vec::from_iter(outside).join(", ") {
+        outside if outside.is_empty() => within,
+        outside => format!("{within} The model leaves out {outside}."),
+    }
+}

@@ -1,0 +1,31 @@
+//! Shows each re-executed step to a further check, such as the comparison with the proved model.
+//! This crate is part of a production node, so it must not depend on that check.
+
+use crate::replay::Step;
+use dynamo_protocol::config::Config;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::node::Node;
+use dynamo_protocol::store::{Record, RecordKey};
+
+/// A step that matches the journal, with the state around it.
+pub struct Replayed<'a> {
+    pub config: &'a Config,
+    /// The node after the step. Do not read its store: a read consumes the journal.
+    pub node: &'a Node,
+    pub step: &'a Step,
+    /// The content of a record before the step. A record that the journal has not shown lately counts
+    /// as absent. The step has not read such a record, so it is the same step on a disk without it.
+    pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
+    /// The written records that a crash can undo.
+    pub buffered: &'a [RecordKey],
+}
+
+pub trait Observer {
+    /// The node is about to handle `input`.
+    fn before(&mut self, _node: &Node, _input: &Input) {}
+
+    /// The node has handled it as the journal says.
+    fn after(&mut self, _replayed: &Replayed<'_>) {}
+}
+
+impl Observer for () {}

@@ -1,0 +1,131 @@
+//! Checks that simulated nodes follow the proved model (`models/proofs/refinement/`).
+//!
+//! The check needs a node's memory before and after each step, which the shell does not show. So the
+//! disk notes each input, and a second core, the *shadow*, handles it again. The check therefore
+//! cannot change a run.
+
+use super::disk::Disk;
+use super::queue::Time;
+use dynamo_proofs::refinement::{Observed, Tally, Watcher};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::named;
+use dynamo_protocol::node::Node;
+use dynamo_shell::trees::WithTrees;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+named! {
+    /// The steps of a sweep that are compared with the proved model.
+    pub enum Refine: "choice of steps" {
+        /// No step.
+        Off = "off",
+        /// The first 20,000 steps of every 100th run, from the first run on.
+        Sample = "sample",
+        /// Every step of every run.
+        All = "all",
+    }
+}
+
+impl Refine {
+    /// How many steps are checked in the run with this number, from 0.
+    pub(super) fn steps_of(self, run: u64) -> u64 {
+        match self {
+            Refine::Sample if run.is_multiple_of(100) => 20_000,
+            Refine::Off | Refine::Sample => 0,
+            Refine::All => u64::MAX,
+        }
+    }
+}
+
+/// Whether the checked steps of a sweep are steps of the proved model.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Refinement {
+    /// Which steps were checked.
+    pub checked: Refine,
+    /// Their verdicts.
+    pub steps: Tally<Deviation>,
+}
+
+/// A step of a simulated node that the proved model forbids.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub struct Deviation {
+    /// The seed of the run.
+    pub seed: u64,
+    /// The number of the step in its run, from 1.
+    pub step: u64,
+    /// The simulated time, in milliseconds.
+    pub at_ms: u64,
+    /// The name of the node.
+    pub node: String,
+    /// What the model forbids.
+    pub what: String,
+}
+
+/// The check of one run.
+pub(super) struct Refiner {
+    config: Arc<Config>,
+    seed: u64,
+    steps: u64,
+    max_steps: u64,
+    shadows: BTreeMap<NodeId, (Node<WithTrees<Disk>>, Watcher)>,
+    pub(super) tally: Tally<Deviation>,
+}
+
+impl Refiner {
+    pub(super) fn new(config: Arc<Config>, seed: u64, max_steps: u64) -> Refiner {
+        let (steps, shadows, tally) = Default::default();
+        Refiner { config, seed, steps, max_steps, shadows, tally }
+    }
+
+    /// A process of a node is about to start on this disk.
+    pub(super) fn starts(&mut self, id: NodeId, disk: &mut Disk) {
+        disk.steps = None;
+        if self.steps < self.max_steps {
+            let shadow = Node::new(self.config.clone(), id, WithTrees::new(disk.clone()));
+            let watcher = self.shadows.remove(&id).map(|it| it.1).unwrap_or_default();
+            self.shadows.insert(id, (shadow, watcher));
+            disk.steps = Some(Vec::new());
+        }
+    }
+
+    /// Checks the steps that the node's disk has noted since the last call.
+    pub(super) fn check(&mut self, id: NodeId, disk: &mut Disk, now: Time) {
+        let Some(noted) = disk.steps.take() else { return };
+        let Some((shadow, watcher)) = self.shadows.get_mut(&id) else { return };
+        for (input, effects) in noted {
+            if self.steps == self.max_steps {
+                return;
+            }
+            self.steps += 1;
+            watcher.before(shadow, &input);
+            assert!(shadow.handle(input.clone()) == effects, "the core is deterministic");
+            let store = shadow.store();
+            let writes = store.uncommitted().map(|(name, record)| (name.clone(), record.cloned()));
+            let observed = Observed {
+                input: &input,
+                effects: &effects,
+                records: &|name| store.committed(name).cloned(),
+                writes: &Vec::from_iter(writes),
+                buffered: &Vec::from_iter(store.buffered().cloned()),
+            };
+            let verdict = watcher.after(&self.config, shadow, &observed);
+            let (seed, step, at_ms) = (self.seed, self.steps, now.ms() as u64);
+            self.tally.count(verdict, |what| Deviation {
+                seed,
+                step,
+                at_ms,
+                node: id.to_string(),
+                what: what.to_string(),
+            });
+            let store = shadow.store_mut();
+            store.commit();
+            store.flush();
+            store.take_changes();
+        }
+        disk.steps = Some(Vec::new());
+    }
+}
