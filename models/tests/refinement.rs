@@ -7,7 +7,7 @@ use dynamo_models::scenario::{Property, Scenario};
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::message::{Answer, Replicas};
-use dynamo_protocol::store::{Durability, Record, RecordKey};
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 
 fn asking_refines(scenario: &Scenario) -> Scenario {
     let mut scenario = scenario.clone();

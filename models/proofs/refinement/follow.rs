@@ -12,12 +12,17 @@ use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, RefillId, 
 use dynamo_protocol::node::OpenRequest;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Actor, Context, Dot, Object, Written};
+use std::collections::BTreeSet;
 
 type Followed = Result<(), String>;
 
 /// Whether the model allows what a step does to one key.
 pub(super) fn follow(step: &Step<'_>, key: &Key) -> Followed {
     let owners = step.node.ring().preference_list(key);
+    // The axioms about quorums count on this.
+    if BTreeSet::from_iter(owners.primaries()).len() != usize::from(step.settings.n) {
+        return Err("its owners are not N distinct nodes".into());
+    }
     let mut state = State::new(Universe::new(owners.primaries()));
     let (id, me) = (step.node.id(), state.universe.nodes.of(step.node.id()));
     let mut facts = Facts { step, key, universe: &mut state.universe, facts: Vec::new() };

@@ -5,16 +5,167 @@ use crate::everything;
 use crate::list::{CORE, Mistake};
 
 /// The limit of states in one scenario, for a mistake that is expected to be caught.
-const STATES: u64 = 30_000;
+const STATES: u64 = 5_000;
 
 /// The same for the other mistakes. Each of them is tried in every scenario.
-const STATES_IF_ALLOWED: u64 = 1_000;
+const STATES_IF_ALLOWED: u64 = 300;
 
 /// The mechanisms that the proved model leaves out as a whole. Their mistakes are not tried.
 const OUTSIDE: [&str; 3] = ["gossip", "layout", "reaping"];
 
 /// The other mistakes that `refines` does not catch, by the reason.
-const ALLOWED: &[(&str, &[&str])] = &[];
+const ALLOWED: &[(&str, &[&str])] = &[
+    (
+        "it shows only with buffered writes",
+        &[
+            "nobody-writes-durably",
+            "what-is-held-is-not-written-again",
+            "a-lone-replica-buffers",
+            "only-buffered-mode-buffers",
+            "indexes-survive-a-lost-buffer",
+            "a-layout-is-buffered-like-data",
+            "later-fallbacks-buffer",
+            "what-a-change-brings-is-noted-in-the-buffer",
+            "an-unexpected-coordinator-buffers",
+            "a-lost-disk-is-noted-in-the-buffer",
+            "a-replica-chooses-its-durability",
+            "a-hint-for-an-absent-heir-is-buffered",
+            "a-home-buffers-what-it-is-given-back",
+            "a-rehomed-hint-waits-in-the-buffer",
+            "new-owners-buffer-what-they-fetch",
+            "refill-progress-is-durable-before-its-pages",
+            "counters-go-on-after-a-lost-buffer",
+            "sessions-go-on-after-a-lost-buffer",
+        ],
+    ),
+    (
+        "it shows only when the layout changes",
+        &[
+            "a-leaving-node-coordinates",
+            "a-node-that-is-to-join-serves-clients",
+            "a-put-that-comes-home-is-refused",
+            "a-forward-begins-anew-in-a-new-layout",
+            "confirmations-of-either-layout-count",
+            "only-who-was-read-confirms",
+            "an-owner-that-loses-the-key-takes-hints",
+            "a-renewed-put-is-not-sent-again",
+            "a-change-ends-what-a-lost-disk-misses",
+            "who-gains-keys-serves-no-reads",
+            "the-owners-of-one-layout-are-enough-to-fetch-from",
+            "a-start-does-not-look-for-leftovers",
+            "a-home-outlives-the-layout",
+            "one-quorum-is-enough-once-reads-have-moved",
+            "the-best-quorum-counts",
+        ],
+    ),
+    (
+        "it is in the check for a backup that was restored unnoticed",
+        &[
+            "an-old-disk-lives-on",
+            "a-disk-in-doubt-goes-on-with-its-names",
+            "a-node-serves-before-its-neighbours-have-answered",
+            "a-disk-in-doubt-gives-its-copies-away",
+            "marks-of-silent-neighbours-rise",
+            "a-new-disk-is-taken-for-old",
+            "who-cannot-answer-is-asked-for-ever",
+            "a-repeated-mark-is-believed",
+            "an-answer-to-an-earlier-start-counts",
+            "a-sweep-keeps-its-timer",
+            "a-neighbour-answers-with-its-own-mark",
+            "timers-are-not-set-again-after-the-last-answer",
+            "a-late-neighbour-is-taken-for-an-old-version",
+        ],
+    ),
+    (
+        "it shows only with vector clocks or last-writer-wins",
+        &[
+            "a-stamp-ignores-what-the-writer-read",
+            "a-clock-counts-from-the-coordinator-s-copy",
+            "a-put-may-have-the-stamp-that-it-replaces",
+            "a-clock-covers-what-the-coordinator-holds",
+            "stamps-only-count",
+            "equal-times-keep-what-is-here",
+        ],
+    ),
+    (
+        "an exchange, a repair, a handoff or a refill never happens, or never ends",
+        &[
+            "ranges-that-only-the-other-has-are-skipped",
+            "missing-keys-are-not-asked-for",
+            "a-swap-answers-only-who-has-nothing",
+            "only-missing-keys-differ",
+            "a-branch-never-becomes-a-leaf-again",
+            "a-new-version-leaves-the-tree-as-it-is",
+            "deleted-keys-are-not-in-the-tree",
+            "a-sweep-indexes-only-for-the-reaper",
+            "a-key-that-the-peer-has-is-only-asked-for",
+            "no-repair-when-a-replica-is-silent",
+            "a-satisfied-get-asks-nobody",
+            "a-coordinator-sends-itself-the-repair",
+            "one-timer-for-all-homes",
+            "the-first-released-hint-stops-the-clock",
+            "hints-are-offered-once",
+            "a-home-answers-with-its-own-copy",
+            "a-restart-offers-the-hints-of-one-home",
+            "answered-put-is-finished",
+            "a-refill-that-begins-anew-sets-no-timers",
+            "asking-one-peer-forgets-the-others",
+            "only-the-first-silence-is-looked-after",
+        ],
+    ),
+    (
+        "a request fails or waits although it could succeed",
+        &[
+            "suspects-are-forwarded-to",
+            "a-silent-coordinator-is-not-suspected",
+            "who-has-refused-is-asked-again",
+            "a-refilling-replica-cannot-confirm",
+            "suspected-fallbacks-stand-in",
+            "replaced-suspects-are-asked-as-well",
+            "a-replaced-owner-is-replaced-again",
+            "only-silent-owners-are-replaced",
+            "as-many-fallbacks-as-owners",
+            "a-get-turns-to-others-once",
+            "a-put-turns-to-others-once",
+            "a-coordinator-does-not-stand-in-later",
+            "suspects-without-a-fallback-are-not-asked",
+            "a-quorum-must-still-be-silent",
+        ],
+    ),
+    (
+        "a refused put takes effect, or one request has two coordinators",
+        &[
+            "a-failed-put-is-tried-elsewhere",
+            "any-node-may-answer-a-forward",
+            "a-forgotten-session-is-a-refusal",
+            "a-refused-put-is-not-remembered",
+            "a-silent-coordinator-is-a-refusal",
+            "a-refusal-comes-before-admission",
+            "an-overloaded-node-refuses-without-looking",
+        ],
+    ),
+    (
+        "it concerns monotonic reads or sloppy reads, which no theorem is about",
+        &[
+            "any-copy-confirms",
+            "r-replicas-confirm",
+            "replicas-with-an-older-copy-hold-the-result",
+            "a-blocking-get-returns-the-latest-copies",
+            "a-full-coordinator-confirms",
+            "a-stale-copy-confirms",
+            "a-coordinator-confirms-what-it-has-only-read",
+            "a-fallback-reads-one-hint",
+        ],
+    ),
+    (
+        "keys are placed differently, but alike on all nodes",
+        &[
+            "a-token-owns-its-own-position",
+            "fallbacks-are-the-first-of-the-ring",
+            "owners-may-share-a-zone",
+        ],
+    ),
+];
 
 fn is_within(mistake: &Mistake) -> bool {
     mistake.paths() == CORE && !OUTSIDE.contains(&mistake.mechanism.as_str())

@@ -26,7 +26,8 @@ fn main() -> ExitCode {
         let Ok(report) = check(&scenario, &Options::from(limits), &mut |_| true) else { continue };
         if report.refinement() == Refinement::Refuted {
             let trace = report.finding("refines").and_then(|finding| finding.trace);
-            println!("{name}: {}", trace.and_then(|trace| trace.why()).unwrap_or_default());
+            let of_setup = || "a step of the setup is not one of models/proofs/dynamo.ivy".into();
+            println!("{name}: {}", trace.and_then(|trace| trace.why()).unwrap_or_else(of_setup));
             return ExitCode::FAILURE;
         }
     }

@@ -50,6 +50,8 @@ fn head(sum: &Sum) -> String {
 fn properties(sum: &Sum) -> String {
     let judged = Property::ALL.iter().copied();
     let judged = judged.filter(|property| judgement(*property) != Judgement::Unjudged);
+    // A setup may name `only-merges`, but no run evaluates it. Refinement covers it.
+    let judged = judged.filter(|property| *property != Property::OnlyMerges);
     let rows = judged.map(|property| {
         let violation = sum.outcome.violations.get(&property);
         let runs = violation.map_or(0, |violation| violation.runs);
