@@ -1,5 +1,6 @@
-//! Checks only `refines`, in each scenario of the default suite that the proved model describes, the
-//! smallest first. Fails at the first deviation. The argument limits the states of one scenario.
+//! Checks only `refines`, in each scenario of the default suite that the proved model describes and in
+//! those of `scenarios/`, the smallest first. Fails at the first deviation. The argument limits the
+//! states of one scenario.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.
@@ -13,8 +14,9 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let states = std::env::args().nth(1).map(|text| text.parse().expect("a number of states"));
     let limits = Limits { states, threads: NonZero::new(1), ..Limits::default() };
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
-    let mut scenarios = Scenario::load_all(folder).expect("scenarios can be read");
+    let load = |folder| Scenario::load_all(format!("{}/{folder}", env!("CARGO_MANIFEST_DIR")));
+    let mut scenarios = load("scenarios").expect("scenarios can be read");
+    scenarios.extend(load("tests/mistakes/scenarios").expect("scenarios can be read"));
     scenarios.retain(|(_, it)| {
         let is_shipped = it.cluster.policy.unsafe_choices().next().is_none();
         it.tier == Tier::Default && is_shipped && it.outside_the_proof().is_none()
