@@ -30,7 +30,7 @@ fn wrong_decisions_deviate() {
     for (decision, choice, guard) in [
         ("store", "overwrite", "`merged`"),
         ("hint-release", "on-send", "`confirmed`"),
-        ("while-refilling", "answers", "served("),
+        ("while-refilling", "answers", "`not_refilling`"),
         ("fetch", "from-one", "`all_owners`"),
     ] {
         let mut policy = Policy::default();
