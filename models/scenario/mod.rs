@@ -58,10 +58,12 @@
 //! `[cluster]`: quorums are sloppy and anti-entropy is on. `schedule`, `tier` and `f` have the defaults shown
 //! above. A budget is 0 unless it is given. [`Mechanism`] has the names for `reaches`.
 
+mod applications;
 mod cluster;
 mod error;
 mod exhibit;
 mod faults;
+mod files;
 mod levels;
 mod mechanism;
 mod membership;
@@ -91,12 +93,9 @@ pub use setup::{MAX_SETUP, SetupStep};
 pub use steps::{Op, Put, Step};
 
 use dynamo_protocol::{named, names::nearest};
+use files::{files, read};
 use print::Style;
-use std::{
-    fs::File,
-    io::Read,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 /// The version of the file format that this crate reads and prints.
 pub const FORMAT: u8 = 1;
@@ -353,7 +352,7 @@ impl Scenario {
     fn ask_all(&self) -> Vec<(Property, Option<Expectation>)> {
         let writes = self.clients.iter().flatten().filter(|step| step.op != Op::Get).count();
         let is_asked = |&property: &Property| {
-            property.is_usual()
+            (property.is_usual() || self.application_needs(property))
                 && (writes > 1
                     || !self.past.is_empty()
                     || !Scenario::needs_writes(property, self.cluster.versioning))
@@ -365,7 +364,7 @@ impl Scenario {
     #[doc(hidden)]
     pub fn needs_writes(property: Property, versioning: Versioning) -> bool {
         match property {
-            Property::UniqueDots | Property::NoResurrection => true,
+            Property::UniqueDots | Property::NoResurrection | Property::NoSiblings => true,
             Property::NoLostWrite => versioning == Versioning::LastWriterWins,
             _ => false,
         }
@@ -407,39 +406,4 @@ impl Scenario {
             expect: Vec::new(),
         }
     }
-}
-
-/// The TOML files of a folder and its subfolders, sorted by path. Links to folders are not followed, because
-/// they could form a cycle.
-fn files(folder: &Path) -> Result<Vec<PathBuf>, ScenarioError> {
-    let fail = |error: std::io::Error| {
-        let problem = Problem::new(format!("cannot be listed ({error})"), "check the path");
-        ScenarioError::of_file(&folder.display().to_string(), problem)
-    };
-    let mut files = Vec::new();
-    for entry in folder.read_dir().map_err(fail)? {
-        let entry = entry.map_err(fail)?;
-        let path = entry.path();
-        if entry.file_type().map_err(fail)?.is_dir() {
-            files.extend(self::files(&path)?);
-        } else if path.extension().is_some_and(|ending| ending == "toml") && !path.is_dir() {
-            files.push(path);
-        }
-    }
-    files.sort();
-    Ok(files)
-}
-
-fn read(path: &Path) -> Result<(String, String), ScenarioError> {
-    let file = path.display().to_string();
-    let fail =
-        |message: String, help: &str| ScenarioError::of_file(&file, Problem::new(message, help));
-    let mut bytes = Vec::new();
-    File::open(path)
-        .and_then(|open| open.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes))
-        .map_err(|error| fail(format!("cannot be read ({error})"), "check the path"))?;
-    parse::check_size(bytes.len(), &file)?;
-    let text = String::from_utf8(bytes)
-        .map_err(|_| fail("is not UTF-8 text".into(), "save it as UTF-8"))?;
-    Ok((text, file))
 }

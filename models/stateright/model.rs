@@ -87,6 +87,7 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
         NoResurrection,
         NoFalseFailure,
         OnlyMerges,
-        Refines
+        Refines,
+        NoSiblings
     )
 }

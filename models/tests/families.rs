@@ -17,6 +17,7 @@ fn they_are_scenario_files_with_every_fault_and_every_guarantee() {
         properties.extend(scenario.expect.iter().map(|(property, _)| *property));
     }
     properties.extend([Property::Linearizable, Property::CanConverge]);
+    properties.extend(Property::ALL.iter().filter(|property| property.is_of_application()));
     assert_eq!((faults.len(), properties.len()), (Fault::ALL.len(), Property::ALL.len()));
 }
 

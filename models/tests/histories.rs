@@ -34,6 +34,7 @@ fn shows_as(property: Property) -> Option<Property> {
         | Property::CanConverge
         | Property::OnlyMerges
         | Property::Refines
+        | Property::NoSiblings
         | Property::AvailableWrites
         | Property::AvailableReads
         | Property::NoFalseFailure => None,

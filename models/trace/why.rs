@@ -23,6 +23,15 @@ impl Trace {
         match property {
             Property::NoLostWrite => Some(self.loss(self.model.lost(self.last(), 0))),
             Property::DurableF => self.danger(),
+            Property::NoSiblings => {
+                self.model.rivals(self.last()).map(|rivals| match rivals.len() {
+                    1 => format!(
+                        "{} succeeded over a write that its client had not read",
+                        self.names(rivals)
+                    ),
+                    _ => format!("{} succeeded without seeing each other", self.names(rivals)),
+                })
+            }
             Property::NoResurrection => {
                 let gone = self.before(self.steps.len().checked_sub(1)?).run.ghost.gone;
                 let back = self.names(gone.shared(self.model.held(self.last())));

@@ -168,6 +168,7 @@ impl ClusterModel {
             let memory = run.clients[client].memory.get(&(key as u8)).filter(|_| !blind);
             let read = memory.map_or(Puts::default(), |memory| memory.read);
             let replaced = if self.is_register() { acknowledged } else { Puts::default() };
+            self.note_uninformed(&mut run.ghost, put, read, replaced);
             run.ghost.call(put, read.with(replaced));
             (acknowledged, phase) = (Puts::default(), Phase::Maybe);
         }

@@ -21,6 +21,10 @@ impl ClusterModel {
         self.scenario().cluster.versioning == Versioning::LastWriterWins
     }
 
+    pub(super) fn asks(&self, property: Property) -> bool {
+        self.asked().any(|asked| asked == property)
+    }
+
     /// Checks the answers that a step gave to clients.
     pub(super) fn judge_answers(&self, state: &mut State, answers: &Answers) {
         const ANSWER: Violated = Violated::all_of(Subject::Answer);
@@ -122,6 +126,7 @@ impl ClusterModel {
         for property in properties {
             let holds = match property {
                 Property::UniqueDots => self.unique_dots(state, &disks),
+                Property::NoSiblings => self.rivals(state).is_none(),
                 _ => {
                     let judge = || self.false_of_stores(state, &disks);
                     !stores.get_or_insert_with(judge).has(property)
@@ -170,6 +175,7 @@ impl ClusterModel {
             | Property::CanConverge
             | Property::OnlyMerges
             | Property::Refines
+            | Property::NoSiblings
             | Property::AvailableWrites
             | Property::AvailableReads => true,
         }

@@ -4,6 +4,7 @@
 mod action;
 mod agree;
 mod ahead;
+mod applications;
 mod client;
 #[path = "../cluster_model.rs"]
 mod cluster_model;

@@ -32,6 +32,7 @@ impl ClusterModel {
                 | Property::Linearizable
                 | Property::NoFalseFailure
                 | Property::Refines
+                | Property::NoSiblings
         );
         !needs_history && !property.is_about_continuations()
     }

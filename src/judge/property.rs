@@ -41,6 +41,8 @@ named! {
         OnlyMerges = "only-merges",
         /// Every step of a node is a step of the abstract model that `dynamo prove` proves.
         Refines = "refines",
+        /// Of two writes that did not see each other at most one succeeds, as create-if-absent and compare-and-set need.
+        NoSiblings = "no-siblings",
     }
 }
 
@@ -90,13 +92,22 @@ impl Property {
             Property::CanConverge => Subject::Continuations,
             Property::OnlyMerges => Subject::Step,
             Property::Refines => Subject::Step,
+            Property::NoSiblings => Subject::Stores,
         }
     }
 
-    /// Whether a scenario that lists no properties checks this one. Two are left out: `converges`
-    /// implies `can-converge`, and every search checks `only-merges` and `refines` anyway.
+    /// Whether a scenario that lists no properties checks this one, whatever its clients do.
+    /// `converges` implies `can-converge`, and every search checks `only-merges` and `refines` anyway.
     pub const fn is_usual(self) -> bool {
         !matches!(self, Property::CanConverge | Property::OnlyMerges | Property::Refines)
+            && !self.is_of_application()
+    }
+
+    /// Whether only some applications need the property. A scenario that lists no properties checks
+    /// it if its clients behave like such an application.
+    #[doc(hidden)]
+    pub const fn is_of_application(self) -> bool {
+        matches!(self, Property::NoSiblings)
     }
 
     /// Whether this is `converges` or `can-converge`.

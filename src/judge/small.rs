@@ -84,6 +84,9 @@ pub struct Ghost {
     /// The puts that an acknowledged put overwrote, and that were missing from all stores at some
     /// time. Kept only for `no-resurrection`.
     pub gone: Puts,
+    /// Under last-writer-wins, the puts that overwrote an acknowledged put that their client had not
+    /// read. Kept only for `no-siblings`.
+    pub uninformed: Puts,
     /// Every operation with its real-time order. Kept only for `linearizable`.
     pub history: Option<Vec<Operation>>,
 }
@@ -109,7 +112,7 @@ pub enum Phase {
 /// Skips the puts that were not called: their entry in `overwrote` is always empty.
 impl Hash for Ghost {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.called, self.acknowledged, self.reaped, self.gone).hash(hasher);
+        (self.called, self.acknowledged, self.reaped, self.gone, self.uninformed).hash(hasher);
         self.called.iter().for_each(|put| self.overwrote[put].hash(hasher));
         self.history.hash(hasher);
     }
@@ -161,6 +164,17 @@ impl Ghost {
         let with_it = 1 + self.most_concurrent(others.without(ordered));
         // A put that is concurrent with all others is in a largest set.
         if ordered.is_empty() { with_it } else { with_it.max(self.most_concurrent(others)) }
+    }
+
+    /// The acknowledged members of `puts` that succeeded without knowing of another acknowledged one,
+    /// which did not know of them either.
+    pub fn rivals(&self, puts: Puts) -> Puts {
+        let stored = puts.shared(self.acknowledged);
+        let has_rival = |&put: &usize| {
+            let mut unseen = stored.without(self.covered_by(Puts::one(put))).iter();
+            self.uninformed.has(put) || unseen.any(|other| !self.overwrote[other].has(put))
+        };
+        stored.iter().filter(has_rival).map(Puts::one).fold(Puts::default(), Puts::with)
     }
 
     /// The members of `puts` that neither `held` nor a reaped tombstone covers.

@@ -51,6 +51,7 @@ pub const fn judgement(property: Property) -> Judgement {
         Property::BoundedSiblings
         | Property::Linearizable
         | Property::DurableF
+        | Property::NoSiblings
         | Property::AvailableWrites
         | Property::AvailableReads => Judgement::Unjudged,
     }

@@ -84,6 +84,7 @@ pub(crate) fn consequence(property: Property) -> &'static str {
         Property::Refines => "a node takes a step that the proved model does not allow.",
         Property::AvailableWrites => "with a few nodes down, no client can write.",
         Property::AvailableReads => "with a few nodes down, no client can read.",
+        Property::NoSiblings => "two clients both succeed, and neither has seen the other's write.",
         Property::NoFalseFailure => "a request fails although nothing has gone wrong.",
     }
 }

@@ -189,7 +189,7 @@ fn names_are_read_back_and_explained() {
         assert_eq!(property.to_string().parse(), Ok(property));
         is_a_sentence(property.meaning());
     }
-    assert_eq!(Property::ALL.len(), 17);
+    assert_eq!(Property::ALL.len(), 18);
     for &mechanism in Mechanism::ALL {
         assert_eq!(mechanism.to_string().parse(), Ok(mechanism));
         is_a_sentence(mechanism.meaning());

@@ -64,6 +64,12 @@ pub const TOPICS: &[Topic] = &[
         lesson: "nodes that never gossip do not learn of each other",
         example: ("joins-without-seed", Property::Converges),
     },
+    Topic {
+        folder: "questions",
+        title: "Questions from other stores",
+        lesson: "two clients both create a key that was absent",
+        example: ("create-if-absent", Property::NoSiblings),
+    },
 ];
 
 #[cfg(test)]

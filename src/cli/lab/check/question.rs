@@ -66,7 +66,7 @@ impl Question {
             false => standard(cluster, faults),
         };
         if self.property.is_empty() {
-            let left_out = Property::ALL.iter().filter(|property| needs_writes(property));
+            let left_out = Property::ALL.iter().filter(|it| it.is_usual() && needs_writes(it));
             let names: Vec<&str> = left_out.map(|property| property.name()).collect();
             let text =
                 format!(" One write cannot break {}: ask them with --property.", names.join(", "));

@@ -1,0 +1,22 @@
+//! Recognises kinds of application by their scripts, so that a scenario without `[expect]` also checks
+//! the properties that they need.
+
+use super::{Op, Property, Scenario, Step};
+
+impl Scenario {
+    /// Whether the clients behave like an application that needs `property`.
+    pub(super) fn application_needs(&self, property: Property) -> bool {
+        match property {
+            Property::NoSiblings => self.keys().into_iter().any(|key| {
+                self.clients.iter().filter(|script| checks_then_writes(script, key)).count() > 1
+            }),
+            _ => false,
+        }
+    }
+}
+
+/// Whether a script gets a key and later puts it, as create-if-absent and compare-and-set do.
+fn checks_then_writes(script: &[Step], key: &str) -> bool {
+    let mut steps = script.iter().filter(|step| step.key == key);
+    steps.any(|step| step.op == Op::Get) && steps.any(|step| step.op == Op::Put)
+}
