@@ -98,6 +98,7 @@ impl ClusterModel {
             let problem = format!("`refines` cannot be checked: the proved model has no {outside}");
             return Err(Problem::new(problem, "ask for other properties").into());
         }
+        scenario.check_carts()?;
         let plan = Plan::new(scenario);
         let mut model = ClusterModel {
             scenario: Arc::new(scenario.clone()),

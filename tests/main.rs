@@ -2,6 +2,7 @@
 
 mod audit;
 mod bench;
+mod cart;
 mod check_cli;
 mod cluster;
 mod cluster_cli;

@@ -114,6 +114,7 @@ impl Report {
         for (client, steps) in scenario.clients.iter().enumerate() {
             lines.push(format!("client    c{client}: {}", joined(steps, ", ")));
         }
+        lines.extend(scenario.has_cart().then(|| format!("cart      {}", scenario.cart)));
         lines.extend(scenario.past.iter().map(|write| format!("before    {write}")));
         if let Some(membership) = &scenario.membership {
             let founders = membership.founders;

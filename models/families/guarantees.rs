@@ -59,7 +59,8 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         }
         Property::Converges => cluster.anti_entropy || (misses_nothing && is_fixed),
         Property::AvailableWrites | Property::AvailableReads => is_available,
-        Property::Linearizable | Property::CanConverge | Property::NoSiblings => false,
+        Property::Linearizable | Property::CanConverge => false,
+        Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem => false,
     };
     let held = Vec::from_iter(Property::ALL.iter().copied().filter(holds));
     scenario.expect = held.into_iter().map(|it| (it, Some(Expectation::Holds))).collect();

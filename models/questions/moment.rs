@@ -215,6 +215,7 @@ impl Moment {
             return Err(format!("the journal of {node} is missing; name those of all nodes"));
         }
         let step = |put: &&Put| Step {
+            edit: None,
             op: if put.value.is_none() { Op::Delete } else { Op::PutBlind },
             // Real keys may contain characters that a scenario forbids. For `k`, the preference
             // list is n0, n1, ...

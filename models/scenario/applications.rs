@@ -10,6 +10,7 @@ impl Scenario {
             Property::NoSiblings => self.keys().into_iter().any(|key| {
                 self.clients.iter().filter(|script| checks_then_writes(script, key)).count() > 1
             }),
+            Property::NoLostItem | Property::NoReturnedItem => self.has_cart(),
             _ => false,
         }
     }
@@ -17,6 +18,6 @@ impl Scenario {
 
 /// Whether a script gets a key and later puts it, as create-if-absent and compare-and-set do.
 fn checks_then_writes(script: &[Step], key: &str) -> bool {
-    let mut steps = script.iter().filter(|step| step.key == key);
+    let mut steps = script.iter().filter(|step| step.key == key && step.edit.is_none());
     steps.any(|step| step.op == Op::Get) && steps.any(|step| step.op == Op::Put)
 }

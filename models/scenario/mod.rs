@@ -8,6 +8,7 @@
 //! tier = "default"             # or "long": checked only with --all
 //! f = 1                        # stores that vanish under durable-f, nodes down under available-*
 //! batches = "shipped"          # or "small": one item in each page, batch and leaf of a Merkle tree
+//! cart = "observed-remove"     # or "union": how clients merge the siblings of a cart
 //! note = "what is fixed, and why"
 //! reaches = ["read-repair"]    # mechanisms that some run must exercise
 //! setup = ["order 0", "moving"]  # what has happened before the exploration begins ([`SetupStep`])
@@ -34,6 +35,7 @@
 //! [[client]]
 //! # get, put, put-blind or delete, a key, and optionally the node asked and this request's quorum
 //! steps = ["get k", "put k@0", "get k sloppy", "put k@1 strict"]
+//! # or, for a key that is a cart: steps = ["get cart", "add milk to cart@0", "remove eggs from cart"]
 //!
 //! # [past]                     # writes that were made before the exploration begins ([`PastWrite`])
 //! # writes = ["v1 on 0 1", "v2 over v1 on 1"]
@@ -59,6 +61,7 @@
 //! above. A budget is 0 unless it is given. [`Mechanism`] has the names for `reaches`.
 
 mod applications;
+mod cart;
 mod cluster;
 mod error;
 mod exhibit;
@@ -77,8 +80,10 @@ mod steps;
 mod table;
 mod zones;
 
+pub use cart::Edit;
 pub use cluster::{Cluster, Switch};
 pub use dynamo_judge::{Property, Subject};
+pub use dynamo_protocol::cart::Merge;
 pub use dynamo_protocol::settings::{DurabilityMode as Durability, Quorum, ReadRepair, Settings};
 pub use dynamo_protocol::versions::Versioning;
 pub use error::{Problem, ScenarioError};
@@ -169,6 +174,8 @@ pub struct Scenario {
     pub tier: Tier,
     /// The sizes of pages, batches and Merkle leaves.
     pub batches: Batches,
+    /// How clients merge the siblings of a cart.
+    pub cart: Merge,
     /// The number of failures to tolerate: lost disks for [`Property::DurableF`], and nodes that
     /// are down for [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
     /// `cluster.nodes`. If the nodes have zones, it counts zones.
@@ -393,6 +400,7 @@ impl Scenario {
             schedule: Schedule::Concurrent,
             tier: Tier::Default,
             batches: Batches::Shipped,
+            cart: Merge::ObservedRemove,
             f: 1,
             note: None,
             cluster,

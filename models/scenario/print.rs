@@ -1,7 +1,7 @@
 //! Prints a [`Scenario`] as the text of its file.
 
 use super::cluster::is_implied;
-use super::{Batches, FORMAT, Fault, Scenario, Schedule, Tier};
+use super::{Batches, FORMAT, Fault, Merge, Scenario, Schedule, Tier};
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::Given;
 use std::fmt::Write;
@@ -73,6 +73,9 @@ fn head(scenario: &Scenario) -> Vec<Line> {
     ];
     if scenario.batches == Batches::Small {
         lines.push(line("batches = \"small\"", "one item in each page, batch and leaf"));
+    }
+    if scenario.has_cart() || scenario.cart != Merge::ObservedRemove {
+        lines.push(line(format!("cart = \"{}\"", scenario.cart), "how clients merge siblings"));
     }
     if let Some(note) = &scenario.note {
         lines.push(plain(format!("note = {}", quoted(note))));

@@ -1,7 +1,7 @@
 //! The steps of a client's script: `get KEY`, `put KEY`, `put-blind KEY` or `delete KEY`. Each may be followed
-//! by `@NODE`, and then by a consistency level and a kind of quorum.
+//! by `@NODE`, and then by a consistency level and a kind of quorum. `cart.rs` has the steps that change a cart.
 
-use super::{MAX_KEY_CHARS, Problem, Quorum, levels};
+use super::{Edit, MAX_KEY_CHARS, Problem, Quorum, levels};
 use dynamo_protocol::named;
 use std::{fmt, str::FromStr};
 
@@ -24,6 +24,8 @@ named! {
 pub struct Step {
     /// The operation.
     pub op: Op,
+    /// For a put of a cart, the item that it adds or removes.
+    pub edit: Option<Edit>,
     /// The key: 1 to [`MAX_KEY_CHARS`] letters, digits, `.`, `_`, `/`, `:` and `-`. A suffix such
     /// as `~7` moves the key to another position on the same ring.
     pub key: String,
@@ -37,7 +39,7 @@ pub struct Step {
 impl Step {
     /// An operation on the key `k`.
     pub fn at(op: Op, contact: Option<u8>) -> Step {
-        Step { op, key: "k".into(), contact, quorum: None }
+        Step { op, edit: None, key: "k".into(), contact, quorum: None }
     }
 
     /// Whether the step writes: a put, a blind put or a delete.
@@ -48,7 +50,10 @@ impl Step {
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.op, self.key)?;
+        match &self.edit {
+            Some(edit) => write!(f, "{edit} {} {}", edit.preposition(), self.key)?,
+            None => write!(f, "{} {}", self.op, self.key)?,
+        }
         if let Some(node) = self.contact {
             write!(f, "@{node}")?;
         }
@@ -66,7 +71,8 @@ impl FromStr for Step {
             let help = "write an operation and a key, such as `get k`";
             return Err(Problem::new("a step is empty", help));
         };
-        let op: Op = op.parse()?;
+        let edit = Edit::read(text, op, &mut words)?;
+        let op: Op = if edit.is_some() { Op::Put } else { op.parse()? };
         let form = format!("write `{op} KEY` or `{op} KEY@NODE`");
         let target = words.next().ok_or_else(|| wrong("names no key", &form))?;
         if words.clone().any(|word| word.starts_with('@')) {
@@ -91,7 +97,7 @@ impl FromStr for Step {
             };
             return Err(wrong("has a bad key", &help));
         }
-        Ok(Step { op, key: key.into(), contact, quorum })
+        Ok(Step { op, edit, key: key.into(), contact, quorum })
     }
 }
 

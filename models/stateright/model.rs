@@ -88,6 +88,8 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
         NoFalseFailure,
         OnlyMerges,
         Refines,
-        NoSiblings
+        NoSiblings,
+        NoLostItem,
+        NoReturnedItem
     )
 }

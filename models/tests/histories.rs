@@ -35,6 +35,8 @@ fn shows_as(property: Property) -> Option<Property> {
         | Property::OnlyMerges
         | Property::Refines
         | Property::NoSiblings
+        | Property::NoLostItem
+        | Property::NoReturnedItem
         | Property::AvailableWrites
         | Property::AvailableReads
         | Property::NoFalseFailure => None,

@@ -23,6 +23,10 @@ impl Trace {
         match property {
             Property::NoLostWrite => Some(self.loss(self.model.lost(self.last(), 0))),
             Property::DurableF => self.danger(),
+            Property::NoLostItem => self.item(self.model.lost_item(self.last())?, "was added"),
+            Property::NoReturnedItem => {
+                self.item(self.model.returned_item(self.last())?, "was removed")
+            }
             Property::NoSiblings => {
                 self.model.rivals(self.last()).map(|rivals| match rivals.len() {
                     1 => format!(
@@ -67,6 +71,15 @@ impl Trace {
                 self.names(left)
             ),
         }
+    }
+
+    /// Says what happened to the item of an add, and what its cart holds at the end.
+    fn item(&self, add: usize, fate: &str) -> Option<String> {
+        let item = self.model.plan().step_of(add).edit.as_ref()?.item();
+        let cart = self.model.cart_of(self.last(), add);
+        let items = Vec::from_iter(cart.items()).join(", ");
+        let items = if items.is_empty() { "nothing" } else { &items };
+        Some(format!("{item} {fate}, but when the copies are merged the cart holds {items}"))
     }
 
     /// Describes a minimal set of disks whose loss would lose an acknowledged write.

@@ -6,6 +6,7 @@
 
 use super::ClusterModel;
 use super::action::Action;
+use super::cart::cart_read;
 use super::memo::Event;
 use super::network::Replies;
 use super::plan::request_id;
@@ -119,9 +120,10 @@ impl ClusterModel {
             Op::Get | Op::PutBlind => None,
             Op::Put | Op::Delete => memory.and_then(|memory| memory.context.clone()),
         };
+        let cart = memory.map(|memory| &memory.cart);
         let operation = match self.plan().put(client, step) {
             None => Operation::Get,
-            Some(put) => Operation::Put { context, value: self.plan().value(put) },
+            Some(put) => Operation::Put { context, value: self.value_of(put, cart) },
         };
         Request { id, key, operation, quorum: next.quorum }
     }
@@ -224,6 +226,7 @@ impl ClusterModel {
             (Answer::Found { context, .. } | Answer::NotFound { context, .. }, None) => {
                 memory.read = returned;
                 memory.context = Some(context.clone());
+                memory.cart = cart_read(answer);
                 answered.returned = Some(returned);
                 state.run.ghost.end(operation, Phase::Returned(returned));
             }
@@ -281,7 +284,7 @@ impl ClusterModel {
         let reads = self.plan().reads_later(client, next, key);
         let writes = self.plan().needs_context(client, next, key);
         if !writes {
-            memory.context = None;
+            (memory.context, memory.cart) = Default::default();
         }
         if !reads {
             memory.own = Puts::default();

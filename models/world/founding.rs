@@ -2,6 +2,7 @@
 //! as a message, so that the real protocol stores it.
 
 use super::action::Action;
+use super::cart::cart_in;
 use super::disk::Disk;
 use super::network;
 use super::plan::request_id;
@@ -119,7 +120,8 @@ impl ClusterModel {
             let actor = Actor { node: coordinator, incarnation: Incarnation(0), epoch };
             let dot = Dot { actor, counter: 1 };
             let by = request_id(client, 0, step);
-            let written = Written { by, value: self.plan.value(write.put()) };
+            let value = self.value_of(write.put(), Some(&cart_in(copy.siblings())));
+            let written = Written { by, value };
             let new = NewVersion::new(dot, Stamp(past.len() as u64));
             let object = versioning.put(&copy, &copy.context(), coordinator, new, written);
             let key = Key::from(asked.key.as_str());

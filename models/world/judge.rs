@@ -127,6 +127,8 @@ impl ClusterModel {
             let holds = match property {
                 Property::UniqueDots => self.unique_dots(state, &disks),
                 Property::NoSiblings => self.rivals(state).is_none(),
+                Property::NoLostItem => self.lost_item(state).is_none(),
+                Property::NoReturnedItem => self.returned_item(state).is_none(),
                 _ => {
                     let judge = || self.false_of_stores(state, &disks);
                     !stores.get_or_insert_with(judge).has(property)
@@ -176,6 +178,8 @@ impl ClusterModel {
             | Property::OnlyMerges
             | Property::Refines
             | Property::NoSiblings
+            | Property::NoLostItem
+            | Property::NoReturnedItem
             | Property::AvailableWrites
             | Property::AvailableReads => true,
         }

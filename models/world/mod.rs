@@ -4,7 +4,7 @@
 mod action;
 mod agree;
 mod ahead;
-mod applications;
+mod cart;
 mod client;
 #[path = "../cluster_model.rs"]
 mod cluster_model;
@@ -25,6 +25,7 @@ mod operators;
 mod packed;
 mod plan;
 mod refinement;
+mod rivals;
 mod setup;
 mod shown;
 mod space;

@@ -33,6 +33,8 @@ impl ClusterModel {
                 | Property::NoFalseFailure
                 | Property::Refines
                 | Property::NoSiblings
+                | Property::NoLostItem
+                | Property::NoReturnedItem
         );
         !needs_history && !property.is_about_continuations()
     }

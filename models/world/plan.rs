@@ -69,6 +69,11 @@ impl Plan {
         self.puts.get(put).copied()
     }
 
+    pub(crate) fn step_of(&self, put: usize) -> &Step {
+        let (client, step) = self.puts[put];
+        &self.scripts[client][step]
+    }
+
     pub fn puts_of(&self, key: usize) -> Puts {
         let of_key = |&put: &usize| {
             let (client, step) = self.puts[put];
@@ -77,15 +82,19 @@ impl Plan {
         (0..self.puts()).filter(of_key).fold(Puts::default(), |set, put| set.with(Puts::one(put)))
     }
 
-    /// The value that a put writes: v1, v2, ... in script order; `None` for a delete.
+    /// The value that a put writes: v1, v2, ... in script order; `None` for a delete. The value of a
+    /// cart depends on the run, see `ClusterModel::value_of`.
     pub fn value(&self, put: usize) -> Option<Value> {
         let (client, step) = self.puts[put];
         let deletes = self.scripts[client][step].op == Op::Delete;
         (!deletes).then(|| Value::from(format!("v{}", put + 1).as_str()))
     }
 
-    /// A put's name for people: `v1`, or `delete 2`.
+    /// A put's name for people: `v1`, `delete 2`, or `v3 (add milk)`.
     pub fn put_name(&self, put: usize) -> String {
+        if let Some(edit) = &self.step_of(put).edit {
+            return format!("v{} ({edit})", put + 1);
+        }
         self.value(put).map_or_else(|| format!("delete {}", put + 1), |value| value.to_string())
     }
 

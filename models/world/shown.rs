@@ -147,15 +147,13 @@ impl ClusterModel {
 
     /// The puts in the merge of those copies on member nodes that `counts` accepts.
     pub(super) fn merge_of(&self, disks: &Disks, counts: impl Fn(NodeId, &Copy) -> bool) -> Puts {
-        let members = (0..).map(NodeId).zip(disks).filter(|(_, disk)| !disk.is_outside);
-        let all = members.flat_map(|(node, disk)| disk.copies.iter().map(move |it| (node, it)));
-        let copies: Vec<&Copy> = all.filter(|it| counts(it.0, it.1)).map(|it| it.1).collect();
-        (0..self.plan().keys().len()).fold(Puts::default(), |held, key| {
-            let mut objects = copies.iter().filter(|copy| copy.key == key).map(|copy| &copy.object);
-            let first = objects.next().cloned();
-            let merged = first.map(|first| objects.fold(first, |all, it| all.merge(it)));
-            held.with(merged.map_or(Puts::default(), |object| self.puts_in(&object)))
-        })
+        let objects = (0..self.plan().keys().len()).filter_map(|key| merge(disks, key, &counts));
+        objects.map(|object| self.puts_in(&object)).fold(Puts::default(), Puts::with)
+    }
+
+    /// The merge of all owners' copies and hints of a key.
+    pub(super) fn merged(&self, disks: &Disks, key: usize) -> Option<Object> {
+        merge(disks, key, |node, copy| self.is_in_place(node, copy))
     }
 
     fn copy(&self, (name, record): (&RecordKey, &Record)) -> Option<Copy> {
@@ -193,6 +191,15 @@ impl ClusterModel {
         }
         dots
     }
+}
+
+/// The merge of those copies of a key on member nodes that `counts` accepts.
+fn merge(disks: &Disks, key: usize, counts: impl Fn(NodeId, &Copy) -> bool) -> Option<Object> {
+    let members = (0..).map(NodeId).zip(disks).filter(|(_, disk)| !disk.is_outside);
+    let all = members.flat_map(|(node, disk)| disk.copies.iter().map(move |it| (node, it)));
+    let mut objects = all.filter(|it| it.1.key == key && counts(it.0, it.1)).map(|it| &it.1.object);
+    let first = objects.next().cloned()?;
+    Some(objects.fold(first, |all, it| all.merge(it)))
 }
 
 fn hashes(disks: &Disks) -> impl Iterator<Item = u64> {

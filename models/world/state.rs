@@ -5,6 +5,7 @@ use super::plan::client_of;
 use crate::hashed::Hashed;
 use crate::scenario::{FaultCounts, MAX_NODES, Property, Subject};
 use dynamo_judge::small::{Ghost, Puts};
+use dynamo_protocol::cart::Contents;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::membership::View;
@@ -128,6 +129,8 @@ pub struct Waiting {
 pub struct Memory {
     /// The context of the client's last get, kept while a later put needs it.
     pub context: Option<Context>,
+    /// The cart that the last get returned, kept like its context.
+    pub cart: Contents,
     /// The puts that the last get returned, kept while a later put or get needs them.
     pub read: Puts,
     /// The client's own acknowledged puts, kept while a later get must cover them.

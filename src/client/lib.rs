@@ -16,6 +16,7 @@
 #![warn(missing_docs)]
 
 mod bulk;
+mod cart;
 mod compat;
 mod gets;
 mod levels;
@@ -32,6 +33,8 @@ pub mod wire;
 pub use crate::wire::scan::{Copies, Span};
 pub use crate::wire::seal::Secrets;
 pub use bulk::Bulk;
+pub use cart::{Cart, CartError};
+pub use dynamo_protocol::cart::Merge;
 pub use dynamo_protocol::config::Quorum;
 pub use dynamo_protocol::ids::{Key, Value};
 pub use dynamo_protocol::level::{Count, Level};

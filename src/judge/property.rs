@@ -43,6 +43,10 @@ named! {
         Refines = "refines",
         /// Of two writes that did not see each other at most one succeeds, as create-if-absent and compare-and-set need.
         NoSiblings = "no-siblings",
+        /// After an acknowledged add, the merged copies of a cart hold the item, until a client reads and removes it.
+        NoLostItem = "no-lost-item",
+        /// After an acknowledged remove, the merged copies of a cart lack the item, unless the remove had not seen an add of it.
+        NoReturnedItem = "no-returned-item",
     }
 }
 
@@ -93,6 +97,8 @@ impl Property {
             Property::OnlyMerges => Subject::Step,
             Property::Refines => Subject::Step,
             Property::NoSiblings => Subject::Stores,
+            Property::NoLostItem => Subject::Stores,
+            Property::NoReturnedItem => Subject::Stores,
         }
     }
 
@@ -107,7 +113,7 @@ impl Property {
     /// it if its clients behave like such an application.
     #[doc(hidden)]
     pub const fn is_of_application(self) -> bool {
-        matches!(self, Property::NoSiblings)
+        matches!(self, Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem)
     }
 
     /// Whether this is `converges` or `can-converge`.

@@ -52,6 +52,8 @@ pub const fn judgement(property: Property) -> Judgement {
         | Property::Linearizable
         | Property::DurableF
         | Property::NoSiblings
+        | Property::NoLostItem
+        | Property::NoReturnedItem
         | Property::AvailableWrites
         | Property::AvailableReads => Judgement::Unjudged,
     }

@@ -4,13 +4,13 @@
 
 use crate::form::{Control, Field, setting};
 use crate::promises::{covered, item};
-use crate::scenarios::exhibit;
+use crate::scenarios::{exhibit, find};
 use crate::{Query, Refusal, Work};
 use dynamo_models::check::{self, check};
 use dynamo_models::numbers::grouped;
 use dynamo_models::promises::words::Answer;
 use dynamo_models::promises::{Promise, table};
-use dynamo_models::scenario::{Cluster, ReadRepair};
+use dynamo_models::scenario::{Cluster, Merge, Property, ReadRepair};
 use maud::{Markup, html};
 use serde::Deserialize;
 use std::sync::LazyLock;
@@ -44,6 +44,7 @@ enum Goal {
     Keep(Vec<Promise>),
     KeepCheaply(Vec<Promise>),
     Returns(bool),
+    Resurfaces(bool),
 }
 
 static COURSE: LazyLock<Course> = LazyLock::new(|| {
@@ -59,6 +60,9 @@ const DELETES: [(&str, &str, (&str, bool)); 3] = [
     ("tombstone-for-a-time", "Each replica removes the tombstone when it likes", ("B4", false)),
     ("tombstone", "The tombstone stays until every replica has it", ("B4", true)),
 ];
+
+/// The field of the lesson about carts. Its values are those of [`Merge`].
+const MERGE: &str = "clients-merge-by";
 
 /// The cost of settings: the copies that a read and a write wait for, and one more if a read also
 /// waits for its repair.
@@ -107,6 +111,7 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     let cluster = lesson.cluster(query);
     let shown = cluster.clone().or_else(|_| lesson.cluster(&Query::default()))?;
     let leaves = query.get(DELETE).unwrap_or("tombstone");
+    let merge = query.get(MERGE).unwrap_or(Merge::Union.name());
     let deletes = DELETES.map(|(value, about, _)| (value, about));
     Ok(html! {
         header {
@@ -120,6 +125,7 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
                 input type="hidden" name="task" value=(task);
                 div.fields { @for key in &lesson.fields {
                     @if key == DELETE { (Field(DELETE, "A delete leaves", Control::Choice(&deletes), "").show(leaves)) }
+                    @else if key == MERGE { (Field(MERGE, "Clients merge by", Control::Choice(Merge::NAMES), "").show(merge)) }
                     @else { (setting(key, &shown)) }
                 } }
             }
@@ -153,6 +159,7 @@ pub(crate) fn judge(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
             promised(&cluster()?, promises, 1, true, least(promises), work)?
         }
         Goal::Returns(wanted) => deleted(query, *wanted, work)?,
+        Goal::Resurfaces(wanted) => shopped(query, *wanted, work)?,
     };
     let next = match place < lesson.task.len() {
         true => Some((query.ask("lesson").with("task", place + 1), "Next task")),
@@ -224,6 +231,42 @@ fn deleted(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, R
     let text = format!("{about}. {told}");
     let findings = html! { ul.promises { li class=(class) { p { (text) } (next) } } };
     Ok((returns == Some(wanted), false, findings))
+}
+
+/// Checks the lesson about carts, with the scenario of the suite for the chosen merge.
+fn shopped(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, Refusal> {
+    let merge = query.get(MERGE).map_or(Ok(Merge::Union), str::parse);
+    let merge = merge.map_err(|_| Refusal::of(MERGE, "There is no such choice."))?;
+    let name = format!("cart-{merge}");
+    let report = check(find(&name)?, &work.limits.into(), work.report)?;
+    let holds =
+        |property| match report.judgements.iter().find(|one| one.property == property)?.verdict {
+            check::Verdict::Holds => Some(true),
+            check::Verdict::Refuted(_) => Some(false),
+            check::Verdict::Inconclusive => None,
+        };
+    let answers = [
+        (Property::NoLostItem, "No run loses an added item.", "An added item can be lost."),
+        (
+            Property::NoReturnedItem,
+            "No run brings a removed item back.",
+            "A removed item can come back.",
+        ),
+    ];
+    let findings = html! {
+        ul.promises { @for (property, kept, broken) in answers {
+            @let run = Query::new("run").with("scenario", &name).with("property", property);
+            @match holds(property) {
+                Some(true) => li.kept { p { (kept) } },
+                Some(false) => li.broken { p { (broken) } p.next { a.go href={ "#" (run) } { "Watch it happen" } } },
+                None => li { p { "A limit came before an answer." } },
+            }
+        } }
+        p.small { "Two shoppers, one cart, no fault: " (grouped(report.unique())) " states." }
+    };
+    let is_done = holds(Property::NoLostItem) == Some(true)
+        && holds(Property::NoReturnedItem) == Some(!wanted);
+    Ok((is_done, false, findings))
 }
 
 impl Lesson {

@@ -85,6 +85,8 @@ pub(crate) fn consequence(property: Property) -> &'static str {
         Property::AvailableWrites => "with a few nodes down, no client can write.",
         Property::AvailableReads => "with a few nodes down, no client can read.",
         Property::NoSiblings => "two clients both succeed, and neither has seen the other's write.",
+        Property::NoLostItem => "an item that was added is missing from the cart.",
+        Property::NoReturnedItem => "an item that was removed is in the cart again.",
         Property::NoFalseFailure => "a request fails although nothing has gone wrong.",
     }
 }

@@ -257,8 +257,10 @@ fn is_place(text: &str) -> bool {
 #[test]
 fn the_client_program_adds_to_a_cart() {
     let cluster = Cluster::start(3, 3, 2, 2);
-    assert_eq!(cart::add(&mut cluster.client(0), "cart", "pears").unwrap(), "pears");
-    assert_eq!(cart::add(&mut cluster.client(1), "cart", "apples").unwrap(), "apples, pears");
+    let add = |node, item| cart::change(&mut cluster.client(node), |it| it.add(item)).unwrap();
+    assert_eq!(add(0, "pears"), "pears");
+    assert_eq!(add(1, "apples"), "apples, pears");
+    assert_eq!(cart::change(&mut cluster.client(2), |it| it.remove("pears")).unwrap(), "apples");
 }
 
 #[test]

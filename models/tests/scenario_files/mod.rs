@@ -9,7 +9,7 @@ mod refusals;
 mod round_trip;
 
 use dynamo_models::scenario::{
-    Batches, Cluster, Expectation, Fault, Faults, MAX_FILE_BYTES, Mechanism, Op, Placement,
+    Batches, Cluster, Expectation, Fault, Faults, MAX_FILE_BYTES, Mechanism, Merge, Op, Placement,
     Property, Quorum, ReadRepair, Scenario, ScenarioError, Schedule, Settings, Step, Tier,
     Versioning,
 };
@@ -66,7 +66,7 @@ fn refused(text: &str) -> String {
 }
 
 fn step(op: Op, key: &str, contact: Option<u8>) -> Step {
-    Step { op, key: key.into(), contact, quorum: None }
+    Step { op, edit: None, key: key.into(), contact, quorum: None }
 }
 
 fn alone() -> Cluster {
@@ -89,6 +89,7 @@ fn everything_written_is_read() {
     cluster.anti_entropy = true;
     let expected = Scenario {
         batches: Batches::Shipped,
+        cart: Merge::ObservedRemove,
         title: "Two clients on one key".into(),
         schedule: Schedule::Sequential,
         tier: Tier::Long,
@@ -128,6 +129,7 @@ fn what_is_absent_has_its_default() {
     let all = all.map(|&property| (property, None));
     let expected = Scenario {
         batches: Batches::Shipped,
+        cart: Merge::ObservedRemove,
         title: "t".into(),
         schedule: Schedule::Concurrent,
         tier: Tier::Default,
@@ -189,7 +191,7 @@ fn names_are_read_back_and_explained() {
         assert_eq!(property.to_string().parse(), Ok(property));
         is_a_sentence(property.meaning());
     }
-    assert_eq!(Property::ALL.len(), 18);
+    assert_eq!(Property::ALL.len(), 20);
     for &mechanism in Mechanism::ALL {
         assert_eq!(mechanism.to_string().parse(), Ok(mechanism));
         is_a_sentence(mechanism.meaning());

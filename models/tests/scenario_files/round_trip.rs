@@ -2,9 +2,10 @@
 
 use super::{GOOD, failure_handling::SLOPPY, parse};
 use dynamo_models::scenario::{
-    Batches, Cluster, Durability, Expectation, Fault, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
-    MAX_NODES, MAX_OPERATORS, MAX_STEPS, Mechanism, Membership, Move, Op, Order, Placement,
-    Property, Quorum, ReadRepair, Scenario, Schedule, Settings, Step, Tier, Versioning,
+    Batches, Cluster, Durability, Edit, Expectation, Fault, Faults, Gossip, MAX_BUDGET,
+    MAX_CLIENTS, MAX_NODES, MAX_OPERATORS, MAX_STEPS, Mechanism, Membership, Merge, Move, Op,
+    Order, Placement, Property, Quorum, ReadRepair, Scenario, Schedule, Settings, Step, Tier,
+    Versioning,
 };
 use dynamo_protocol::{policy::Policy, ring};
 use proptest::{
@@ -62,7 +63,11 @@ fn strategy() -> impl Strategy<Value = ring::Strategy> {
 fn any_clients(nodes: u8) -> impl Strategy<Value = Vec<Vec<Step>>> {
     let quorum = option::of(select(Quorum::ALL));
     let step = (select(Op::ALL), "[a-zA-Z0-9._/:-]{1,32}", option::of(0..nodes), quorum)
-        .prop_map(|(op, key, contact, quorum)| Step { op, key, contact, quorum });
+        .prop_map(|(op, key, contact, quorum)| Step { op, edit: None, key, contact, quorum });
+    let item = "[a-zA-Z0-9-]{1,32}";
+    let edit = option::of(prop_oneof![item.prop_map(Edit::Add), item.prop_map(Edit::Remove)]);
+    let step = (step, edit)
+        .prop_map(|(step, edit)| Step { edit: edit.filter(|_| step.op == Op::Put), ..step });
     vec(vec(step, 1..=MAX_STEPS), 1..=MAX_CLIENTS)
 }
 
@@ -136,6 +141,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
                     schedule,
                     tier,
                     batches: Batches::ALL[usize::from(f % 2)],
+                    cart: Merge::ALL[usize::from(f / 2 % 2)],
                     f,
                     note,
                     placement: placement(cluster.nodes, f),

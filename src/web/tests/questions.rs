@@ -138,7 +138,7 @@ fn two_faults_break_more_than_one() {
 fn every_lesson_can_be_done() {
     let lessons: Vec<String> =
         links(&ask("lessons")).into_iter().filter(|link| link.starts_with("lesson?")).collect();
-    assert_eq!(lessons.len(), 8);
+    assert_eq!(lessons.len(), 9);
     for lesson in lessons {
         let page = ask(&lesson);
         let tasks: usize = page.split("Task 1 of ").nth(1).unwrap()[..1].parse().unwrap();

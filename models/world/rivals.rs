@@ -1,4 +1,4 @@
-//! Evaluates the properties that only some applications need: `no-siblings`.
+//! Evaluates `no-siblings`: whether two writes have succeeded without seeing each other.
 
 use super::{ClusterModel, State};
 use crate::scenario::Property;

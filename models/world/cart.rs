@@ -1,0 +1,90 @@
+//! The shopping carts of clients: the values that they put, and the properties `no-lost-item` and
+//! `no-returned-item`.
+//!
+//! Clients merge and change a cart with [`Contents`], as the client library does. The properties compare
+//! the cart in the merge of all copies and hints with the history, which knows nothing of tags: a remove
+//! *cancels* the adds of its item that it overwrote. A delete cancels all adds that it overwrote.
+
+use super::{ClusterModel, State};
+use crate::scenario::{Edit, Op};
+use dynamo_judge::small::{Ghost, Puts};
+use dynamo_protocol::cart::{Contents, Tag};
+use dynamo_protocol::ids::Value;
+use dynamo_protocol::message::Answer;
+use dynamo_protocol::versions::Written;
+
+/// The cart in these siblings. Empty if the key is not a cart.
+pub(super) fn cart_in<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Contents {
+    Contents::merged(siblings).unwrap_or_default()
+}
+
+/// The cart that a get has returned.
+pub(super) fn cart_read(answer: &Answer) -> Contents {
+    match answer {
+        Answer::Found { siblings, .. } => cart_in(siblings),
+        _ => Contents::default(),
+    }
+}
+
+impl ClusterModel {
+    /// The value of a put whose client has read the cart `read`. The tag of an add is the number of its put.
+    pub(super) fn value_of(&self, put: usize, read: Option<&Contents>) -> Option<Value> {
+        let Some(edit) = &self.plan().step_of(put).edit else { return self.plan().value(put) };
+        let mut cart = read.cloned().unwrap_or_default();
+        match edit {
+            Edit::Add(item) => cart.add(self.scenario().cart, item, Tag(put as u64 + 1)),
+            Edit::Remove(item) => cart.remove(item),
+        }
+        Some(cart.to_value())
+    }
+
+    /// An acknowledged add whose item is missing, although no remove that has taken effect cancels it.
+    pub(crate) fn lost_item(&self, state: &State) -> Option<usize> {
+        let ghost = &state.run.ghost;
+        let effective =
+            ghost.covered_by(self.held(state).with(ghost.acknowledged).with(ghost.reaped));
+        let mut adds = self.standing(ghost, ghost.acknowledged, effective);
+        adds.find(|&(add, item)| !self.cart_of(state, add).items().contains(item)).map(|it| it.0)
+    }
+
+    /// An add whose item is in the cart, although acknowledged removes cancel every add of that item that has
+    /// taken effect.
+    pub(crate) fn returned_item(&self, state: &State) -> Option<usize> {
+        let ghost = &state.run.ghost;
+        let effective = ghost.covered_by(self.held(state));
+        let is_back = |&(add, item): &(usize, &str)| {
+            let of_key = effective.shared(self.plan().puts_of(self.key_of(add)));
+            self.cart_of(state, add).items().contains(item)
+                && self.standing(ghost, of_key, ghost.acknowledged).all(|(_, other)| other != item)
+        };
+        self.standing(ghost, effective, Puts::default()).find(is_back).map(|it| it.0)
+    }
+
+    /// The adds among `puts` that none of the puts in `later` cancels, each with its item.
+    fn standing(
+        &self,
+        ghost: &Ghost,
+        puts: Puts,
+        later: Puts,
+    ) -> impl Iterator<Item = (usize, &str)> {
+        puts.iter().filter_map(move |add| {
+            let Some(Edit::Add(item)) = &self.plan().step_of(add).edit else { return None };
+            let cancels = |put: usize| {
+                let step = self.plan().step_of(put);
+                let removes = matches!(&step.edit, Some(Edit::Remove(other)) if other == item);
+                (removes || step.op == Op::Delete) && ghost.overwrote(put).has(add)
+            };
+            (!later.iter().any(cancels)).then_some((add, item.as_str()))
+        })
+    }
+
+    /// The cart that a put changes, as the merge of all copies and hints has it.
+    pub(crate) fn cart_of(&self, state: &State, put: usize) -> Contents {
+        let object = self.merged(&self.disks(state), self.key_of(put));
+        cart_in(object.iter().flat_map(|object| object.siblings()))
+    }
+
+    fn key_of(&self, put: usize) -> usize {
+        self.plan().key(self.plan().step_of(put))
+    }
+}

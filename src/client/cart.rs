@@ -1,0 +1,74 @@
+//! Shopping carts: a get that merges siblings, and a put that is safe to repeat. The merge is
+//! [`dynamo_protocol::cart`], which the model checker runs too.
+
+use super::{Client, ClientError, Context, Key, PutError, Read};
+use dynamo_protocol::cart::{Contents, Merge, NotACart, Tag};
+use dynamo_protocol::message::Replicas;
+use std::collections::BTreeSet;
+
+/// A cart as [`Client::get_cart`] has read it, with the changes made since.
+#[derive(Clone, Debug)]
+pub struct Cart {
+    key: Key,
+    merge: Merge,
+    contents: Contents,
+    context: Context,
+}
+
+/// Why a cart could not be read.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CartError {
+    /// Too few replicas answered in time. Another get may succeed.
+    #[error("too few nodes answered; try again")]
+    Unavailable,
+    /// The key holds another kind of value.
+    #[error(transparent)]
+    NotACart(#[from] NotACart),
+    /// The get failed for another reason.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+}
+
+impl Cart {
+    /// The items in the cart.
+    pub fn items(&self) -> BTreeSet<&str> {
+        self.contents.items()
+    }
+
+    /// Adds an item. The add gets its random tag here, so every put of this cart carries the same tag.
+    pub fn add(&mut self, item: &str) {
+        self.contents.add(self.merge, item, Tag(rand::random()));
+    }
+
+    /// Removes an item. The item stays if a client has added it and this cart has not seen that add.
+    pub fn remove(&mut self, item: &str) {
+        self.contents.remove(item);
+    }
+}
+
+impl Client {
+    /// Reads a cart, and merges its siblings. A key without a value is an empty cart. `merge` applies to the
+    /// items that are then added.
+    ///
+    /// # Errors
+    /// See [`CartError`].
+    pub fn get_cart(&mut self, key: &Key, merge: Merge) -> Result<Cart, CartError> {
+        let (contents, context) = match self.get(key)? {
+            Read::Found { siblings, context, .. } => (Contents::merged(&siblings)?, context),
+            Read::NotFound { context, .. } => (Contents::default(), context),
+            Read::QuorumUnavailable { .. } | Read::TimedOut => return Err(CartError::Unavailable),
+        };
+        Ok(Cart { key: key.clone(), merge, contents, context })
+    }
+
+    /// Writes a cart over the siblings that it was merged from.
+    ///
+    /// # Errors
+    /// As [`Client::put`]. After [`PutError::MaybeApplied`], put the same cart again: if both puts take effect,
+    /// they are equal siblings. Do not add the item to a new [`Cart`] instead. That add has another tag, so
+    /// the first one can arrive after the item was removed, and bring it back.
+    pub fn put_cart(&mut self, cart: &Cart) -> Result<Replicas, PutError> {
+        self.put(&cart.key, cart.contents.to_value(), Some(cart.context.clone()))
+    }
+}
