@@ -5,13 +5,14 @@
 
 use super::{Msg, OwnedTimer};
 use crate::scenario::Scenario;
-use crate::world::{ClusterModel, Disk, ModelError, Variant};
+use crate::world::{ClusterModel, Disk, ModelError, Variant, expire};
 use ::stateright::actor::{Actor, Id, Out};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Delay, Effect, Effects, Input, Start};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::membership::Command;
 use dynamo_protocol::node::Node;
+use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -68,6 +69,8 @@ pub enum LocalEvent {
     Suspect(NodeId),
     /// An operator gives these commands.
     Commands(Vec<Command>),
+    /// A copy or a hint expires.
+    Expire(RecordKey),
 }
 
 impl Actor for NodeActor {
@@ -125,6 +128,11 @@ impl Actor for NodeActor {
             }
             LocalEvent::Full(is_full) => {
                 state.node.store_mut().is_full = is_full;
+                Vec::new()
+            }
+            LocalEvent::Expire(name) => {
+                expire(&self.config, &mut state.node, &name);
+                out.save(state.node.store().after_crash());
                 Vec::new()
             }
             LocalEvent::Verify(incarnation, latest) => {

@@ -216,6 +216,7 @@ impl ClusterModel {
         self.orders(state, &mut actions);
         self.network_actions(state, &mut actions);
         self.node_actions(state, &mut actions);
+        self.expiries(state, &mut actions);
         actions
     }
 
@@ -322,6 +323,11 @@ impl ClusterModel {
             Action::Partition(far) => after.far_side = *far,
             Action::OneWayPartition(unheard) => after.far_side = *unheard | ONE_WAY,
             Action::Suspect { node, peer } => return Some((*node, Event::Suspect(*peer))),
+            Action::ExpireTombstones(key) => self.expire_tombstones(after, key, driver),
+            Action::ExpireHint { node, home, key } => {
+                let name = RecordKey::Hint { home: *home, key: key.clone() };
+                self.apply_machine_event(after, *node, &Event::Expire(name), driver)
+            }
             Action::Heal => after.far_side = 0,
             Action::Order { operator, .. } => return Some(self.order(after, *operator)),
             Action::GiveUp { client, .. } => self.give_up(after, *client),

@@ -54,6 +54,7 @@ impl Report {
         if let Some(zone) = self.model.scenario().lost_zone() {
             text += &format!(", disks are lost only in zone {zone}");
         }
+        text.extend(self.model.scenario().expiry.keys().map(|key| format!(", {key} expire")));
         if faults.skewed_clocks {
             text += match self.model.scenario().cluster.versioning.has_stamps() {
                 true => ", the clocks that stamp versions disagree",

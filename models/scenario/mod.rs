@@ -52,6 +52,9 @@
 //!                              # is not told, and the backup is from the founding or a `flush` of the setup
 //! # skewed-clocks = "on"       # n1's clock is a tick ahead of n0's, n2's two ticks, ...
 //!
+//! # [expiry]                   # what other stores drop after a time ([`Expiry`])
+//! # tombstones = "on"          # and `hints`
+//!
 //! [expect]                     # without it every property is checked
 //! no-lost-write = "holds"      # or "refuted"
 //! ```
@@ -65,6 +68,7 @@ mod cart;
 mod cluster;
 mod error;
 mod exhibit;
+mod expiry;
 mod faults;
 mod files;
 mod levels;
@@ -88,6 +92,7 @@ pub use dynamo_protocol::settings::{DurabilityMode as Durability, Quorum, ReadRe
 pub use dynamo_protocol::versions::Versioning;
 pub use error::{Problem, ScenarioError};
 pub use exhibit::{Enumerated, Exhibit, Museum};
+pub use expiry::Expiry;
 pub use faults::{Fault, FaultCounts, Faults};
 pub use mechanism::Mechanism;
 pub use membership::{Gossip, MAX_OPERATORS, Membership, Move, Order};
@@ -197,6 +202,8 @@ pub struct Scenario {
     pub membership: Option<Membership>,
     /// The fault budgets.
     pub faults: Faults,
+    /// The data that expires.
+    pub expiry: Expiry,
     /// The mechanisms that the search must exercise, so that `holds` is not vacuous. Sorted as in
     /// [`Mechanism::ALL`], without duplicates.
     pub reaches: Vec<Mechanism>,
@@ -410,6 +417,7 @@ impl Scenario {
             membership: None,
             setup: Vec::new(),
             faults,
+            expiry: Expiry::default(),
             reaches: Vec::new(),
             expect: Vec::new(),
         }

@@ -4,7 +4,7 @@ use super::{
     Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_FILE_BYTES,
     MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
     Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
-    Tier, exhibit,
+    Tier, exhibit, expiry,
     faults::{self, Fault, FaultCounts},
     past, setup,
     table::{Source, Table, wrong_type},
@@ -32,6 +32,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "past",
     "membership",
     "faults",
+    "expiry",
     "expect",
 ];
 const CLIENT_KEYS: &[&str] = &["steps"];
@@ -48,6 +49,7 @@ pub(super) const SCHEMA: &[(&str, &[&str])] = &[
     ("in [past]", past::KEYS),
     ("in [membership]", MEMBERSHIP_KEYS),
     ("in [faults]", faults::KEYS),
+    ("in [expiry]", expiry::KEYS),
 ];
 
 /// Parses TOML text and passes its root table to `read`. `file` is the file name for error
@@ -84,6 +86,7 @@ pub(super) fn of_root<'t>(
         clients: clients(root, cluster.nodes)?,
         past: Vec::new(),
         faults: faults(root, &cluster)?,
+        expiry: expiry::read(root, &cluster)?,
         membership: membership(root, &cluster)?,
         reaches: Vec::new(),
         expect: Vec::new(),

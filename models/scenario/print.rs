@@ -26,7 +26,8 @@ pub(super) enum Style {
 pub(super) fn file(scenario: &Scenario, style: Style) -> String {
     let mut blocks = vec![head(scenario), reaches(scenario), cluster(scenario), policy(scenario)];
     blocks.extend(clients(scenario));
-    blocks.extend([past(scenario), membership(scenario), faults(scenario), expect(scenario)]);
+    blocks.extend([past(scenario), membership(scenario), faults(scenario)]);
+    blocks.extend([expiry(scenario), expect(scenario)]);
     let mut text = String::new();
     for block in blocks.iter().filter(|block| !block.is_empty()) {
         if !text.is_empty() {
@@ -189,6 +190,11 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;
     let budgets = Fault::ALL.iter().filter(is_printed).map(budget);
     head.chain(budgets).chain(restored).chain(skewed).chain(lost).chain(total).collect()
+}
+
+fn expiry(scenario: &Scenario) -> Vec<Line> {
+    let keys = scenario.expiry.keys().map(|key| plain(format!("{key} = \"on\"")));
+    under(line("[expiry]", "dropped after a time, in the model only"), keys)
 }
 
 /// The `[expect]` table. Empty if nothing is expected: the file then checks all properties.

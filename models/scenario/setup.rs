@@ -8,6 +8,7 @@
 //! | `gossip 0-1`, `exchange 2-0`, `handoff 2-0`, `retry 0-1` | this timer of the first node fires |
 //! | `settle 1`, `reap 0` | the same, for timers that name no other node |
 //! | `crash 1`, `recover 1`, `lose-disk 1`, `flush 1`, `fill 1`, `make-room 1`, `partition 1`, `one-way-partition 1`, `heal` | as in a trace; faults count |
+//! | `expire`, `expire 2` | with `[expiry]`: tombstones expire, or a hint that node 2 keeps |
 //! | `deliver 2`, `deliver 2-0` | a late message reaches node 2 (see below) |
 //! | `moving`, `reading`, `settled` | nodes gossip and fetch until the layout's change has come so far |
 //!

@@ -122,6 +122,7 @@ impl ActorEncoding {
         let is_durable = scenario.cluster.durability == Durability::Durable;
         refuse(!is_durable, "buffer that a crash loses", cluster)?;
         refuse(scenario.membership.is_some(), "change of the layout", cluster)?;
+        refuse(scenario.expiry.is_on(), "expiry", cluster)?;
         refuse(scenario.cluster.reap, "wait that messages do not outlive", cluster)?;
         // Background work never ends: its timers fire for ever, and the network keeps every message that they
         // send.

@@ -87,6 +87,8 @@ pub enum ActionName {
     OneWayPartition { unheard: Vec<String> },
     LoseAnswer { client: String, node: String, request: String },
     Wipe { node: String },
+    ExpireTombstones { key: String },
+    ExpireHint { node: String, home: String, key: String },
 }
 
 /// The stable name of a message in flight.
@@ -186,6 +188,10 @@ impl ActionName {
             Action::MakeRoom(_) => ActionName::MakeRoom { node },
             Action::Repeat { client, .. } => {
                 ActionName::Repeat { client: format!("c{client}"), node }
+            }
+            Action::ExpireTombstones(key) => ActionName::ExpireTombstones { key: key.to_string() },
+            Action::ExpireHint { home, key, .. } => {
+                ActionName::ExpireHint { node, home: home.to_string(), key: key.to_string() }
             }
             Action::Heal => ActionName::Heal,
             Action::Order { operator, what, .. } => {

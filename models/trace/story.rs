@@ -83,6 +83,12 @@ impl Trace {
             Action::Repeat { client, node } => {
                 format!("Fault: the put of client c{client} reaches {node} once more.")
             }
+            Action::ExpireTombstones(key) => {
+                format!("The grace period of the deleted key {key} ends.")
+            }
+            Action::ExpireHint { node, home, key } => {
+                format!("{home} has been away for too long. {node} drops its hint of {key}.")
+            }
             Action::Heal => "The network is whole again.".into(),
             Action::Order { node, what, .. } => ordered(*node, what),
             Action::GiveUp { client, node } => format!("Client c{client} gives up on {node}."),

@@ -36,6 +36,12 @@ impl Trace {
                     _ => format!("{} succeeded without seeing each other", self.names(rivals)),
                 })
             }
+            Property::NoResurrection if !self.last().run.ghost.revived.is_empty() => {
+                let back = self.names(self.last().run.ghost.revived);
+                Some(format!(
+                    "{back} was deleted, a tombstone is gone, and a get has returned {back}"
+                ))
+            }
             Property::NoResurrection => {
                 let gone = self.before(self.steps.len().checked_sub(1)?).run.ghost.gone;
                 let back = self.names(gone.shared(self.model.held(self.last())));

@@ -107,6 +107,17 @@ pub enum Action {
         /// The suspected node.
         peer: NodeId,
     },
+    /// The grace period of a deleted key ends: all running nodes drop its tombstones.
+    ExpireTombstones(Key),
+    /// A fallback drops a hint whose owner has been away for too long.
+    ExpireHint {
+        /// The fallback.
+        node: NodeId,
+        /// The owner that the hint is for.
+        home: NodeId,
+        /// The key.
+        key: Key,
+    },
 }
 
 /// The names of the nodes in a bit set.
@@ -134,6 +145,7 @@ impl Action {
             | Action::Order { node, .. }
             | Action::Repeat { node, .. }
             | Action::Suspect { node, .. }
+            | Action::ExpireHint { node, .. }
             | Action::Fill(node)
             | Action::MakeRoom(node)
             | Action::Crash(node)
@@ -190,6 +202,10 @@ impl fmt::Display for Action {
             Action::Wipe(node) => write!(f, "the operator empties the disk of {node}"),
             Action::Suspect { node, peer } => {
                 write!(f, "FAULT {node} misses the heartbeats of {peer}")
+            }
+            Action::ExpireTombstones(key) => write!(f, "the tombstones of {key} expire"),
+            Action::ExpireHint { node, home, key } => {
+                write!(f, "the hint of {key} for {home} expires at {node}")
             }
             Action::Heal => f.write_str("the partition heals"),
             Action::Order { operator, what, .. } => write!(f, "operator {operator}: {what}"),

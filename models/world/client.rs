@@ -228,6 +228,7 @@ impl ClusterModel {
                 memory.context = Some(context.clone());
                 memory.cart = cart_read(answer);
                 answered.returned = Some(returned);
+                self.note_revived(&mut state.run.ghost, returned, waiting.acknowledged);
                 state.run.ghost.end(operation, Phase::Returned(returned));
             }
             (Answer::Refused(_), Some(_)) => state.run.ghost.end(operation, Phase::Absent),

@@ -44,9 +44,10 @@ impl ClusterModel {
         }
     }
 
-    /// Whether a step has only merged into the copies of its node. Crashes and lost disks are exempt.
+    /// Whether a step has only merged into the copies of its node. Crashes, lost disks and expiry are exempt.
     pub(super) fn only_merges(&self, before: &State, action: &Action, after: &State) -> bool {
         matches!(action, Action::Crash(_) | Action::LoseDisk(_) | Action::Wipe(_))
+            || matches!(action, Action::ExpireTombstones(_))
             || changed(before, after).all(|(old, new)| self.has_only_merged(old, new))
     }
 
@@ -245,15 +246,15 @@ impl ClusterModel {
         self.held_by(&self.disks(state), 0)
     }
 
-    /// Whether no value has reappeared that was gone before this step. Also records which values
-    /// are gone now.
+    /// Whether no value has reappeared that was gone before this step, and no get has returned a value
+    /// whose tombstone was removed. Also records which values are gone now.
     pub(super) fn no_resurrection(&self, after: &mut State) -> bool {
         let (held, before) = (self.held(after), after.run.ghost.gone);
         let gone = after.run.ghost.gone_from(held);
         if gone != before {
             after.run.ghost.gone = gone;
         }
-        before.shared(held).is_empty()
+        before.shared(held).is_empty() && after.run.ghost.revived.is_empty()
     }
 
     /// Records the tombstones that a step has removed from a disk.
@@ -318,6 +319,7 @@ fn may_lose(before: &State, after: &State) -> bool {
     has_written(before, after)
         || changed(before, after).any(|(a, b)| is_outside(a) != is_outside(b))
         || before.run.ghost.acknowledged != after.run.ghost.acknowledged
+        || before.run.ghost.revived != after.run.ghost.revived
 }
 
 fn changed<'a>(

@@ -71,6 +71,8 @@ named! {
         Wipe = "wipe",
         /// Fault: a failure detector suspects a peer.
         Suspect = "suspect",
+        /// Tombstones or a hint expire.
+        Expire = "expire",
     }
 }
 
@@ -111,6 +113,7 @@ impl Kind {
             Action::LoseAnswer { .. } => Kind::LoseAnswer,
             Action::Wipe(_) => Kind::Wipe,
             Action::Suspect { .. } => Kind::Suspect,
+            Action::ExpireTombstones(_) | Action::ExpireHint { .. } => Kind::Expire,
         }
     }
 
@@ -185,6 +188,7 @@ impl Kind {
             Kind::Wipe => faults.restored_disks && cluster.reap && goes_down,
             Kind::Fill | Kind::MakeRoom => may(Fault::FullDisk),
             Kind::Suspect => cluster.nodes > 1 && may(Fault::Suspicion),
+            Kind::Expire => scenario.expiry.is_on(),
             Kind::Repeat => may(Fault::RepeatedPut),
         }
     }

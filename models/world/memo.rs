@@ -5,6 +5,7 @@
 //! pointers.
 
 use super::disk::Disk;
+use super::expiry::expire;
 use super::network;
 use super::state::{Envelope, Host, Process};
 use super::table::{Table, shared};
@@ -17,6 +18,7 @@ use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
 use dynamo_protocol::membership::Command;
 use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::node::Node;
+use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::{Incarnation, Object};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -41,6 +43,8 @@ pub(crate) enum Event {
     Flush,
     /// The disk becomes full, or has room again.
     Full(bool),
+    /// A copy or a hint expires.
+    Expire(RecordKey),
 }
 
 pub(crate) struct Handled {
@@ -156,6 +160,9 @@ impl Host {
             process.store_mut().is_full = *is_full;
             return Some((host, Effects::default()));
         }
+        if let Event::Expire(name) = event {
+            expire(config, process, name);
+        }
         if let Event::Timer(timer) = event {
             host.timers.remove(timer);
         }
@@ -203,7 +210,9 @@ impl Event {
             Event::Import(key, object) => {
                 Input::Import { key: key.clone(), object: object.clone() }
             }
-            Event::Crash | Event::LoseDisk | Event::Flush | Event::Full(_) => return Vec::new(),
+            Event::Crash | Event::LoseDisk | Event::Flush | Event::Full(_) | Event::Expire(_) => {
+                return Vec::new();
+            }
         }]
     }
 

@@ -12,6 +12,7 @@ mod describe;
 mod disk;
 mod driver;
 mod duties;
+mod expiry;
 mod faults;
 mod founding;
 mod idle;
@@ -45,6 +46,8 @@ pub use disk::Disk;
 pub(crate) use driver::Hosts;
 #[doc(hidden)]
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
+#[cfg(feature = "stateright")]
+pub(crate) use expiry::expire;
 pub use kind::Kind;
 pub(crate) use memo::{Event, Handled};
 pub use observe::Seen;

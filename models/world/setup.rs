@@ -177,6 +177,7 @@ fn names(action: &Action) -> (Option<u8>, Option<u8>) {
         | Action::LoseDisk(node)
         | Action::Wipe(node)
         | Action::Fill(node)
+        | Action::ExpireHint { node, .. }
         | Action::MakeRoom(node)
         | Action::Flush(node) => (small(node), None),
         Action::Partition(far) | Action::OneWayPartition(far) if far.count_ones() == 1 => {

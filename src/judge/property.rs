@@ -25,7 +25,7 @@ named! {
         Linearizable = "linearizable",
         /// No acknowledged write is lost, even if any f replicas lose their disks after the faults of the scenario.
         DurableF = "durable-f",
-        /// What was deleted or replaced, and is gone from all replicas and hints, never comes back.
+        /// What was deleted or replaced never comes back once it is gone from all replicas and hints, or once its tombstone is removed.
         NoResurrection = "no-resurrection",
         /// Once faults and clients have stopped, the owners become equal and stay so, on every fair run.
         Converges = "converges",

@@ -79,11 +79,14 @@ pub struct Ghost {
     overwrote: [Puts; MAX_PUTS],
     pub called: Puts,
     pub acknowledged: Puts,
-    /// The reaped tombstones. They leave no copy, but still cover the puts that they covered.
+    /// The reaped or expired tombstones. They leave no copy, but still cover the puts that they covered.
     pub reaped: Puts,
     /// The puts that an acknowledged put overwrote, and that were missing from all stores at some
     /// time. Kept only for `no-resurrection`.
     pub gone: Puts,
+    /// The deleted values that a get returned after their tombstone was removed. Kept only for
+    /// `no-resurrection`.
+    pub revived: Puts,
     /// Under last-writer-wins, the puts that overwrote an acknowledged put that their client had not
     /// read. Kept only for `no-siblings`.
     pub uninformed: Puts,
@@ -112,7 +115,8 @@ pub enum Phase {
 /// Skips the puts that were not called: their entry in `overwrote` is always empty.
 impl Hash for Ghost {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (self.called, self.acknowledged, self.reaped, self.gone, self.uninformed).hash(hasher);
+        (self.called, self.acknowledged, self.reaped, self.gone).hash(hasher);
+        (self.revived, self.uninformed).hash(hasher);
         self.called.iter().for_each(|put| self.overwrote[put].hash(hasher));
         self.history.hash(hasher);
     }

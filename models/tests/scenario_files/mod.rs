@@ -9,9 +9,9 @@ mod refusals;
 mod round_trip;
 
 use dynamo_models::scenario::{
-    Batches, Cluster, Expectation, Fault, Faults, MAX_FILE_BYTES, Mechanism, Merge, Op, Placement,
-    Property, Quorum, ReadRepair, Scenario, ScenarioError, Schedule, Settings, Step, Tier,
-    Versioning,
+    Batches, Cluster, Expectation, Expiry, Fault, Faults, MAX_FILE_BYTES, Mechanism, Merge, Op,
+    Placement, Property, Quorum, ReadRepair, Scenario, ScenarioError, Schedule, Settings, Step,
+    Tier, Versioning,
 };
 use dynamo_protocol::policy::Policy;
 
@@ -90,6 +90,7 @@ fn everything_written_is_read() {
     let expected = Scenario {
         batches: Batches::Shipped,
         cart: Merge::ObservedRemove,
+        expiry: Expiry::default(),
         title: "Two clients on one key".into(),
         schedule: Schedule::Sequential,
         tier: Tier::Long,
@@ -130,6 +131,7 @@ fn what_is_absent_has_its_default() {
     let expected = Scenario {
         batches: Batches::Shipped,
         cart: Merge::ObservedRemove,
+        expiry: Expiry::default(),
         title: "t".into(),
         schedule: Schedule::Concurrent,
         tier: Tier::Default,

@@ -2,7 +2,7 @@
 
 use super::{GOOD, failure_handling::SLOPPY, parse};
 use dynamo_models::scenario::{
-    Batches, Cluster, Durability, Edit, Expectation, Fault, Faults, Gossip, MAX_BUDGET,
+    Batches, Cluster, Durability, Edit, Expectation, Expiry, Fault, Faults, Gossip, MAX_BUDGET,
     MAX_CLIENTS, MAX_NODES, MAX_OPERATORS, MAX_STEPS, Mechanism, Membership, Merge, Move, Op,
     Order, Placement, Property, Quorum, ReadRepair, Scenario, Schedule, Settings, Step, Tier,
     Versioning,
@@ -142,6 +142,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
                     tier,
                     batches: Batches::ALL[usize::from(f % 2)],
                     cart: Merge::ALL[usize::from(f / 2 % 2)],
+                    expiry: Expiry { tombstones: f % 3 == 1 && !cluster.reap, hints: f > 2 },
                     f,
                     note,
                     placement: placement(cluster.nodes, f),

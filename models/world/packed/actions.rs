@@ -46,6 +46,11 @@ impl Packed {
         let ask = || self.ask(&mut caches.actions, state, &ClusterModel::partitions);
         let list = caches.partitions.answer(scene.faults, ask);
         caches.actions.copy(list, actions);
+        if state.network.is_empty() && self.model.scenario().expiry.is_on() {
+            let mut expiries = Vec::new();
+            self.model.expiries(&self.unpack(state), &mut expiries);
+            actions.extend(expiries.into_iter().map(|action| self.pack_action(action)));
+        }
     }
 
     /// Adds the clients' actions. Their cache key is the scene, the nodes that are up, the outlines

@@ -117,7 +117,8 @@ pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     }
 }
 
-/// The only host that an action reads and changes; n0 if there is none.
+/// The only host that an action reads and changes; n0 if there is none. Expiry reads all hosts, so neither its
+/// actions nor its steps are cached.
 pub(super) fn seat(action: &Action) -> NodeId {
     match action {
         Action::Deliver(envelope)

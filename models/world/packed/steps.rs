@@ -35,7 +35,7 @@ enum Reads {
     /// Only the host and the clock of the action's node.
     Host,
     HostAndScene,
-    /// The network, too.
+    /// The network or other hosts, too.
     All,
 }
 
@@ -250,6 +250,10 @@ impl Packed {
     ) -> (Reads, Change) {
         let before = self.unpack_without_network(state);
         let (mut after, mut marks, mut reads) = (before.clone(), Marks::default(), Reads::Host);
+        if action.kind == Kind::Expire {
+            // Tombstones expire on several hosts at once.
+            reads = Reads::All;
+        }
         let mut watch = |effect: &Effect| match effect {
             // Setting the reap timer flags every message in flight.
             Effect::SetTimer { timer: Timer::Reap, .. } => reads = Reads::All,

@@ -109,6 +109,9 @@ fn take(
         Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
             return cluster.crash(*node, before, &step.after);
         }
+        Action::ExpireTombstones(_) | Action::ExpireHint { .. } => {
+            bail!("only the model can replay this step: nothing expires on real nodes")
+        }
         Action::Flush(node) => cluster.flush(*node)?,
         Action::Fill(node) => return cluster.fill(*node, true),
         Action::MakeRoom(node) => return cluster.fill(*node, false),

@@ -121,6 +121,7 @@ impl Abstraction {
         let reasons = [
             (scenario.membership.is_some(), "the layout changes"),
             (scenario.cluster.reap, "tombstones are reaped"),
+            (scenario.expiry.is_on(), "tombstones or hints expire"),
             (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
             (scenario.faults.restored_disks, "disks are restored"),
             (scenario.batches == Batches::Small, "batches are small"),

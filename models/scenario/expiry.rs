@@ -1,0 +1,41 @@
+//! A scenario's `[expiry]`: the data that other stores drop after a time. Only the model can drop it; the
+//! configuration of a node has no such table.
+
+use super::table::Table;
+use super::{Cluster, Problem, ScenarioError, Switch};
+
+pub(super) const KEYS: &[&str] = &["tombstones", "hints"];
+
+/// The data that expires. The model has no clock: it may expire whenever no message and no request is under way.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Expiry {
+    /// Whether the running nodes drop a tombstone after a grace period, even if a replica has missed it.
+    pub tombstones: bool,
+    /// Whether a fallback drops a hint after a window, if the hint's owner is still down or cut off.
+    pub hints: bool,
+}
+
+impl Expiry {
+    /// Whether anything expires.
+    pub fn is_on(self) -> bool {
+        self.tombstones || self.hints
+    }
+
+    /// The keys of `[expiry]` that are on.
+    pub(crate) fn keys(self) -> impl Iterator<Item = &'static str> {
+        KEYS.iter().zip([self.tombstones, self.hints]).filter(|(_, is_on)| *is_on).map(|it| *it.0)
+    }
+}
+
+/// Parses `[expiry]`, which may be absent.
+pub(super) fn read(root: &Table<'_>, cluster: &Cluster) -> Result<Expiry, ScenarioError> {
+    let Some(table) = root.table("[expiry]")? else { return Ok(Expiry::default()) };
+    table.only(KEYS)?;
+    let is_on = |key| table.name_or(key, Switch::Off).map(Switch::is_on);
+    let expiry = Expiry { tombstones: is_on("tombstones")?, hints: is_on("hints")? };
+    if expiry.tombstones && cluster.reap {
+        let problem = Problem::new("tombstones both expire and are reaped", "set reap to `off`");
+        return Err(table.problem_with("tombstones", problem));
+    }
+    Ok(expiry)
+}

@@ -1,0 +1,90 @@
+//! Tombstones and hints that expire, as in other stores, and the values that removed tombstones let back.
+//!
+//! A grace period or a hint window outlasts every message and every request, so nothing expires while one is
+//! under way. It need not outlast an outage, nor the time until anti-entropy runs.
+//!
+//! The grace period counts from the delete, so all running nodes drop the tombstones of a key in one step. A
+//! node that is down drops its own in a later step.
+
+use super::driver::Driver;
+use super::memo::Event;
+use super::{Action, ClusterModel, Disk, State};
+use crate::scenario::{Op, Property};
+use dynamo_judge::small::{Ghost, Puts};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::policy::Wrong;
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
+use dynamo_protocol::versions::Object;
+
+impl ClusterModel {
+    /// Adds the actions by which data expires. They read all hosts, so the packed model does not cache them.
+    pub(super) fn expiries(&self, state: &State, actions: &mut Vec<Action>) {
+        let expiry = self.scenario().expiry;
+        let running = || state.nodes.iter().filter_map(|host| host.up());
+        let is_busy = |node: &Node<Disk>| node.pending().next().is_some() || node.is_sweeping();
+        if !expiry.is_on() || !state.network.is_empty() || running().any(is_busy) {
+            return;
+        }
+        for key in self.plan().keys().iter().filter(|_| expiry.tombstones) {
+            if running().any(|node| tombstones(node, key).is_some()) {
+                actions.push(Action::ExpireTombstones(key.clone()));
+            }
+        }
+        for fallback in running().filter(|_| expiry.hints) {
+            let node = fallback.id();
+            for (name, _) in fallback.store().records() {
+                if let RecordKey::Hint { home, key } = name.clone()
+                    && (state.up(home).is_none() || state.is_cut_off(node, home))
+                {
+                    actions.push(Action::ExpireHint { node, home, key });
+                }
+            }
+        }
+    }
+
+    pub(super) fn expire_tombstones(&self, state: &mut State, key: &Key, driver: &mut Driver<'_>) {
+        for node in (0..state.nodes.len() as u64).map(NodeId) {
+            let Some(object) = state.up(node).and_then(|it| tombstones(it, key)) else { continue };
+            state.run.ghost.reaped = state.run.ghost.reaped.with(self.puts_in(&object));
+            let event = Event::Expire(RecordKey::Object(key.clone()));
+            self.apply_machine_event(state, node, &event, driver);
+        }
+    }
+
+    /// Records the values that a get has `returned` although their tombstone was removed. They violate
+    /// `no-resurrection` even while another replica still holds the tombstone. `acknowledged` are the puts
+    /// that were acknowledged before the get began.
+    pub(super) fn note_revived(&self, ghost: &mut Ghost, returned: Puts, acknowledged: Puts) {
+        if !self.asks(Property::NoResurrection) {
+            return;
+        }
+        let leaves_nothing = self.config().policy().has(Wrong::DeletionRemoves);
+        let never_kept = |put: &usize| leaves_nothing && self.plan().step_of(*put).op == Op::Delete;
+        let removed =
+            acknowledged.iter().filter(never_kept).map(Puts::one).fold(ghost.reaped, Puts::with);
+        let is_value = |put: &usize| self.plan().step_of(*put).op != Op::Delete;
+        let revived = returned.shared(ghost.overwritten_by(removed)).iter().filter(is_value);
+        ghost.revived = revived.map(Puts::one).fold(ghost.revived, Puts::with);
+    }
+}
+
+/// A node's copy of a key, if it holds only tombstones.
+fn tombstones(node: &Node<Disk>, key: &Key) -> Option<Object> {
+    match node.store().get(&RecordKey::Object(key.clone()))? {
+        Record::Object(object) if object.is_deleted() => Some(object),
+        _ => None,
+    }
+}
+
+/// Removes a copy or a hint from a node's disk, as a compaction would. The core has no input for this.
+pub(crate) fn expire(config: &Config, node: &mut Node<Disk>, name: &RecordKey) {
+    if let RecordKey::Object(key) = name
+        && config.settings().anti_entropy
+    {
+        let range = node.ring().range_of(key);
+        node.store_mut().index(range, key, None, Durability::Durable);
+    }
+    node.store_mut().remove(name, Durability::Durable);
+}
