@@ -9,6 +9,7 @@ mod cluster_cli;
 mod cluster_tables;
 mod disks;
 mod docs;
+mod expiry;
 mod explore_cli;
 mod export;
 mod failover;

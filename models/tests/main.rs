@@ -5,6 +5,7 @@
 
 mod actors;
 mod answers;
+mod applications;
 mod canaries;
 mod checkpoints;
 mod clients;
@@ -13,6 +14,7 @@ mod counts;
 mod encodings;
 mod engines;
 mod exact;
+mod expiry;
 mod explorer;
 mod falsifier;
 mod families;

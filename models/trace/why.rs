@@ -39,7 +39,7 @@ impl Trace {
             Property::NoResurrection if !self.last().run.ghost.revived.is_empty() => {
                 let back = self.names(self.last().run.ghost.revived);
                 Some(format!(
-                    "{back} was deleted, a tombstone is gone, and a get has returned {back}"
+                    "{back} was deleted, a replica has no tombstone any more, and a get has returned it"
                 ))
             }
             Property::NoResurrection => {

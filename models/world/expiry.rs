@@ -53,20 +53,23 @@ impl ClusterModel {
         }
     }
 
-    /// Records the values that a get has `returned` although their tombstone was removed. They violate
-    /// `no-resurrection` even while another replica still holds the tombstone. `acknowledged` are the puts
-    /// that were acknowledged before the get began.
+    /// Records the deleted values that a get has `returned` after their tombstone was removed. They violate
+    /// `no-resurrection` even while another replica still holds the tombstone. Only the deletes in
+    /// `acknowledged` count: those that were acknowledged before the get began.
     pub(super) fn note_revived(&self, ghost: &mut Ghost, returned: Puts, acknowledged: Puts) {
         if !self.asks(Property::NoResurrection) {
             return;
         }
-        let leaves_nothing = self.config().policy().has(Wrong::DeletionRemoves);
-        let never_kept = |put: &usize| leaves_nothing && self.plan().step_of(*put).op == Op::Delete;
-        let removed =
-            acknowledged.iter().filter(never_kept).map(Puts::one).fold(ghost.reaped, Puts::with);
-        let is_value = |put: &usize| self.plan().step_of(*put).op != Op::Delete;
-        let revived = returned.shared(ghost.overwritten_by(removed)).iter().filter(is_value);
-        ghost.revived = revived.map(Puts::one).fold(ghost.revived, Puts::with);
+        let is_delete = |put: &usize| self.plan().step_of(*put).op == Op::Delete;
+        let deletes = |puts: Puts| {
+            puts.iter().filter(is_delete).map(Puts::one).fold(Puts::default(), Puts::with)
+        };
+        let removed = match self.config().policy().has(Wrong::DeletionRemoves) {
+            true => deletes(acknowledged),
+            false => acknowledged.shared(ghost.reaped),
+        };
+        let revived = returned.shared(ghost.overwritten_by(removed));
+        ghost.revived = ghost.revived.with(revived.without(deletes(revived)));
     }
 }
 
