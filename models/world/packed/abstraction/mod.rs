@@ -38,6 +38,7 @@ use crate::explore::{Agreement, Known, Marks, Space};
 use crate::scenario::{Batches, Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
 use crate::world::ahead::looks_ahead;
 use crate::world::{Action, ClusterModel, State, Violated};
+use dynamo_protocol::policy::Wrong;
 use losses::Lossy;
 use met::Met;
 use silent::Objects;
@@ -171,10 +172,11 @@ impl Abstraction {
 
     /// Prepares the next search, which checks only `open`. Skips the final read after faults where
     /// possible: only `regular` and `linearizable` check its answer, and without read repair it
-    /// writes nothing.
+    /// writes nothing. `no-resurrection` checks it too, if a delete leaves no tombstone.
     pub fn judge_only(&mut self, open: &[Property]) {
         self.reads_after_faults = open.contains(&Property::Regular)
             || open.contains(&Property::Linearizable)
+            || self.model().config().policy().has(Wrong::DeletionRemoves)
             || self.model().scenario().cluster.read_repair != ReadRepair::Off;
     }
 
