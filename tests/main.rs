@@ -2,12 +2,14 @@
 
 mod audit;
 mod bench;
+mod cart;
 mod check_cli;
 mod cluster;
 mod cluster_cli;
 mod cluster_tables;
 mod disks;
 mod docs;
+mod expiry;
 mod explore_cli;
 mod export;
 mod failover;

@@ -8,6 +8,7 @@
 //! tier = "default"             # or "long": checked only with --all
 //! f = 1                        # stores that vanish under durable-f, nodes down under available-*
 //! batches = "shipped"          # or "small": one item in each page, batch and leaf of a Merkle tree
+//! cart = "observed-remove"     # or "union": how clients merge the siblings of a cart
 //! note = "what is fixed, and why"
 //! reaches = ["read-repair"]    # mechanisms that some run must exercise
 //! setup = ["order 0", "moving"]  # what has happened before the exploration begins ([`SetupStep`])
@@ -34,6 +35,7 @@
 //! [[client]]
 //! # get, put, put-blind or delete, a key, and optionally the node asked and this request's quorum
 //! steps = ["get k", "put k@0", "get k sloppy", "put k@1 strict"]
+//! # or, for a key that is a cart: steps = ["get cart", "add milk to cart@0", "remove eggs from cart"]
 //!
 //! # [past]                     # writes that were made before the exploration begins ([`PastWrite`])
 //! # writes = ["v1 on 0 1", "v2 over v1 on 1"]
@@ -50,6 +52,9 @@
 //!                              # is not told, and the backup is from the founding or a `flush` of the setup
 //! # skewed-clocks = "on"       # n1's clock is a tick ahead of n0's, n2's two ticks, ...
 //!
+//! # [expiry]                   # what other stores drop after a time ([`Expiry`])
+//! # tombstones = "on"          # and `hints`
+//!
 //! [expect]                     # without it every property is checked
 //! no-lost-write = "holds"      # or "refuted"
 //! ```
@@ -58,10 +63,14 @@
 //! `[cluster]`: quorums are sloppy and anti-entropy is on. `schedule`, `tier` and `f` have the defaults shown
 //! above. A budget is 0 unless it is given. [`Mechanism`] has the names for `reaches`.
 
+mod applications;
+mod cart;
 mod cluster;
 mod error;
 mod exhibit;
+mod expiry;
 mod faults;
+mod files;
 mod levels;
 mod mechanism;
 mod membership;
@@ -75,12 +84,15 @@ mod steps;
 mod table;
 mod zones;
 
+pub use cart::Edit;
 pub use cluster::{Cluster, Switch};
 pub use dynamo_judge::{Property, Subject};
+pub use dynamo_protocol::cart::Merge;
 pub use dynamo_protocol::settings::{DurabilityMode as Durability, Quorum, ReadRepair, Settings};
 pub use dynamo_protocol::versions::Versioning;
 pub use error::{Problem, ScenarioError};
 pub use exhibit::{Enumerated, Exhibit, Museum};
+pub use expiry::Expiry;
 pub use faults::{Fault, FaultCounts, Faults};
 pub use mechanism::Mechanism;
 pub use membership::{Gossip, MAX_OPERATORS, Membership, Move, Order};
@@ -91,12 +103,9 @@ pub use setup::{MAX_SETUP, SetupStep};
 pub use steps::{Op, Put, Step};
 
 use dynamo_protocol::{named, names::nearest};
+use files::{files, read};
 use print::Style;
-use std::{
-    fs::File,
-    io::Read,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 /// The version of the file format that this crate reads and prints.
 pub const FORMAT: u8 = 1;
@@ -170,6 +179,8 @@ pub struct Scenario {
     pub tier: Tier,
     /// The sizes of pages, batches and Merkle leaves.
     pub batches: Batches,
+    /// How clients merge the siblings of a cart.
+    pub cart: Merge,
     /// The number of failures to tolerate: lost disks for [`Property::DurableF`], and nodes that
     /// are down for [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
     /// `cluster.nodes`. If the nodes have zones, it counts zones.
@@ -191,6 +202,8 @@ pub struct Scenario {
     pub membership: Option<Membership>,
     /// The fault budgets.
     pub faults: Faults,
+    /// The data that expires.
+    pub expiry: Expiry,
     /// The mechanisms that the search must exercise, so that `holds` is not vacuous. Sorted as in
     /// [`Mechanism::ALL`], without duplicates.
     pub reaches: Vec<Mechanism>,
@@ -353,7 +366,7 @@ impl Scenario {
     fn ask_all(&self) -> Vec<(Property, Option<Expectation>)> {
         let writes = self.clients.iter().flatten().filter(|step| step.op != Op::Get).count();
         let is_asked = |&property: &Property| {
-            property.is_usual()
+            (property.is_usual() || self.application_needs(property))
                 && (writes > 1
                     || !self.past.is_empty()
                     || !Scenario::needs_writes(property, self.cluster.versioning))
@@ -365,7 +378,7 @@ impl Scenario {
     #[doc(hidden)]
     pub fn needs_writes(property: Property, versioning: Versioning) -> bool {
         match property {
-            Property::UniqueDots | Property::NoResurrection => true,
+            Property::UniqueDots | Property::NoResurrection | Property::NoSiblings => true,
             Property::NoLostWrite => versioning == Versioning::LastWriterWins,
             _ => false,
         }
@@ -394,6 +407,7 @@ impl Scenario {
             schedule: Schedule::Concurrent,
             tier: Tier::Default,
             batches: Batches::Shipped,
+            cart: Merge::ObservedRemove,
             f: 1,
             note: None,
             cluster,
@@ -403,43 +417,9 @@ impl Scenario {
             membership: None,
             setup: Vec::new(),
             faults,
+            expiry: Expiry::default(),
             reaches: Vec::new(),
             expect: Vec::new(),
         }
     }
-}
-
-/// The TOML files of a folder and its subfolders, sorted by path. Links to folders are not followed, because
-/// they could form a cycle.
-fn files(folder: &Path) -> Result<Vec<PathBuf>, ScenarioError> {
-    let fail = |error: std::io::Error| {
-        let problem = Problem::new(format!("cannot be listed ({error})"), "check the path");
-        ScenarioError::of_file(&folder.display().to_string(), problem)
-    };
-    let mut files = Vec::new();
-    for entry in folder.read_dir().map_err(fail)? {
-        let entry = entry.map_err(fail)?;
-        let path = entry.path();
-        if entry.file_type().map_err(fail)?.is_dir() {
-            files.extend(self::files(&path)?);
-        } else if path.extension().is_some_and(|ending| ending == "toml") && !path.is_dir() {
-            files.push(path);
-        }
-    }
-    files.sort();
-    Ok(files)
-}
-
-fn read(path: &Path) -> Result<(String, String), ScenarioError> {
-    let file = path.display().to_string();
-    let fail =
-        |message: String, help: &str| ScenarioError::of_file(&file, Problem::new(message, help));
-    let mut bytes = Vec::new();
-    File::open(path)
-        .and_then(|open| open.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes))
-        .map_err(|error| fail(format!("cannot be read ({error})"), "check the path"))?;
-    parse::check_size(bytes.len(), &file)?;
-    let text = String::from_utf8(bytes)
-        .map_err(|_| fail("is not UTF-8 text".into(), "save it as UTF-8"))?;
-    Ok((text, file))
 }

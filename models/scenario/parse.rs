@@ -3,8 +3,8 @@
 use super::{
     Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_FILE_BYTES,
     MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
-    Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch, Tier,
-    exhibit,
+    Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
+    Tier, exhibit, expiry,
     faults::{self, Fault, FaultCounts},
     past, setup,
     table::{Source, Table, wrong_type},
@@ -21,6 +21,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "schedule",
     "tier",
     "batches",
+    "cart",
     "f",
     "note",
     "reaches",
@@ -31,6 +32,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "past",
     "membership",
     "faults",
+    "expiry",
     "expect",
 ];
 const CLIENT_KEYS: &[&str] = &["steps"];
@@ -47,6 +49,7 @@ pub(super) const SCHEMA: &[(&str, &[&str])] = &[
     ("in [past]", past::KEYS),
     ("in [membership]", MEMBERSHIP_KEYS),
     ("in [faults]", faults::KEYS),
+    ("in [expiry]", expiry::KEYS),
 ];
 
 /// Parses TOML text and passes its root table to `read`. `file` is the file name for error
@@ -76,12 +79,14 @@ pub(super) fn of_root<'t>(
         schedule: root.name_or("schedule", Schedule::Concurrent)?,
         tier: root.name_or("tier", Tier::Default)?,
         batches: root.name_or("batches", Batches::Shipped)?,
+        cart: root.name_or("cart", Merge::ObservedRemove)?,
         f: root.bounded("f", 0, cluster.nodes)?.unwrap_or(1),
         note: note(root)?,
         setup: setup::read(root)?,
         clients: clients(root, cluster.nodes)?,
         past: Vec::new(),
         faults: faults(root, &cluster)?,
+        expiry: expiry::read(root, &cluster)?,
         membership: membership(root, &cluster)?,
         reaches: Vec::new(),
         expect: Vec::new(),

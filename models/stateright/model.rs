@@ -87,6 +87,9 @@ fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
         NoResurrection,
         NoFalseFailure,
         OnlyMerges,
-        Refines
+        Refines,
+        NoSiblings,
+        NoLostItem,
+        NoReturnedItem
     )
 }

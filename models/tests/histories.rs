@@ -34,6 +34,9 @@ fn shows_as(property: Property) -> Option<Property> {
         | Property::CanConverge
         | Property::OnlyMerges
         | Property::Refines
+        | Property::NoSiblings
+        | Property::NoLostItem
+        | Property::NoReturnedItem
         | Property::AvailableWrites
         | Property::AvailableReads
         | Property::NoFalseFailure => None,

@@ -4,6 +4,7 @@
 mod action;
 mod agree;
 mod ahead;
+mod cart;
 mod client;
 #[path = "../cluster_model.rs"]
 mod cluster_model;
@@ -11,6 +12,7 @@ mod describe;
 mod disk;
 mod driver;
 mod duties;
+mod expiry;
 mod faults;
 mod founding;
 mod idle;
@@ -24,6 +26,7 @@ mod operators;
 mod packed;
 mod plan;
 mod refinement;
+mod rivals;
 mod setup;
 mod shown;
 mod space;
@@ -43,6 +46,8 @@ pub use disk::Disk;
 pub(crate) use driver::Hosts;
 #[doc(hidden)]
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
+#[cfg(feature = "stateright")]
+pub(crate) use expiry::expire;
 pub use kind::Kind;
 pub(crate) use memo::{Event, Handled};
 pub use observe::Seen;

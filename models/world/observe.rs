@@ -32,6 +32,9 @@ impl ClusterModel {
                 | Property::Linearizable
                 | Property::NoFalseFailure
                 | Property::Refines
+                | Property::NoSiblings
+                | Property::NoLostItem
+                | Property::NoReturnedItem
         );
         !needs_history && !property.is_about_continuations()
     }

@@ -25,7 +25,7 @@ named! {
         Linearizable = "linearizable",
         /// No acknowledged write is lost, even if any f replicas lose their disks after the faults of the scenario.
         DurableF = "durable-f",
-        /// What was deleted or replaced, and is gone from all replicas and hints, never comes back.
+        /// What was deleted or replaced never comes back once it is gone from all replicas and hints, or once its tombstone is removed.
         NoResurrection = "no-resurrection",
         /// Once faults and clients have stopped, the owners become equal and stay so, on every fair run.
         Converges = "converges",
@@ -41,6 +41,12 @@ named! {
         OnlyMerges = "only-merges",
         /// Every step of a node is a step of the abstract model that `dynamo prove` proves.
         Refines = "refines",
+        /// Of two writes that did not see each other at most one succeeds, as create-if-absent and compare-and-set need.
+        NoSiblings = "no-siblings",
+        /// After an acknowledged add, the merged copies of a cart hold the item, until a client reads and removes it.
+        NoLostItem = "no-lost-item",
+        /// After an acknowledged remove, the merged copies of a cart lack the item, unless the remove had not seen an add of it.
+        NoReturnedItem = "no-returned-item",
     }
 }
 
@@ -90,13 +96,24 @@ impl Property {
             Property::CanConverge => Subject::Continuations,
             Property::OnlyMerges => Subject::Step,
             Property::Refines => Subject::Step,
+            Property::NoSiblings => Subject::Stores,
+            Property::NoLostItem => Subject::Stores,
+            Property::NoReturnedItem => Subject::Stores,
         }
     }
 
-    /// Whether a scenario that lists no properties checks this one. Two are left out: `converges`
-    /// implies `can-converge`, and every search checks `only-merges` and `refines` anyway.
+    /// Whether a scenario that lists no properties checks this one, whatever its clients do.
+    /// `converges` implies `can-converge`, and every search checks `only-merges` and `refines` anyway.
     pub const fn is_usual(self) -> bool {
         !matches!(self, Property::CanConverge | Property::OnlyMerges | Property::Refines)
+            && !self.is_of_application()
+    }
+
+    /// Whether only some applications need the property. A scenario that lists no properties checks
+    /// it if its clients behave like such an application.
+    #[doc(hidden)]
+    pub const fn is_of_application(self) -> bool {
+        matches!(self, Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem)
     }
 
     /// Whether this is `converges` or `can-converge`.
