@@ -1,8 +1,9 @@
 //! Membership changes in a scenario: the founding members, and the orders that operators give. An
 //! order is `down NODE@CONTACT`, `up NODE@CONTACT`, `abort@CONTACT`, or one or more of `join NODE`,
-//! `leave NODE` and `replace OLD NEW`, followed by `@CONTACT`.
+//! `leave NODE`, `replace OLD NEW` and `replication N R W`, followed by `@CONTACT`.
 
 use super::Problem;
+use dynamo_protocol::ring::Replication;
 use std::{fmt, str::FromStr};
 
 /// The maximum number of operators, and of orders for each.
@@ -47,13 +48,15 @@ pub enum Move {
     Up(u8),
     /// The change in progress is withdrawn.
     Abort,
+    /// The cluster gets these N, R and W.
+    Replication(Replication),
 }
 
 impl Move {
     /// Whether this move is part of a new layout plan. `down`, `up` and `abort` apply to a change
     /// that is already in progress.
     pub fn is_planned(&self) -> bool {
-        matches!(self, Move::Join(_) | Move::Leave(_) | Move::Replace(..))
+        matches!(self, Move::Join(_) | Move::Leave(_) | Move::Replace(..) | Move::Replication(_))
     }
 }
 
@@ -62,6 +65,8 @@ impl Order {
         let named = self.what.iter().flat_map(|part| match *part {
             Move::Join(node) | Move::Leave(node) | Move::Down(node) | Move::Up(node) => vec![node],
             Move::Replace(old, new) => vec![old, new],
+            // N copies need the nodes 0 to N-1.
+            Move::Replication(Replication { n, .. }) => vec![n.saturating_sub(1)],
             Move::Abort => vec![],
         });
         named.chain([self.contact])
@@ -104,6 +109,7 @@ impl fmt::Display for Move {
             Move::Down(node) => write!(f, "down {node}"),
             Move::Up(node) => write!(f, "up {node}"),
             Move::Abort => write!(f, "abort"),
+            Move::Replication(Replication { n, r, w }) => write!(f, "replication {n} {r} {w}"),
         }
     }
 }
@@ -122,8 +128,8 @@ impl FromStr for Order {
         let bad = || {
             Problem::new(
                 format!("order `{text}` is not understood"),
-                "write `join NODE@CONTACT`, `leave NODE@CONTACT`, `replace OLD NEW@CONTACT`, `down \
-                 NODE@CONTACT`, `up NODE@CONTACT` or `abort@CONTACT`",
+                "write `join NODE@CONTACT`, `leave NODE@CONTACT`, `replace OLD NEW@CONTACT`, \
+                 `replication N R W@CONTACT`, `down NODE@CONTACT`, `up NODE@CONTACT` or `abort@CONTACT`",
             )
         };
         let (words, contact) = text.rsplit_once('@').ok_or_else(bad)?;
@@ -136,6 +142,9 @@ impl FromStr for Order {
                 "join" => Move::Join(node()?),
                 "leave" => Move::Leave(node()?),
                 "replace" => Move::Replace(node()?, node()?),
+                "replication" => {
+                    Move::Replication(Replication { n: node()?, r: node()?, w: node()? })
+                }
                 "down" => Move::Down(node()?),
                 "up" => Move::Up(node()?),
                 "abort" => Move::Abort,
@@ -144,6 +153,15 @@ impl FromStr for Order {
         }
         if what.is_empty() || (what.len() > 1 && !what.iter().all(Move::is_planned)) {
             return Err(bad());
+        }
+        for part in &what {
+            if let Move::Replication(replication) = part {
+                let problem = |_| {
+                    let message = format!("order `{text}` has an impossible quorum");
+                    Problem::new(message, "choose R and W from 1 to N")
+                };
+                replication.check().map_err(problem)?;
+            }
         }
         Ok(Order { what, contact })
     }

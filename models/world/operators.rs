@@ -138,6 +138,7 @@ fn obey(
             Move::Replace(old, new) => {
                 Step::Replace { old: NodeId(old.into()), new: member(new.into(), placement) }
             }
+            Move::Replication(replication) => Step::Replication(replication),
             Move::Down(_) | Move::Up(_) | Move::Abort => return None,
         };
         tell(node, Command::Stage(step))?;

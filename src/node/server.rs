@@ -14,6 +14,7 @@ use crate::wire::{last_session_of, now_us};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
+use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::counters::Counters;
@@ -193,6 +194,11 @@ impl Server {
     /// A handle that reads the node's metrics from another thread.
     pub fn probe(&self) -> Probe {
         self.probe.clone()
+    }
+
+    /// The newest layout that the node acts on. Its members and its N, R and W may differ from the file's.
+    pub fn ring(&self) -> &Ring {
+        self.shell.node().ring()
     }
 
     /// Runs the node until it is stopped, and returns its counters.

@@ -94,7 +94,7 @@ impl Config {
         &self.policy
     }
 
-    /// The cluster's settings.
+    /// The cluster's settings. N, R and W are those of its founding: a layout may have others.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }

@@ -1,9 +1,12 @@
 //! Appends the canonical encoding (postcard) of a value to a buffer. `postcard::to_extend` does the same, but copies
-//! keys and values byte by byte.
+//! keys and values byte by byte. `Extended` adds to a released encoding without changing it.
 
 use alloc::vec::Vec;
+use core::fmt;
+use core::marker::PhantomData;
 use postcard::ser_flavors::Flavor;
-use serde::Serialize;
+use serde::de::{Error, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A buffer of this size holds most messages and records without growing.
 pub const USUAL_BYTES: usize = 320;
@@ -33,5 +36,54 @@ impl Flavor for Append<'_> {
 
     fn finalize(self) -> postcard::Result<()> {
         Ok(())
+    }
+}
+
+/// A field that released versions encode as one byte other than 0. The byte 0 announces a `T` in its place.
+/// So values that need no `T` keep their bytes and their hashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Extended<T> {
+    Byte(u8),
+    More(T),
+}
+
+impl<T: Serialize> Serialize for Extended<T> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Extended::Byte(byte) => byte.serialize(to),
+            Extended::More(more) => (0_u8, more).serialize(to),
+        }
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Extended<T> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        match from.is_human_readable() {
+            true => from.deserialize_any(ExtendedVisitor(PhantomData)),
+            // A tuple has no header in postcard, so the visitor may stop after the first byte.
+            false => from.deserialize_tuple(2, ExtendedVisitor(PhantomData)),
+        }
+    }
+}
+
+struct ExtendedVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for ExtendedVisitor<T> {
+    type Value = Extended<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a number from 1 to 255, or 0 and a value")
+    }
+
+    fn visit_u64<E: Error>(self, number: u64) -> Result<Extended<T>, E> {
+        u8::try_from(number).map(Extended::Byte).map_err(E::custom)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Extended<T>, A::Error> {
+        let value = match parts.next_element()? {
+            Some(0_u8) => parts.next_element()?.map(Extended::More),
+            byte => byte.map(Extended::Byte),
+        };
+        value.ok_or_else(|| Error::invalid_length(0, &self))
     }
 }

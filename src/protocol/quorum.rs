@@ -1,6 +1,7 @@
 //! Counts the answers to a quorum request. It counts distinct replicas, never messages: a repeated answer
 //! must not complete a quorum (bug E5).
 
+use crate::encoding::Extended;
 use crate::ids::NodeId;
 use crate::message::Replicas;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The answers of the replicas that one request was sent to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tally {
-    need: u8,
+    need: Need,
     /// Sets of replicas that must each give `need` answers: the owners in each live layout. If there are
     /// none, all answers count together.
     quorums: Vec<BTreeSet<NodeId>>,
@@ -19,6 +20,35 @@ pub struct Tally {
     no: BTreeSet<NodeId>,
     /// For each fallback that was asked, the owner that it stands in for.
     homes: BTreeMap<NodeId, NodeId>,
+}
+
+/// The answers that a tally needs: one number, or one for each of two live layouts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Need(Extended<[u8; 2]>);
+
+impl Need {
+    pub fn of_layouts(current: u8, next: u8) -> Need {
+        if current == next { next.into() } else { Need(Extended::More([current, next])) }
+    }
+
+    fn in_layout(self, index: usize) -> u8 {
+        match self.0 {
+            Extended::Byte(need) => need,
+            Extended::More(needs) => needs[index.min(1)],
+        }
+    }
+}
+
+impl From<u8> for Need {
+    fn from(need: u8) -> Need {
+        Need(Extended::Byte(need))
+    }
+}
+
+impl Default for Need {
+    fn default() -> Need {
+        1.into()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,8 +69,8 @@ pub enum Standing {
 
 impl Tally {
     /// A tally that is reached when `need` of the replicas `asked` have accepted.
-    pub fn new(need: u8, asked: impl IntoIterator<Item = Target>) -> Tally {
-        let mut tally = Tally { need, ..Tally::default() };
+    pub fn new(need: impl Into<Need>, asked: impl IntoIterator<Item = Target>) -> Tally {
+        let mut tally = Tally { need: need.into(), ..Tally::default() };
         asked.into_iter().for_each(|target| tally.ask(target));
         tally
     }
@@ -64,6 +94,11 @@ impl Tally {
         self.no.clear();
         self.homes.retain(|node, _| self.yes.contains(node));
         asked.into_iter().for_each(|target| self.ask(target));
+    }
+
+    /// Replaces the need, after a change of the layout.
+    pub fn set_need(&mut self, need: Need) {
+        self.need = need;
     }
 
     /// Adds a replica, unless it was asked already.
@@ -100,9 +135,9 @@ impl Tally {
     }
 
     pub fn standing(&self) -> Standing {
-        if self.count(self.accepted()) >= self.need {
+        if self.count(self.accepted()) >= self.need() {
             Standing::Reached
-        } else if self.count(self.accepted().chain(self.silent())) < self.need {
+        } else if self.count(self.accepted().chain(self.silent())) < self.need() {
             Standing::Failed
         } else {
             Standing::Pending
@@ -111,13 +146,16 @@ impl Tally {
 
     /// Counts the distinct replicas among `nodes`, in the quorum that has the fewest. A fallback
     /// counts as the owner that it stands in for, because after the handoff the two hold one
-    /// replica.
+    /// replica. A quorum that needs fewer than [`Tally::need`] starts with the difference.
     fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
         if self.homes.is_empty() && self.quorums.is_empty() {
             return nodes.count() as u8;
         }
         let places: BTreeSet<NodeId> = nodes.map(|node| self.home(node).unwrap_or(node)).collect();
-        let counts = self.quorums.iter().map(|quorum| quorum.intersection(&places).count());
+        let counts = self.quorums.iter().enumerate().map(|(index, quorum)| {
+            let start = self.need() - self.need.in_layout(index);
+            quorum.intersection(&places).count() + usize::from(start)
+        });
         // The number of owners is a `u8`, so the count fits.
         counts.min().unwrap_or(places.len()) as u8
     }
@@ -126,8 +164,9 @@ impl Tally {
         self.count(self.accepted())
     }
 
+    /// The largest need of any quorum.
     pub fn need(&self) -> u8 {
-        self.need
+        self.need.in_layout(0).max(self.need.in_layout(1))
     }
 
     pub fn silent(&self) -> impl Iterator<Item = NodeId> + '_ {

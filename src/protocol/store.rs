@@ -134,7 +134,8 @@ pub struct Refill {
 pub enum Missing {
     /// All copies: the disk is younger than the cluster, or the node has missed a change of the layout.
     All,
-    /// The copies of keys that the node gains by the change under way.
+    /// The copies of keys that the node gains by the change under way. If N, R or W change, also the other
+    /// copies, for gets in the next layout.
     Gained,
 }
 

@@ -4,6 +4,9 @@ use super::tell;
 use crate::settings::SettingFlags;
 use anyhow::{Context, Result, bail};
 use dynamo_node::local::{Event, LocalCluster, Plan, Roll, START_TIMEOUT};
+use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
+use dynamo_node::wire::status::Digests;
+use dynamo_protocol::ring::Replication;
 use dynamo_protocol::settings::Settings;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -88,9 +91,10 @@ impl ClusterArgs {
         match living {
             // Ports may change between two runs; owners, quorums and versions may not.
             Some(living) if !continues(&living, &plan) => bail!(
-                "{} holds a cluster of {} nodes with N={}, R={}, W={}, {} quorums and {} versions, \
-                 which stay as they are, and so does its ring; leave --nodes, --n, --r, --w, --quorum, \
-                 --versioning, --strategy, --partitions and --tokens out, or choose another --data",
+                "{} holds a cluster of {} nodes, founded with N={}, R={}, W={}, {} quorums and {} versions, \
+                 which its files keep, like its ring; leave --nodes, --n, --r, --w, --quorum, \
+                 --versioning, --strategy, --partitions and --tokens out, or choose another --data \
+                 (`dynamo admin` changes the members, N, R and W of a running cluster)",
                 folder.display(),
                 living.nodes,
                 living.cluster.n,
@@ -156,12 +160,17 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
         );
     }
     let fate = if temporary { ", removed at the end" } else { "" };
+    let status =
+        Caller::towards(members[0])?.examine(members[0], Digests::Nothing, PING_TIMEOUT)?;
+    let changed = status.and_then(|status| status.members?.membership.current().replication());
+    let now = changed.unwrap_or(Replication::of(&plan.cluster));
+    let nodes = members.len().max(now.n.into());
+    let promises = super::promises(&plan.cluster, now, nodes, &folder.join("n0.toml"));
     // A closed standard output does not end the cluster.
     let _ = super::say(format_args!(
         "{count} nodes are up: {all}\n{others}\
          data in {folder}{fate}\n\
          {promises}\n\
-         to see why: dynamo promises --config {folder}/n0.toml\n\
          in another terminal:\n  \
            dynamo put cart apples --node {first}\n  \
            dynamo get cart --node {first}\n  \
@@ -171,7 +180,6 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
         all = addresses.join(" "),
         commas = addresses.join(","),
         folder = folder.display(),
-        promises = plan.cluster.promises(addresses.len() as u32),
         first = addresses[0],
         process = std::process::id(),
     ));

@@ -16,9 +16,23 @@ pub(super) mod secrets;
 pub(super) mod status;
 
 use super::{fail, is_closed_output, say, say_bytes, table, tell, visible, write};
+use dynamo_protocol::ring::Replication;
+use dynamo_protocol::settings::Settings;
+use std::path::Path;
 
 fn percent(share: f64) -> String {
     format!("{:.2} %", 100.0 * share)
+}
+
+/// The guarantees of a cluster with the settings of `file` and the N, R and W of `now`, and the command that
+/// explains them.
+fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) -> String {
+    let flags = match now == Replication::of(founding) {
+        true => String::new(),
+        false => format!(" --nodes {nodes} --n {} --r {} --w {}", now.n, now.r, now.w),
+    };
+    let promises = now.over(founding).promises(nodes as u32);
+    format!("{promises}\nto see why: dynamo promises --config {}{flags}", file.display())
 }
 
 /// Raises the limit on open files to the maximum. The default is often 1,024, and each client needs

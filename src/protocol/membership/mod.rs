@@ -15,7 +15,8 @@
 //! No acknowledged put is lost during a change. A node that acts on both layouts refuses requests under the
 //! old one alone, and only such a node serves its copies to new owners. So a put that W old owners have
 //! acknowledged is on their disks before new owners fetch from them. New owners fetch from all old owners
-//! except at most W-1, so at least one of them holds the put (bugs E1, E2).
+//! except at most W-1, so at least one of them holds the put (bugs E1, E2). A change of N, R or W
+//! has further rules, which `ring/replication.rs` lists.
 //!
 //! A change waits for all members of both layouts, except those that an operator has declared down. Once all
 //! of them are in a proposed change, no change with a larger hash can appear, because the node that would
@@ -365,8 +366,8 @@ impl Membership {
     pub fn fits(&self, config: &Config) -> bool {
         let Some(founding) = config.founding() else { return false };
         let strategy = founding.current().strategy();
-        let fits =
-            |layout: &Layout| layout.n() == config.settings().n && layout.strategy() == strategy;
+        let has_n = |it: &Layout| it.replication().is_some() || it.n() == config.settings().n;
+        let fits = |layout: &Layout| has_n(layout) && layout.strategy() == strategy;
         let is_possible = |times: &u32| *times <= limits::MAX_DECLARATIONS;
         let is_sound = |change: &Change| {
             fits(&change.layout)

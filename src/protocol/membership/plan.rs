@@ -3,7 +3,7 @@
 
 use super::LayoutHash;
 use crate::ids::NodeId;
-use crate::ring::{Layout, LayoutError, Member};
+use crate::ring::{Layout, LayoutError, Member, Replication};
 use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +42,8 @@ pub enum Step {
         /// The new address.
         address: String,
     },
+    /// Changes N, R and W.
+    Replication(Replication),
 }
 
 /// An operator's command to a node.
@@ -136,6 +138,7 @@ impl Step {
             Step::Weight { node, weight } => layout.reweigh(*node, *weight),
             Step::Zone { node, zone } => layout.rezone(*node, zone.clone()),
             Step::Address { node, address } => layout.readdress(*node, address.clone()),
+            Step::Replication(replication) => layout.replicate(*replication),
         }
     }
 }

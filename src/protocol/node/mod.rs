@@ -332,7 +332,10 @@ impl Node {
                 if let (Some(key), Some(object)) = (requests.key_read_by(id), &object) {
                     reaper.has_moved(key, object);
                 }
-                self.coordinator().copied(from, id, object);
+                match base.rings.counts_copies_of(view) {
+                    true => self.coordinator().copied(from, id, object),
+                    false => base.ignore(Ignored::Stale),
+                }
             }
             AnyLayout::Refilling { id } => self.coordinator().has_no_copy(from, id, true),
             AnyLayout::NotAReplica { id } => self.coordinator().has_no_copy(from, id, false),

@@ -6,6 +6,7 @@ use super::{Node, change};
 use crate::ids::{ClientId, Key, NodeId};
 use crate::membership::{Command, CommandError, Membership, Step, View};
 use crate::ring::Ring;
+use crate::settings::Settings;
 use crate::store::{feed, feed_records};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
@@ -30,6 +31,12 @@ impl Node {
         self.base.rings.target()
     }
 
+    /// The cluster's settings, with N, R and W of [`Node::ring`].
+    pub fn settings(&self) -> Settings {
+        let founding = self.base.config.settings();
+        self.ring().replication(founding).over(founding)
+    }
+
     /// The peers that this node suspects to be down.
     pub fn suspects(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.base.suspects.iter().copied()
@@ -48,6 +55,12 @@ impl Node {
     /// Whether some of this node's copies do not count for reads yet.
     pub fn is_refilling(&self) -> bool {
         self.base.refill().is_some()
+    }
+
+    /// Whether this node refills only for the next layout, and serves the present one in full.
+    #[doc(hidden)]
+    pub fn only_gains(&self) -> bool {
+        self.base.rings.current.contains(self.base.id) && !self.base.has_lost_its_disk()
     }
 
     /// Whether the indexes are being rebuilt.

@@ -57,7 +57,8 @@ fn record(base: &mut Base, refill: Refill, durability: Durability) {
 }
 
 impl Refiller {
-    /// Starts fetching the keys that this node owns now and did not own in `before`.
+    /// Starts fetching the keys that this node owns now and did not own in `before`. If N, R or W change, it
+    /// fetches all its keys.
     pub(super) fn layout_changed(&mut self, base: &mut Base, before: &Rings) {
         if let Some(missing) = missing_after(base, before) {
             record(base, Refill::of(missing), Durability::Durable);
@@ -144,12 +145,16 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
         // A change that is withdrawn had no second ring.
         None => before.owns_at(base.id, position),
         Some(Missing::All) => false,
+        // The old copies do not count under the new N, R and W.
+        Some(Missing::Gained) if has_ended && before.resizes => false,
         Some(Missing::Gained) => owned_by(before.current.preference_list_at(position)),
     };
     let current = |position| owned_by(base.rings.current.preference_list_at(position));
     let mine = |position: &Position| base.rings.owns_at(base.id, *position);
     let positions = || base.rings.positions().chain(before.positions()).filter(mine);
-    if known.is_none() && positions().all(had) {
+    let begins_to_resize =
+        base.rings.resizes && after.layout != then.layout && base.rings.contains(base.id);
+    if known.is_none() && !begins_to_resize && positions().all(had) {
         None
     } else if positions().filter(|&position| current(position)).all(had) {
         // The node gains keys only in the next layout, so its other copies still count.

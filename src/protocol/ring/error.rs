@@ -1,5 +1,6 @@
 //! The errors of impossible layouts, and the limits of a layout.
 
+use super::Replication;
 use crate::ids::NodeId;
 use alloc::string::String;
 
@@ -48,9 +49,7 @@ pub enum LayoutError {
     #[error("N is 0; store each key on at least one node")]
     ZeroReplicas,
     /// N copies need N machines (paper §4.3).
-    #[error(
-        "N is {n}, which needs {n} members, not {members}; add members, or found a cluster with a lower N"
-    )]
+    #[error("N is {n}, which needs {n} members, not {members}; add members, or lower N")]
     TooFewMembers {
         /// N, the number of owners of a key.
         n: u8,
@@ -98,4 +97,7 @@ pub enum LayoutError {
     /// The table of partition owners does not match the members or the strategy.
     #[error("the table of owners does not name one member for each partition; ask for it again")]
     BadOwners,
+    /// R or W is 0, or more than N.
+    #[error("{0} is impossible; choose R and W from 1 to N")]
+    BadQuorum(Replication),
 }

@@ -1,8 +1,10 @@
 //! A layout: the members and the partitioning strategy. Ownership depends on nothing else.
 
+use super::Replication;
 use super::error::LayoutError;
 use super::owners;
 use super::strategy::{self, Member, Strategy};
+use crate::encoding::Extended;
 use crate::ids::NodeId;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,7 +17,8 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "Unchecked")]
 pub struct Layout {
     strategy: Strategy,
-    n: u8,
+    /// N alone, until N, R or W change for the first time. Earlier versions cannot decode the longer form.
+    n: Extended<Replication>,
     members: Vec<Member>,
     owners: Vec<NodeId>,
 }
@@ -31,7 +34,7 @@ impl Layout {
             Strategy::EqualPartitions { partitions } => owners::found(partitions, &members),
             _ => Vec::new(),
         };
-        Ok(Layout { strategy, n, members: sorted, owners })
+        Ok(Layout { strategy, n: Extended::Byte(n), members: sorted, owners })
     }
 
     /// The layout after `joiner` has joined (paper §4.9). The first owner of a key stays the same or becomes
@@ -76,6 +79,17 @@ impl Layout {
         self.with(members, |_| self.owners.clone())
     }
 
+    /// The layout with other N, R and W. The first owner of each key stays the same.
+    pub fn replicate(&self, replication: Replication) -> Result<Layout, LayoutError> {
+        Layout { n: Extended::More(replication), ..self.clone() }.checked()
+    }
+
+    fn checked(self) -> Result<Layout, LayoutError> {
+        strategy::check(self.strategy, self.n(), &self.members)?;
+        self.replication().map_or(Ok(()), Replication::check)?;
+        Ok(self)
+    }
+
     /// The layout with other members and the owners that follow from them. Fails if the members are
     /// invalid.
     fn with(
@@ -84,7 +98,7 @@ impl Layout {
         owners: impl FnOnce(&[Member]) -> Vec<NodeId>,
     ) -> Result<Layout, LayoutError> {
         members.sort();
-        strategy::check(self.strategy, self.n, &members)?;
+        strategy::check(self.strategy, self.n(), &members)?;
         Ok(Layout { owners: owners(&members), members, ..*self })
     }
 
@@ -111,7 +125,17 @@ impl Layout {
 
     /// N: the number of owners of each key.
     pub fn n(&self) -> u8 {
-        self.n
+        match self.n {
+            Extended::Byte(n) | Extended::More(Replication { n, .. }) => n,
+        }
+    }
+
+    /// N, R and W; `None` if they have never changed, so that those of the cluster's settings apply.
+    pub fn replication(&self) -> Option<Replication> {
+        match self.n {
+            Extended::Byte(_) => None,
+            Extended::More(replication) => Some(replication),
+        }
     }
 
     /// The members, by ascending id.
@@ -130,7 +154,7 @@ impl Layout {
 #[derive(Deserialize)]
 struct Unchecked {
     strategy: Strategy,
-    n: u8,
+    n: Extended<Replication>,
     members: Vec<Member>,
     owners: Vec<NodeId>,
 }
@@ -141,15 +165,14 @@ impl TryFrom<Unchecked> for Layout {
     fn try_from(layout: Unchecked) -> Result<Layout, LayoutError> {
         let Unchecked { strategy, n, mut members, owners } = layout;
         members.sort();
-        strategy::check(strategy, n, &members)?;
+        let layout = Layout { strategy, n, members, owners }.checked()?;
         let wanted = match strategy {
             Strategy::EqualPartitions { partitions } => partitions as usize,
             _ => 0,
         };
-        let is_member = |id: &NodeId| members.binary_search_by_key(id, |member| member.id).is_ok();
-        if owners.len() != wanted || !owners.iter().all(is_member) {
+        if layout.owners.len() != wanted || !layout.owners.iter().all(|id| layout.has(*id)) {
             return Err(LayoutError::BadOwners);
         }
-        Ok(Layout { strategy, n, members, owners })
+        Ok(layout)
     }
 }

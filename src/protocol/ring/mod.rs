@@ -11,6 +11,7 @@ mod layout;
 mod owners;
 mod position;
 mod preference;
+mod replication;
 mod strategy;
 
 pub use error::{
@@ -20,9 +21,11 @@ pub use error::{
 pub use layout::Layout;
 pub use position::Position;
 pub use preference::PreferenceList;
+pub use replication::Replication;
 pub use strategy::{Member, Strategy};
 
 use crate::ids::{Key, NodeId};
+use crate::settings::Settings;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use position::EqualPartitions;
@@ -40,6 +43,8 @@ pub struct RangeId(pub u32);
 pub struct Ring {
     ranges: Ranges,
     lists: Lists,
+    /// See [`Layout::replication`].
+    pub(crate) replication: Option<Replication>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,7 +73,7 @@ impl Ring {
                 (Ranges::Equal(EqualPartitions(partitions)), Lists::of_walks(owners, nodes))
             }
         };
-        Ring { ranges, lists }
+        Ring { ranges, lists, replication: layout.replication() }
     }
 
     /// A ring of explicit tokens, for the paper's figures and for tests. Zones are ignored.
@@ -87,12 +92,17 @@ impl Ring {
         tokens.sort_unstable();
         let nodes = Nodes { zones: (0..).take(ids.len()).collect(), ids, n: usize::from(n) };
         let (ranges, lists) = between_tokens(tokens, nodes);
-        Ok(Ring { ranges, lists })
+        Ok(Ring { ranges, lists, replication: None })
     }
 
     /// N: the number of owners of each key.
     pub fn n(&self) -> u8 {
         self.lists.nodes.n as u8
+    }
+
+    /// N, R and W of this ring, in a cluster that was founded with `settings`.
+    pub fn replication(&self, settings: &Settings) -> Replication {
+        self.replication.unwrap_or(Replication::of(settings))
     }
 
     /// Whether `node` is a member.

@@ -22,7 +22,10 @@ impl Shell {
         let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
         // Otherwise a power cut may have left a write on one node only.
         let (settings, versioning) = (self.config.settings(), self.config.versioning());
-        let holders = if settings.durability == DurabilityMode::Durable { settings.w } else { 1 };
+        // While W changes, a write of the old layout may still be on its old W nodes only.
+        let changed = self.node.membership().and_then(|known| known.current().replication());
+        let w = changed.map_or(settings.w, |it| it.w);
+        let holders = if settings.durability == DurabilityMode::Durable { w } else { 1 };
         Page { node: self.node.id(), view: self.node.view(), lacks, holders, versioning, copies }
     }
 

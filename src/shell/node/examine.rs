@@ -5,7 +5,7 @@ use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
-    CUT_OFF, DISK_FULL, Digests, INDEXING, MOVED_TO, Members, STORE_ID, Status,
+    CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, MOVED_TO, Members, STORE_ID, Status,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
@@ -164,6 +164,8 @@ impl Shell {
         });
         let store_id = self.store_id.filter(|_| asked.digests == Digests::Layout);
         let moved = self.book.moved().filter(|_| asked.digests == Digests::Layout);
+        let quorums = [self.config.settings().r, self.config.settings().w].map(u64::from);
+        let quorums = FOUNDING_QUORUMS.into_iter().zip(quorums);
         let states = [
             (DISK_FULL, node.store().is_full()),
             (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
@@ -183,6 +185,7 @@ impl Shell {
                 .iter()
                 .chain(states.into_iter().filter(|(_, is)| *is).map(|(name, _)| (name, 1)))
                 .chain(store_id.map(|id| (STORE_ID, id)))
+                .chain(quorums.filter(|_| asked.digests == Digests::Layout))
                 .map(|(name, value)| (name.into(), value))
                 .chain(moved.map(|(node, address)| (format!("{MOVED_TO}{address}"), node.0)))
                 .collect(),

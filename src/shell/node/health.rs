@@ -98,7 +98,7 @@ impl Shell {
     pub(super) fn is_cut_off(&self) -> bool {
         let suspects: BTreeSet<NodeId> = self.node.suspects().collect();
         !suspects.is_empty()
-            && is_cut_off(self.node.ring(), self.config.settings(), self.node.id(), &suspects)
+            && is_cut_off(self.node.ring(), &self.node.settings(), self.node.id(), &suspects)
     }
 
     pub(super) fn has_hints(&self) -> bool {
@@ -113,7 +113,8 @@ impl Shell {
             (self.node.is_verifying(), "starting"),
             (!self.node.is_member(), "no member"),
             (self.is_cut_off(), "cut off"),
-            (self.node.is_refilling(), "refilling"),
+            // If N, R or W change, all members fetch at once. A load balancer must not drop them all.
+            (self.node.is_refilling() && !self.node.only_gains(), "refilling"),
             (self.node.store().is_full(), "disk full"),
         ];
         reasons.into_iter().find(|(is, _)| *is).map(|(_, why)| why)

@@ -3,7 +3,7 @@
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, Step};
 use dynamo_protocol::merkle::Hash;
-use dynamo_protocol::ring::{Member, RangeId};
+use dynamo_protocol::ring::{Layout, Member, RangeId, Replication};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -50,6 +50,14 @@ impl Status {
     pub fn store_id(&self) -> Option<u64> {
         self.counters.get(STORE_ID).copied()
     }
+
+    /// N, R and W under `layout`, by an answer to [`Digests::Layout`]. `None` if the node is of a version that
+    /// cannot change them.
+    pub fn replication(&self, layout: &Layout) -> Option<Replication> {
+        let [r, w] = FOUNDING_QUORUMS.map(|name| u8::try_from(*self.counters.get(name)?).ok());
+        let founding = Replication { n: layout.n(), r: r?, w: w? };
+        Some(layout.replication().unwrap_or(founding))
+    }
 }
 
 /// The counter that a node shows while its disk is full and it refuses puts.
@@ -64,6 +72,9 @@ pub const INDEXING: &str = "indexing";
 /// The entry of [`Status::counters`], under [`Digests::Layout`], with the random number that the node's store was
 /// created with. It tells a cluster from an earlier one with the same configuration.
 pub const STORE_ID: &str = "store-id";
+
+/// The entries of [`Status::counters`], under [`Digests::Layout`], with R and W of the node's file.
+pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 
 /// Under [`Digests::Layout`], the entry `moved-to ADDRESS` of [`Status::counters`] has the id of a member that was heard at the
 /// new address of its host name.

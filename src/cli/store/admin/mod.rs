@@ -2,6 +2,7 @@
 
 mod change;
 mod plan;
+mod replication;
 mod show;
 
 use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};
@@ -16,7 +17,7 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Let nodes join and leave a cluster, and watch the change.
+/// Let nodes join and leave a cluster, change N, R and W, and watch the change.
 ///
 /// Changes are staged at one node, which keeps the plan until it is committed or cleared. A commit
 /// proposes the new layout to all members, and data moves while clients are served. The change
@@ -29,6 +30,7 @@ Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
 Examples:
   dynamo admin status
   dynamo admin join n5 127.0.0.1:7405 && dynamo admin plan
+  dynamo admin replication --n 5 --r 3 --w 3
   dynamo admin commit --wait")]
 pub(crate) struct AdminArgs {
     #[command(subcommand)]
@@ -98,6 +100,8 @@ enum Verb {
         #[arg(value_parser = address)]
         address: SocketAddr,
     },
+    /// Stage: the cluster gets other N, R and W
+    Replication(replication::ReplicationArgs),
     /// Show the plan: members that change, data that moves, and the balance before and after
     Plan,
     /// Carry out the plan
@@ -163,6 +167,7 @@ impl Admin {
                 self.stage(Step::Zone { node: self.planned(&name)?, zone })
             }
             Verb::Address { name, address } => self.address(&name, address),
+            Verb::Replication(args) => self.replicate(args),
             Verb::Plan => self.plan(),
             Verb::Commit(args) => self.commit(&args),
             Verb::Clear => self.clear(),
@@ -205,10 +210,14 @@ impl Admin {
 
     /// The status of the node at a member's address, which may be another node now.
     fn examine_member(&self, member: &Member) -> Result<Option<Status>> {
+        self.examine_member_for(member, Digests::Nothing)
+    }
+
+    fn examine_member_for(&self, member: &Member, digests: Digests) -> Result<Option<Status>> {
         let layout = self.sealing.examine(self.node, Digests::Layout, self.timeout)?;
         let moved = layout.and_then(|status| status.moved(self.node).remove(&member.id));
         let Some(address) = moved.or(member.address.parse().ok()) else { return Ok(None) };
-        self.sealing.examine(address, Digests::Nothing, self.timeout)
+        self.sealing.examine(address, digests, self.timeout)
     }
 
     fn print(&self, json: &Value, text: &str) -> Result<ExitCode> {

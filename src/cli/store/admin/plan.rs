@@ -10,9 +10,9 @@ use anyhow::{Result, bail};
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Stage};
-use dynamo_protocol::ring::{Layout, Member};
+use dynamo_protocol::ring::{Layout, Member, Replication, Ring};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -34,10 +34,12 @@ struct Plan {
     after: Layout,
     hash: LayoutHash,
     moves: BTreeMap<(NodeId, NodeId), Move>,
+    /// N, R and W before and after, if they change.
+    resize: Option<[Replication; 2]>,
 }
 
 impl Plan {
-    fn of(members: &Members) -> Result<Plan> {
+    fn of(admin: &Admin, members: &Members) -> Result<Plan> {
         if members.staged.is_empty() {
             bail!("nothing is staged at {}; see `dynamo admin --help`", members.me.name);
         }
@@ -47,13 +49,23 @@ impl Plan {
             bail!("the plan changes nothing; drop it with `dynamo admin clear`");
         }
         let (hash, moves) = (LayoutHash::of_layout(&after), moves(&before, &after));
-        Ok(Plan { before, after, hash, moves })
+        let resize = admin.resize(&before, &after)?;
+        Ok(Plan { before, after, hash, moves, resize })
     }
 
     fn name(&self, node: NodeId) -> String {
         let mut all = self.before.members().iter().chain(self.after.members());
         let member = all.find(|member| member.id == node);
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
+    }
+
+    /// How many times the cluster's data crosses the network at least, not counting replicas. If N, R or W
+    /// change, each next owner of a key fetches it from each present owner but itself.
+    fn volume(&self) -> f64 {
+        let Some([old, new]) = self.resize else {
+            return self.moves.values().map(|m| m.share).sum();
+        };
+        f64::from(old.n) * f64::from(new.n) - f64::from(old.n.min(new.n))
     }
 
     /// The share of all replicas that moves.
@@ -65,20 +77,21 @@ impl Plan {
 impl Admin {
     pub(super) fn plan(&self) -> Result<ExitCode> {
         let (status, members) = self.asked(Digests::Objects)?;
-        let plan = Plan::of(&members)?;
+        let plan = Plan::of(self, &members)?;
         let estimate = estimate(&plan, &status, members.me.id);
         self.print(&as_json(&plan, estimate), &text(&plan, estimate))
     }
 
     pub(super) fn commit(&self, args: &CommitArgs) -> Result<ExitCode> {
         let members = self.members()?;
-        let plan = Plan::of(&members)?;
+        let plan = Plan::of(self, &members)?;
         let (short, long) = (plan.hash.to_string(), hex(&plan.hash.0));
         if let Some(wanted) = &args.plan
             && ![&short, &long].contains(&wanted)
         {
             bail!("the plan is {short} by now, not {wanted}; look at it with `dynamo admin plan`");
         }
+        self.check_versions(&members, &plan.after)?;
         let started = Instant::now();
         self.tell(&Command::Commit(plan.hash))?;
         let version = members.membership.version() + 1;
@@ -147,11 +160,10 @@ pub(super) fn name_of(stage: Stage) -> String {
 /// An estimate of the objects and bytes that move, scaled up from what one node stores.
 fn estimate(plan: &Plan, status: &Status, asked: NodeId) -> Option<(u64, u64)> {
     let (objects, bytes) = status.stored?;
-    let ring = dynamo_protocol::ring::Ring::new(&plan.before);
+    let ring = Ring::new(&plan.before);
     let all = ring.ranges().count() as f64;
     let held = ring.ranges().filter(|(_, list)| list.contains_primary(asked)).count() as f64 / all;
-    let moved: f64 = plan.moves.values().map(|m| m.share).sum();
-    let scaled = |amount: u64| (amount as f64 / held * moved).round() as u64;
+    let scaled = |amount: u64| (amount as f64 / held * plan.volume()).round() as u64;
     (held > 0.0).then(|| (scaled(objects), scaled(bytes)))
 }
 
@@ -170,13 +182,29 @@ fn text(plan: &Plan, estimate: Option<(u64, u64)>) -> String {
         None => String::new(),
     };
     let changes: String = changes(&plan.before, &plan.after).into_iter().map(line).collect();
-    let moved = match plan.moves.is_empty() {
-        true => "nothing moves\n".into(),
-        false => format!("{moved}\n{} of all copies move{about}\n", percent(plan.share())),
+    let effects = match plan.resize {
+        Some(resize) => resize_text(plan, resize, &about),
+        None if plan.moves.is_empty() => format!("nothing moves\n{balance}"),
+        None => format!("{moved}\n{} of all copies move{about}\n{balance}", percent(plan.share())),
     };
+    format!("plan {0}\n{changes}{effects}\ncommit it with `dynamo admin commit {0}`\n", plan.hash)
+}
+
+/// The effects of other N, R or W: the transfer, and the share of all keys that each node stores.
+fn resize_text(plan: &Plan, [old, new]: [Replication; 2], about: &str) -> String {
+    let warning = match u16::from(new.r) + u16::from(new.w) > u16::from(new.n) {
+        true => "",
+        false => "R + W is not above N, so a get can miss an acknowledged put\n",
+    };
+    let loads = [&plan.before, &plan.after].map(|layout| Ring::new(layout).load());
+    let mut stores = table(["node", "stores before", "after"]);
+    for node in BTreeSet::from_iter(loads.iter().flat_map(BTreeMap::keys)) {
+        let share = |load: &u128| percent(*load as f64 / 2f64.powi(128));
+        let [before, after] = loads.each_ref().map(|all| all.get(node).map_or("-".into(), share));
+        stores.add_row([plan.name(*node), before, after]);
+    }
     format!(
-        "plan {}\n{changes}{moved}{balance}\ncommit it with `dynamo admin commit {}`\n",
-        plan.hash, plan.hash
+        "{new} instead of {old}\n{warning}every owner fetches its keys from all other owners{about}\n{stores}"
     )
 }
 
@@ -204,8 +232,7 @@ type Owned = Option<(usize, f64)>;
 /// The part of the ring that each member owns before and after.
 fn balances(plan: &Plan) -> Vec<(String, Owned, Owned)> {
     let (before, after) = (ownership(&plan.before), ownership(&plan.after));
-    let all: std::collections::BTreeSet<NodeId> =
-        before.keys().chain(after.keys()).copied().collect();
+    let all: BTreeSet<NodeId> = before.keys().chain(after.keys()).copied().collect();
     let row = |node| (plan.name(node), before.get(&node).copied(), after.get(&node).copied());
     all.into_iter().map(row).collect()
 }
@@ -235,6 +262,7 @@ fn as_json(plan: &Plan, estimate: Option<(u64, u64)>) -> Value {
     json!({
         "plan": hex(&plan.hash.0),
         "changes": changes.collect::<Vec<_>>(),
+        "replication": plan.resize.map(|[before, after]| json!({ "before": before, "after": after })),
         "moves": moves.collect::<Vec<_>>(),
         "share": plan.share(),
         "objects": estimate.map(|(objects, _)| objects),

@@ -16,7 +16,7 @@ use std::process::ExitCode;
 
 impl Admin {
     pub(super) fn status(&self) -> Result<ExitCode> {
-        let (status, members) = self.asked(Digests::Nothing)?;
+        let (status, members) = self.asked(Digests::Layout)?;
         if self.json {
             return self.print(&status_json(&status, &members), "");
         }
@@ -37,9 +37,13 @@ impl Admin {
         let hash = LayoutHash::of_layout(membership.current());
         let mut text =
             format!("layout {} {hash}, as {} sees it\n", membership.version(), members.me.name);
+        let replication = status.replication(membership.current());
+        text.extend(replication.map(|replication| format!("{replication}\n")));
         match membership.change() {
             Some(change) => {
-                let next = LayoutHash::of_layout(&change.layout);
+                let mut next = LayoutHash::of_layout(&change.layout).to_string();
+                let new = change.layout.replication().filter(|new| Some(*new) != replication);
+                next.extend(new.map(|new| format!(" with {new}")));
                 text += &format!("a change to {next} is {}\n", waits_for(&members));
             }
             None => text += "no change is under way\n",
@@ -183,6 +187,7 @@ fn status_json(status: &Status, members: &Members) -> Value {
     let change = membership.change().map(|change| {
         json!({
             "layout": hex(&LayoutHash::of_layout(&change.layout).0),
+            "replication": status.replication(&change.layout),
             "stage": name_of(change.stage),
             "down": names(&mut membership.down().iter()),
             "awaited": names(&mut members.awaited.iter()),
@@ -193,6 +198,7 @@ fn status_json(status: &Status, members: &Members) -> Value {
         "is-member": membership.current().has(members.me.id),
         "version": membership.version(),
         "layout": hex(&LayoutHash::of_layout(membership.current()).0),
+        "replication": status.replication(membership.current()),
         "members": membership.members().map(member).collect::<Vec<_>>(),
         "change": change,
         "staged": members.staged.len(),

@@ -39,9 +39,10 @@ A node that joins a running cluster has the same [cluster] and [[nodes]], and in
   address = "127.0.0.1:7401"
 Start it with --bootstrap. It serves no clients until `dynamo admin join` and `commit`.
 
-[cluster] has the settings that `dynamo cluster --help` lists. These cannot change after the first
+[cluster] has the settings that `dynamo cluster --help` lists. The file must keep these from the first
 start: n, r, w, quorum, versioning, strategy, partitions, tokens, and the [[nodes]]. The others can
-change at any start. To change the former, start a new cluster and move the data:
+change at any start. `dynamo admin replication` changes N, R and W of a running cluster; the files
+keep the first values. To change another of the former, start a new cluster and move the data:
   dynamo export - --node OLD | dynamo import - --node NEW
 
 `secrets = "member.secrets"` seals all datagrams (`dynamo secrets --help`).
@@ -95,12 +96,6 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
         tracing::warn!("{warning}");
     }
     config.journal = args.journal.or(config.journal);
-    // `dynamo cluster` prints this once for all of its nodes.
-    if !args.until_stdin_ends && !args.json {
-        let nodes = config.nodes.len() + usize::from(config.joiner.is_some());
-        tell(config.cluster.promises(nodes as u32));
-        tell(format_args!("to see why: dynamo promises --config {}", args.config.display()));
-    }
     let failed = |error: &dyn Display| {
         match args.json {
             true => tracing::error!(node = config.name(), "{error}"),
@@ -122,6 +117,13 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
         Ok(server) => server,
         Err(error) => return failed(&error),
     };
+    // `dynamo cluster` prints this once for all of its nodes.
+    if !args.until_stdin_ends && !args.json {
+        let nodes = config.nodes.len() + usize::from(config.joiner.is_some());
+        let (nodes, now) =
+            (nodes.max(server.ring().members()), server.ring().replication(&config.cluster));
+        tell(super::promises(&config.cluster, now, nodes, &args.config));
+    }
     probe.get_or_init(|| server.probe());
     let stopper = server.stopper();
     crate::signals::on_stop(move || stopper.stop())?;

@@ -19,16 +19,26 @@ impl Base {
     /// not as an owner's copy.
     pub(crate) fn copy_counts(&self, key: &Key) -> bool {
         let Some(refill) = self.refill() else { return true };
+        // Until gets move, the old owners answer with the old R.
+        let is_of_old_layout = || {
+            let list = self.rings.current.preference_list(key);
+            !self.rings.reads_next && list.contains_primary(self.id)
+        };
         self.policy().has(Wrong::AnswersWhileRefilling)
             || !self.owns(key)
+            || (self.rings.resizes && refill.missing == Missing::Gained && is_of_old_layout())
             || self.has_merged_enough(&refill, Position::of(&key.0))
     }
 
     /// Whether this node's copies at a position that it owns count: the missing ones were gained only
-    /// in the next layout, or all other owners' copies are merged.
+    /// in the next layout, or all other owners' copies are merged. If N, R or W change, an owner in the next
+    /// layout must merge even where it is an owner already.
     pub(crate) fn has_merged_enough(&self, refill: &Refill, position: Position) -> bool {
         let current = self.rings.current.preference_list_at(position);
-        if refill.missing == Missing::Gained && current.contains_primary(self.id) {
+        let fetches_again = self.rings.resizes
+            && self.rings.target().preference_list_at(position).contains_primary(self.id);
+        if refill.missing == Missing::Gained && current.contains_primary(self.id) && !fetches_again
+        {
             return true;
         }
         let is_merged = |node: &NodeId| refill.merged.contains(node);

@@ -5,7 +5,7 @@ use crate::config::Config;
 use crate::ids::{Key, NodeId};
 use crate::membership::{Membership, Phase, View};
 use crate::policy::Wrong;
-use crate::ring::{Position, PreferenceList, Ring};
+use crate::ring::{Layout, Position, PreferenceList, Replication, Ring};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
@@ -21,6 +21,8 @@ pub(crate) struct Rings {
     /// Whether both rings have the same ranges. Cached, because the comparison is slow under
     /// strategy 1.
     pub(crate) cut_alike: bool,
+    /// Whether data moves to a layout with other N, R or W.
+    pub(crate) resizes: bool,
     /// Whether gets act on the next layout.
     pub(crate) reads_next: bool,
     /// Nodes that the change under way does not wait for.
@@ -47,6 +49,7 @@ impl Rings {
         let next = known.and_then(Membership::change).filter(|_| moves);
         let next = next.map(|change| Arc::new(Ring::new(&change.layout)));
         let cut_alike = next.as_ref().is_none_or(|next| next.has_ranges_of(&current));
+        let resizes = moves && known.is_some_and(|known| resizes(config, known));
         let down = known.map(|known| effective_down(config, known, &current)).unwrap_or_default();
         let mut awaited = known.map(|known| known.awaited(&down)).unwrap_or_default();
         if config.policy().has(Wrong::JoinersOnTrust) {
@@ -61,6 +64,7 @@ impl Rings {
             current,
             next,
             cut_alike,
+            resizes,
             reads_next,
             down,
             awaited,
@@ -72,6 +76,17 @@ impl Rings {
     /// The ring of the next layout while data moves, otherwise the current ring.
     pub(crate) fn target(&self) -> &Ring {
         self.next.as_ref().unwrap_or(&self.current)
+    }
+
+    /// The layout that gets act on.
+    pub(crate) fn read(&self) -> &Ring {
+        if self.reads_next { self.target() } else { &self.current }
+    }
+
+    /// Whether a get may count a copy that was served under `view`. Once N, R or W have changed, a copy of
+    /// another view may be too old for the present R.
+    pub(crate) fn counts_copies_of(&self, view: View) -> bool {
+        view == self.view || self.target().replication.is_none()
     }
 
     /// All layouts that puts act on.
@@ -131,6 +146,12 @@ impl Rings {
     }
 }
 
+/// Whether the change under way leads to other N, R or W.
+fn resizes(config: &Config, membership: &Membership) -> bool {
+    let of = |layout: &Layout| layout.replication().unwrap_or(Replication::of(config.settings()));
+    membership.change().is_some_and(|change| of(&change.layout) != of(membership.current()))
+}
+
 /// The nodes that were declared down, or none if the change cannot do without all of them. That
 /// happens if two operators each declare the maximum; the change then waits for every member.
 fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> BTreeSet<NodeId> {
@@ -144,6 +165,7 @@ fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> B
 /// Whether a change can do without the nodes that were declared down. Fewer than W of the present owners
 /// of each key may be missing, so that every acknowledged put can be handed over. Fewer than W of the next
 /// owners, too: a node that owns a key before and after does not fetch it, and N-W of these may lack it.
+/// If N, R or W change, fewer than R may be missing as well: the missing nodes keep the old quorums.
 pub(crate) fn suffice(config: &Config, membership: &Membership, current: &Ring) -> bool {
     let Some(change) = membership.change() else { return true };
     let down = membership.down();
@@ -153,7 +175,9 @@ pub(crate) fn suffice(config: &Config, membership: &Membership, current: &Ring) 
     let few_missing = |ring: &Ring| {
         let mut lists = ring.ranges().map(|(_, list)| list.primaries());
         let missing = |list: &[NodeId]| list.iter().filter(|n| down.contains(n)).count();
-        lists.all(|list| missing(list) < usize::from(config.settings().w))
+        let Replication { r, w, .. } = ring.replication(config.settings());
+        let limit = if resizes(config, membership) { r.min(w) } else { w };
+        lists.all(|list| missing(list) < usize::from(limit))
     };
     membership.has_majority() && few_missing(current) && few_missing(&Ring::new(&change.layout))
 }

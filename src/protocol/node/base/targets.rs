@@ -8,8 +8,8 @@ use crate::ids::{Key, NodeId};
 use crate::message::Request;
 use crate::node::museum::put_quorums;
 use crate::policy::Wrong;
-use crate::quorum::{Tally, Target};
-use crate::ring::PreferenceList;
+use crate::quorum::{Need, Tally, Target};
+use crate::ring::{PreferenceList, Replication};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
@@ -21,9 +21,19 @@ impl Base {
     }
 
     pub(crate) fn read_targets(&self, key: &Key, quorum: Quorum) -> Vec<Target> {
-        let rings = &self.rings;
-        let ring = if rings.reads_next { rings.target() } else { &rings.current };
-        self.targets(ring.preference_list(key), quorum)
+        self.targets(self.rings.read().preference_list(key), quorum)
+    }
+
+    /// N, R and W of the layout that gets act on.
+    pub(crate) fn read_replication(&self) -> Replication {
+        self.rings.read().replication(self.config.settings())
+    }
+
+    /// The answers that a write needs in each live layout. `of` computes them from a layout's N, R and W.
+    pub(crate) fn need(&self, of: impl Fn(Replication) -> u8) -> Need {
+        let rings = [&self.rings.current, self.rings.target()];
+        let [current, next] = rings.map(|ring| of(ring.replication(self.config.settings())));
+        Need::of_layouts(current, next)
     }
 
     /// The nodes that a put acts on: those of each live layout.
@@ -59,7 +69,7 @@ impl Base {
             return list.primaries().iter().map(primary).collect();
         }
         let is_up = |node| !self.suspects.contains(&node);
-        let n = usize::from(self.config.settings().n);
+        let n = list.primaries().len();
         let up = list.primaries().iter().filter(|&&node| is_up(node)).map(primary);
         let mut stand_ins = list.stand_ins(is_up);
         // A leaving node does not serve as a fallback.

@@ -10,7 +10,7 @@ use crate::node::OpenRequest;
 use crate::node::base::{Base, Place};
 use crate::policy::Wrong;
 use crate::quorum::{Standing, Tally, Target};
-use crate::settings::Settings;
+use crate::ring::Replication;
 use crate::versions::Object;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -39,7 +39,7 @@ pub(super) enum Stage {
 impl Coordinator<'_> {
     pub(super) fn get(&mut self, id: RequestId, key: Key, quorum: Quorum) {
         let targets = self.base.read_targets(&key, quorum);
-        let tally = Tally::new(self.base.config.settings().r, targets.iter().copied());
+        let tally = Tally::new(self.base.read_replication().r, targets.iter().copied());
         let mut get = Get { key, tally, quorum, copies: BTreeMap::new(), stage: Stage::Reading };
         get.ask_myself(self.base);
         // Without read repair, further copies are not needed.
@@ -188,8 +188,8 @@ impl Get {
             asked.extend(base.write_targets(&self.key, self.quorum).into_iter().filter(is_new));
         }
         // Every later get asks at least one of this many replicas.
-        let Settings { n, r, .. } = *base.config.settings();
-        let holders = Tally::new(n - r + 1, asked.iter().copied());
+        let need = base.need(|Replication { n, r, .. }| n - r + 1);
+        let holders = Tally::new(need, asked.iter().copied());
         let mut holders = holders.in_each(quorums);
         for &Target { node, home } in &asked {
             let copy = self.copies.get(&node).and_then(Option::as_ref);

@@ -67,7 +67,7 @@ impl Coordinator<'_> {
         };
         write(self.base, mine, &key, &object, dot, durability);
         let mut tally =
-            Tally::new(self.base.config.settings().w, targets.iter().copied()).in_each(quorums);
+            Tally::new(self.base.need(|it| it.w), targets.iter().copied()).in_each(quorums);
         tally.accept(self.base.id);
         targets.retain(|target| target.node != self.base.id);
         send_replicas(self.base, id, targets, &key, &object);
@@ -80,6 +80,7 @@ impl Coordinator<'_> {
     pub(super) fn renew_put(&mut self, id: RequestId, mut put: Put) {
         let targets = self.base.write_targets(&put.key, put.quorum);
         put.tally.renew(self.base.quorums(&put.key), targets);
+        put.tally.set_need(self.base.need(|it| it.w));
         if let Some(object) = put.held_by(self.base, id) {
             send_replicas(self.base, id, put.tally.silent_targets(), &put.key, &object);
         }

@@ -78,10 +78,7 @@ fn a_step_that_gives_no_layout_is_refused_with_the_reason() {
     town.stage(0, Step::Leave(NodeId(2)));
     let few = refused(LayoutError::TooFewMembers { n: 2, members: 1 });
     refuses(&mut town, 0, Command::Stage(Step::Leave(NodeId(1))), &few);
-    assert_eq!(
-        few.to_string(),
-        "N is 2, which needs 2 members, not 1; add members, or found a cluster with a lower N"
-    );
+    assert_eq!(few.to_string(), "N is 2, which needs 2 members, not 1; add members, or lower N");
 }
 
 #[test]

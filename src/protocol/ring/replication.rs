@@ -1,0 +1,54 @@
+//! N, R and W as part of a layout, so that they can change in a running cluster.
+//!
+//! Such a change has the stages of any other ([`crate::membership`]), and four more rules:
+//!
+//! - Each layout has its own quorums. A put needs the old W of the old owners and the new W of the new
+//!   owners. A get needs the R of the layout that it reads.
+//! - Every owner in the next layout fetches its keys, even those that it owned before. An old put is only on W
+//!   old owners, and the new R may miss them all (`node/refill.rs`).
+//! - A get that restarts under another layout counts no copy that was served under the earlier one. That copy
+//!   may be from before its owner had fetched (`node/mod.rs`).
+//! - Fewer than R owners of a key may be declared down. They stay in the old layout, where R of them could
+//!   answer a get by themselves (`node/base/rings.rs`).
+
+use super::LayoutError;
+use crate::settings::Settings;
+use core::fmt;
+use serde::{Deserialize, Serialize};
+
+/// The number of replicas of each key, and the sizes of the two quorums (paper §4.5).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Replication {
+    /// N: replicas of a key.
+    pub n: u8,
+    /// R: replicas that a get waits for.
+    pub r: u8,
+    /// W: replicas that a put waits for.
+    pub w: u8,
+}
+
+impl Replication {
+    /// The N, R and W of `settings`.
+    pub fn of(&Settings { n, r, w, .. }: &Settings) -> Replication {
+        Replication { n, r, w }
+    }
+
+    /// `settings` with these N, R and W.
+    pub fn over(self, settings: &Settings) -> Settings {
+        Settings { n: self.n, r: self.r, w: self.w, ..*settings }
+    }
+
+    /// Checks that R and W are between 1 and N.
+    pub fn check(self) -> Result<(), LayoutError> {
+        match [self.r, self.w].iter().all(|size| (1..=self.n).contains(size)) {
+            true => Ok(()),
+            false => Err(LayoutError::BadQuorum(self)),
+        }
+    }
+}
+
+impl fmt::Display for Replication {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "N={} R={} W={}", self.n, self.r, self.w)
+    }
+}
