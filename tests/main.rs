@@ -30,6 +30,7 @@ mod prove;
 mod replay;
 mod report_cli;
 mod reports;
+mod resize;
 mod resp;
 mod ring_cli;
 mod routing;

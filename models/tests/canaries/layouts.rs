@@ -59,8 +59,18 @@ fn asking(toml: &str, properties: &[&str]) -> String {
 /// Broken mechanism: a node serves messages that were sent under another view, even if they depend
 /// on who owns a key.
 fn serve_any_view(model: &ClusterModel, state: &State, action: &Action) -> State {
+    relabel(model, state, action, Message::is_bound)
+}
+
+/// Takes the action, but delivers a `chosen` message as if it was sent under the receiver's view.
+fn relabel(
+    model: &ClusterModel,
+    state: &State,
+    action: &Action,
+    chosen: fn(&Message) -> bool,
+) -> State {
     if let Action::Deliver(envelope) = action
-        && envelope.message.is_bound()
+        && chosen(&envelope.message)
         && let Some(receiver) = state.up(envelope.to)
     {
         let mut state = state.clone();
@@ -338,4 +348,29 @@ fn fetch_from_one(model: &ClusterModel, state: &State, action: &Action) -> State
 #[test]
 fn a_new_owner_that_fetches_from_one_old_owner_loses_a_write() {
     World::new(REPLACE).only(before_and_after).canary(fetch_from_one);
+}
+
+const READ_ONE: &str = include_str!("../../scenarios/membership/resize-read-one.toml");
+const LOWER: &str = include_str!("../../scenarios/membership/resize-lower.toml");
+const RESTARTED_GET: &str = include_str!("../../scenarios/membership/resize-restarted-get.toml");
+
+/// R falls, and the owners keep their keys. They must fetch all the same.
+#[test]
+fn an_owner_that_does_not_fetch_under_a_lower_r_hides_a_write() {
+    World::new(&asking(READ_ONE, &["regular"])).canary(count_at_once);
+}
+
+#[test]
+fn an_owner_that_does_not_fetch_under_a_lower_n_loses_a_write() {
+    World::new(&asking(LOWER, &["no-lost-write"])).canary(count_at_once);
+}
+
+/// Broken mechanism: a get counts a copy whatever view it was served under.
+fn count_any_copy(model: &ClusterModel, state: &State, action: &Action) -> State {
+    relabel(model, state, action, |it| matches!(it, Message::AnyLayout(AnyLayout::Copy { .. })))
+}
+
+#[test]
+fn a_restarted_get_that_counts_a_copy_of_the_old_layout_misses_a_write() {
+    World::new(RESTARTED_GET).canary(count_any_copy);
 }

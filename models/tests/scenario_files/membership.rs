@@ -2,6 +2,7 @@
 
 use super::{GOOD, parse, refused};
 use dynamo_models::scenario::{Gossip, MAX_OPERATORS, Membership, Move, Order};
+use dynamo_protocol::ring::Replication;
 
 fn with(table: &str) -> String {
     GOOD.replacen("[faults]", &format!("[membership]\n{table}\n[faults]"), 1)
@@ -10,14 +11,18 @@ fn with(table: &str) -> String {
 #[test]
 fn everything_written_is_read() {
     let table = "founders = 2\noperators = [[\"join 2 leave 1@0\", \"down 2@1\", \"up 2@1\"], \
-                 [\"replace 0 2@1\", \"abort@0\"]]\ngossips = [\"0-1\", \"1-2\"]";
+                 [\"replace 0 2@1\", \"abort@0\", \"replication 3 1 3@1\"]]\ngossips = [\"0-1\", \"1-2\"]";
     let order = |what: &[Move], contact| Order { what: what.to_vec(), contact };
     let first = vec![
         order(&[Move::Join(2), Move::Leave(1)], 0),
         order(&[Move::Down(2)], 1),
         order(&[Move::Up(2)], 1),
     ];
-    let second = vec![order(&[Move::Replace(0, 2)], 1), order(&[Move::Abort], 0)];
+    let second = vec![
+        order(&[Move::Replace(0, 2)], 1),
+        order(&[Move::Abort], 0),
+        order(&[Move::Replication(Replication { n: 3, r: 1, w: 3 })], 1),
+    ];
     let expected = Membership {
         founders: 2,
         operators: vec![first, second],
@@ -39,6 +44,10 @@ fn what_cannot_be_is_refused_with_a_reason() {
         ("operators = [[\"join 1 down 2@0\"]]", "is not understood"),
         ("operators = [[\"abort join 1@0\"]]", "is not understood"),
         ("operators = [[\"leave 3@0\"]]", "names node 3, which does not exist"),
+        ("operators = [[\"replication 3 2@0\"]]", "is not understood"),
+        ("operators = [[\"replication 2 3 1@0\"]]", "has an impossible quorum"),
+        ("operators = [[\"replication 0 0 0@0\"]]", "has an impossible quorum"),
+        ("operators = [[\"replication 4 2 3@0\"]]", "names node 3, which does not exist"),
         ("gossips = [\"0\"]", "gossip `0` is not understood"),
         ("gossips = [\"0-3\"]", "names no two nodes"),
         ("gossips = [\"1-1\"]", "names no two nodes"),

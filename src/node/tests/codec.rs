@@ -14,7 +14,7 @@ use dynamo_protocol::merkle::{Hash, Path, TreeNode};
 use dynamo_protocol::message::{
     Answer, AnyLayout, Message, Operation, RefillId, Refusal, Replicas, Request, Round, SameLayout,
 };
-use dynamo_protocol::ring::{Layout, Member, RangeId};
+use dynamo_protocol::ring::{Layout, Member, RangeId, Replication};
 use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Context, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Versioning, Written,
@@ -236,6 +236,7 @@ fn step() -> impl Strategy<Value = Step> {
         node().prop_map(Step::Leave),
         (node(), member()).prop_map(|(old, new)| Step::Replace { old, new }),
         (node(), any::<u32>()).prop_map(|(node, weight)| Step::Weight { node, weight }),
+        any::<[u8; 3]>().prop_map(|[n, r, w]| Step::Replication(Replication { n, r, w })),
         (node(), proptest::option::of("[a-z]{1,9}"))
             .prop_map(|(node, zone)| Step::Zone { node, zone }),
         (node(), "[0-9.:]{0,20}").prop_map(|(node, address)| Step::Address { node, address }),

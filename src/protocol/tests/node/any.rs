@@ -11,7 +11,7 @@ use dynamo_protocol::merkle::{Hash, Path, TreeNode};
 use dynamo_protocol::message::{
     Answer, AnyLayout, Message, Operation, RefillId, Refusal, Replicas, Request, Round, SameLayout,
 };
-use dynamo_protocol::ring::RangeId;
+use dynamo_protocol::ring::{RangeId, Replication};
 use dynamo_protocol::settings::{DurabilityMode, Quorum, ReadRepair, Settings};
 use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
@@ -336,6 +336,7 @@ fn step() -> BoxedStrategy<Step> {
         1 => (node(), 0..6_u64).prop_map(|(old, new)| Step::Replace { old, new: member(new) }),
         1 => (node(), 0..4_u32).prop_map(|(node, weight)| Step::Weight { node, weight }),
         1 => (node(), option::of(Just("rack".into()))).prop_map(|(node, zone)| Step::Zone { node, zone }),
+        1 => [0..5_u8, 0..4, 0..4].prop_map(|[n, r, w]| Step::Replication(Replication { n, r, w })),
         1 => node().prop_map(|node| Step::Address { node, address: "elsewhere".into() }),
     ].boxed()
 }

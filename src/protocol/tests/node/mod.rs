@@ -21,6 +21,7 @@ mod put;
 mod reap;
 mod reap_limits;
 mod refill;
+mod resize;
 mod sloppy;
 mod start;
 mod sweep;

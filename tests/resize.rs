@@ -1,0 +1,246 @@
+//! Tests clusters of real processes whose N, R and W change.
+#![cfg(feature = "lab")]
+
+use crate::support::{Cluster, DYNAMO, PATIENCE, wait_until};
+use dynamo_node::client::{Client, Context, Key, Quorum, Read};
+use dynamo_node::local::Plan;
+use dynamo_node::wire::caller::Caller;
+use dynamo_protocol::membership::{Command, LayoutHash, Phase};
+use dynamo_protocol::settings::{ReadRepair, Settings};
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::thread;
+
+const NODES: [usize; 5] = [0, 1, 2, 3, 4];
+const CLIENTS: usize = 3;
+
+/// The keys that the clients write all the time. The others are written once, while nodes are down.
+const HOT: Range<usize> = 0..12;
+const COLD_AT_THREE: Range<usize> = 12..72;
+const COLD_AT_FIVE: Range<usize> = 72..132;
+const KEYS: usize = COLD_AT_FIVE.end;
+
+/// Each key holds a number that its only writer raises. A get must return at least the number that was
+/// acknowledged before the get began.
+struct Ledger {
+    acknowledged: [AtomicU64; KEYS],
+    stale: Mutex<Vec<String>>,
+    puts: AtomicU64,
+    stop: AtomicBool,
+}
+
+fn key(number: usize) -> Key {
+    Key::from(format!("key-{number}").as_str())
+}
+
+impl Ledger {
+    fn new() -> Ledger {
+        let (stale, puts, stop) = Default::default();
+        Ledger { acknowledged: std::array::from_fn(|_| AtomicU64::new(0)), stale, puts, stop }
+    }
+
+    /// The key's number and context; `None` if the get fails.
+    fn get(&self, client: &mut Client, number: usize) -> Option<(u64, Context)> {
+        let least = self.acknowledged[number].load(SeqCst);
+        let (siblings, context) = match client.get(&key(number)).ok()? {
+            Read::Found { siblings, context, .. } => (siblings, context),
+            Read::NotFound { context, .. } => (Vec::new(), context),
+            Read::QuorumUnavailable { .. } | Read::TimedOut => return None,
+        };
+        let values = siblings.iter().filter_map(|it| it.value.as_ref()?.to_string().parse().ok());
+        let found = values.max().unwrap_or(0);
+        if found < least {
+            self.stale.lock().unwrap().push(format!("key-{number} is {found}, not {least}"));
+        }
+        Some((found, context))
+    }
+
+    /// Raises the key's number. Returns whether the put was acknowledged.
+    fn raise(&self, client: &mut Client, number: usize) -> bool {
+        let Some((found, context)) = self.get(client, number) else { return false };
+        let value = (found + 1).to_string();
+        let is_stored = client.put(&key(number), value.as_str().into(), Some(context)).is_ok();
+        if is_stored {
+            self.acknowledged[number].fetch_max(found + 1, SeqCst);
+            self.puts.fetch_add(1, SeqCst);
+        }
+        is_stored
+    }
+
+    /// Writes this client's hot keys and reads all keys, until `stop` is set.
+    fn work(&self, me: usize, nodes: &[SocketAddr]) {
+        let client = Client::connect(nodes).unwrap();
+        let mut client = if me == 0 { client.partition_aware() } else { client };
+        for turn in (0..).take_while(|_| !self.stop.load(SeqCst)) {
+            client.next_node();
+            self.raise(&mut client, (turn * CLIENTS + me) % HOT.end);
+            self.get(&mut client, (turn * 7 + me * 40) % KEYS);
+        }
+    }
+
+    fn await_puts(&self) {
+        let before = self.puts.load(SeqCst);
+        wait_until("puts are acknowledged", || self.puts.load(SeqCst) >= before + 10);
+    }
+
+    /// Writes `keys` while the nodes in `down` are dead, so that only W owners hold some of them.
+    fn write_without(&self, cluster: &mut Cluster, down: &[usize], keys: Range<usize>) {
+        down.iter().for_each(|node| cluster.kill(*node));
+        let mut client = cluster.client(0);
+        keys.for_each(|number| wait_until("a put", || self.raise(&mut client, number)));
+        down.iter().for_each(|node| cluster.restart(*node));
+    }
+
+    fn read_everywhere(&self, cluster: &Cluster) {
+        for node in NODES {
+            let mut client = cluster.client(node);
+            (0..KEYS).for_each(|it| wait_until("a get", || self.get(&mut client, it).is_some()));
+        }
+        assert_eq!(*self.stale.lock().unwrap(), [""; 0]);
+    }
+
+    /// Commits the staged change, and kills `victim` as soon as data moves.
+    fn commit(&self, cluster: &mut Cluster, victim: usize) {
+        let before = cluster.members(0).membership.view();
+        cluster.obeyed(0, &["commit"]);
+        wait_until("data moves", || cluster.members(0).membership.view() != before);
+        cluster.kill(victim);
+        self.await_puts();
+        println!("n{victim} is down in {}", cluster.members(0).membership);
+        cluster.restart(victim);
+        wait_until("the change ends", || cluster.are_in_layout(&NODES, before.version + 1));
+        self.await_puts();
+        self.read_everywhere(cluster);
+    }
+}
+
+/// Stops the clients even if the test fails.
+struct StopOnDrop<'a>(&'a AtomicBool);
+
+impl Drop for StopOnDrop<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, SeqCst);
+    }
+}
+
+/// The number of objects on all nodes together.
+fn copies(cluster: &Cluster) -> usize {
+    NODES.iter().map(|node| cluster.status(*node).stored.unwrap().0 as usize).sum()
+}
+
+#[test]
+fn n_goes_from_three_to_five_and_back_under_load() {
+    // Nothing but the change itself repairs a replica.
+    let (quorum, read_repair, anti_entropy) = (Quorum::Strict, ReadRepair::Off, false);
+    let settings = Settings { quorum, read_repair, anti_entropy, ..Settings::new(3, 2, 2) };
+    let journal = Some("journals".into());
+    let mut cluster =
+        Cluster::start_plan(&Plan { nodes: 5, cluster: settings, journal, ..Plan::default() });
+    let (ledger, nodes) = (&Ledger::new(), &cluster.addresses());
+    ledger.write_without(&mut cluster, &[], HOT);
+    ledger.write_without(&mut cluster, &[1], COLD_AT_THREE);
+    thread::scope(|scope| {
+        let _stop = StopOnDrop(&ledger.stop);
+        (0..CLIENTS).for_each(|me| drop(scope.spawn(move || ledger.work(me, nodes))));
+        cluster.succeeds("admin replication --n 5 --r 3 --w 3");
+        let plan = cluster.succeeds("admin plan");
+        assert!(plan.contains("N=5 R=3 W=3 instead of N=3 R=2 W=2\n"), "{plan}");
+        ledger.commit(&mut cluster, 2);
+        assert_eq!(copies(&cluster), 5 * COLD_AT_THREE.end);
+        assert!(cluster.obeyed(2, &["status"]).contains("\nN=5 R=3 W=3\n"));
+
+        ledger.write_without(&mut cluster, &[3, 4], COLD_AT_FIVE);
+        cluster.succeeds("admin replication --n 3 --r 2 --w 2");
+        ledger.commit(&mut cluster, 1);
+        assert_eq!(copies(&cluster), 3 * KEYS);
+    });
+    ledger.read_everywhere(&cluster);
+    println!("{} puts", ledger.puts.load(SeqCst));
+    assert_eq!(cluster.succeeds("keys").lines().count(), KEYS);
+    NODES.iter().for_each(|node| drop(cluster.stop(*node)));
+    println!("{}", cluster.succeeds("audit journals"));
+}
+
+#[test]
+fn new_quorums_outlast_restarts_lost_disks_and_joins() {
+    let settings = Settings { quorum: Quorum::Strict, ..Settings::new(2, 1, 2) };
+    let mut cluster = Cluster::start_with(3, settings);
+    cluster.succeeds("put cart apples --replace");
+    for (sizes, refusal) in [
+        ("--n 4 --r 2 --w 3", "N is 4, which needs 4 members, not 3"),
+        ("--n 3 --r 4 --w 1", "N=3 R=4 W=1 is impossible"),
+        ("--n 2 --r 1 --w 2", "has N=2 R=1 W=2 already"),
+    ] {
+        let said = cluster.exits(1, &format!("admin replication {sizes}"));
+        assert!(said.contains(refusal), "{said}");
+    }
+    cluster.succeeds("admin replication --n 3 --r 1 --w 1");
+    assert!(cluster.succeeds("admin plan").contains("a get can miss an acknowledged put"));
+    cluster.succeeds("admin replication --n 3 --r 1 --w 3");
+    cluster.kill(2);
+    assert!(cluster.exits(1, "admin commit").contains("n2 does not answer"));
+    cluster.restart(2);
+    cluster.succeeds("admin commit --wait");
+    wait_until("the change ends", || cluster.are_in_layout(&[0, 1, 2], 1));
+
+    // The files still say W = 2. With W = 3 a put fails, and an export needs only one node.
+    (0..3).for_each(|node| cluster.kill(node));
+    cluster.restart(0);
+    assert!(cluster.succeeds("keys").starts_with("cart\n"));
+    cluster.restart(1);
+    assert!(cluster.client(0).put(&"list".into(), "tea".into(), None).is_err());
+
+    std::fs::remove_dir_all(&cluster.configs[2].data).unwrap();
+    cluster.restart(2);
+    wait_until("n2 has the layout", || cluster.are_in_layout(&[0, 1, 2], 1));
+    assert_eq!(cluster.values(2, "cart"), ["apples"]);
+    wait_until("n2 has refilled", || !cluster.status(2).refilling);
+
+    let joiner = cluster.start_joiner();
+    cluster.obeyed(0, &["join", "n3", &cluster.address(joiner).to_string()]);
+    cluster.succeeds("admin commit --wait");
+    cluster.succeeds("status --wait 60");
+    assert!(cluster.obeyed(joiner, &["status"]).contains("\nN=3 R=1 W=3\n"));
+    assert_eq!(cluster.values(joiner, "cart"), ["apples"]);
+}
+
+#[test]
+#[ignore = "needs the program of the last release in DYNAMO_RELEASED, which .ci/released builds"]
+fn installed_release_keeps_n_r_and_w_from_changing() {
+    let released = std::env::var("DYNAMO_RELEASED").unwrap();
+    let plan = Plan { nodes: 3, cluster: Settings::new(3, 1, 3), ..Plan::default() };
+    let mut cluster = Cluster::start_changed(&plan, &|it| it.program = (&released).into());
+    cluster.program = DYNAMO.into();
+    let stage = "admin replication --n 3 --r 2 --w 2";
+    assert!(cluster.exits(1, stage).contains("n0 runs a version that cannot change"));
+    let upgrade = |cluster: &mut Cluster, node| {
+        cluster.stop(node);
+        cluster.restart(node);
+    };
+    [0, 1].into_iter().for_each(|node| upgrade(&mut cluster, node));
+    cluster.succeeds(stage);
+    assert!(cluster.exits(1, "admin commit").contains("n2 runs a version that cannot change"));
+
+    // A program that skips this check gets a proposal that waits for n2, and can withdraw it.
+    let known = cluster.members(0);
+    let next =
+        dynamo_protocol::membership::plan(known.membership.current(), &known.staged).unwrap();
+    let (node, commit) = (cluster.address(0), Command::Commit(LayoutHash::of_layout(&next)));
+    let told = Caller::towards(node).unwrap().command(node, &commit, PATIENCE).unwrap();
+    assert_eq!(told, Some(Ok(())));
+    wait_until("only n2 is awaited", || {
+        cluster.obeyed(0, &["status"]).contains("waiting for n2\n")
+    });
+    wait_until("a put on all nodes", || {
+        cluster.client(2).put(&"k".into(), "v".into(), None).is_ok()
+    });
+    assert_eq!(cluster.members(1).membership.view().phase, Phase::Settled);
+    cluster.succeeds("admin abort");
+    wait_until("it is withdrawn", || cluster.are_in_layout(&[0, 1, 2], 1));
+
+    upgrade(&mut cluster, 2);
+    cluster.succeeds("admin commit --wait");
+    assert!(cluster.obeyed(2, &["status"]).contains("N=3 R=2 W=2\n"));
+}
