@@ -14,6 +14,8 @@
 mod advice;
 mod basis;
 mod bounds;
+#[doc(hidden)]
+pub mod levels;
 mod proved;
 mod rules;
 pub mod table;

@@ -119,15 +119,18 @@ pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Memb
     Some((chosen.iter().filter_map(member).collect(), needed))
 }
 
+pub(super) fn share_of_keys(share: f64) -> String {
+    match share * 100.0 {
+        _ if share > 1.0 - 1e-9 => "every key".to_string(),
+        percent if percent < 1.0 => "less than 1 % of the keys".into(),
+        percent => format!("{:.0} % of the keys", percent.min(99.0)),
+    }
+}
+
 impl ZoneAnswer {
     /// The answer as a sentence, without "yes" or "no".
     pub fn sentence(&self) -> String {
         let requests = if self.property == Property::AvailableWrites { "Writes" } else { "Reads" };
-        let keys = |share: f64| match share * 100.0 {
-            _ if share > 1.0 - 1e-9 => "every key".to_string(),
-            percent if percent < 1.0 => "less than 1 % of the keys".into(),
-            percent => format!("{:.0} % of the keys", percent.min(99.0)),
-        };
         match (self.property, &self.broken_by) {
             (Property::DurableF, None) => {
                 "An acknowledged write is stored in two zones or more, as long as nothing fails. Then it \
@@ -135,11 +138,11 @@ impl ZoneAnswer {
                     .into()
             }
             (Property::DurableF, Some((zone, share))) => {
-                format!("The loss of {zone} can lose an acknowledged write, for {}.", keys(*share))
+                format!("The loss of {zone} can lose an acknowledged write, for {}.", share_of_keys(*share))
             }
             (_, None) => format!("{requests} are answered while any one zone is down."),
             (_, Some((zone, share))) => {
-                format!("{requests} fail while {zone} is down, for {}.", keys(*share))
+                format!("{requests} fail while {zone} is down, for {}.", share_of_keys(*share))
             }
         }
     }

@@ -186,7 +186,8 @@ impl Count {
     ];
 
     /// The count in a group of `replicas` replicas; at least 1.
-    pub(crate) fn of(self, replicas: u8) -> u8 {
+    #[doc(hidden)]
+    pub fn of(self, replicas: u8) -> u8 {
         match self {
             Count::Number(number) => number.max(1),
             Count::All => replicas.max(1),

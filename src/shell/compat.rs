@@ -11,9 +11,11 @@ use dynamo_protocol::ids::NodeId;
 use std::ops::Add;
 use std::time::Duration;
 
+#[doc(hidden)]
 #[deprecated(note = "use `anyhow::Error`")]
 pub type BadDelay = anyhow::Error;
 
+#[doc(hidden)]
 #[deprecated(note = "use `latency::Legs`")]
 pub type EachLeg = Legs;
 

@@ -4,8 +4,8 @@ use super::{Deviation, Outside, Step, request_of};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Input, Note};
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::message::{Message, SameLayout};
-use dynamo_protocol::node::{Node, Progress};
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::node::{Node, OpenRequest, Progress};
 use dynamo_protocol::store::{Record, RecordKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -56,6 +56,9 @@ impl Watcher {
         let Observed { input, effects, records, writes, buffered } = *observed;
         let (settings, after) = (config.settings(), node.progress(request_of(input)));
         let (memory, keys) = ([&self.memory, &after], &[][..]);
+        if has_level(input, memory) {
+            return Verdict::Outside(Outside::Levels);
+        }
         let step = Step { settings, node, input, effects, memory, records, writes, buffered, keys };
         let keys = if is_of_refill(&step) { &self.recent } else { keys };
         let checked = Step { keys, ..step }.check();
@@ -83,6 +86,23 @@ fn outside(config: &Config, node: &Node, observed: &Observed<'_>) -> Option<Outs
     ];
     let of_step = || reasons.into_iter().find_map(|(applies, reason)| applies.then_some(reason));
     Outside::of(config.settings()).or_else(of_step)
+}
+
+/// Whether the node coordinates or forwards a request with a consistency level in this step.
+fn has_level(input: &Input, memory: [&Progress; 2]) -> bool {
+    let arrived = match input {
+        Input::Client { request, .. }
+        | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
+            request.quorum
+        }
+        _ => None,
+    };
+    let open =
+        memory.into_iter().flat_map(|it| &it.requests).filter_map(|(_, request)| match request {
+            OpenRequest::Put { quorum, .. } | OpenRequest::Get { quorum, .. } => Some(*quorum),
+            OpenRequest::Forward(request) => request.quorum,
+        });
+    open.chain(arrived).any(|quorum| quorum.level().is_some())
 }
 
 fn is_of_refill(step: &Step<'_>) -> bool {

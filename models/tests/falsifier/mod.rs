@@ -5,6 +5,7 @@
 //! --nocapture` takes those seeds.
 
 mod draw;
+mod levels;
 mod proved;
 mod zones;
 

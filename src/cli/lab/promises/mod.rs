@@ -1,6 +1,7 @@
 //! `dynamo promises`: what a cluster promises its clients.
 
 mod every;
+mod levels;
 mod like;
 mod zones;
 
@@ -29,6 +30,7 @@ use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::Settings;
 use dynamo_sim::Shard;
 use every::Every;
+use levels::{Levels, OwnerFlags};
 use like::Like;
 use serde_json::json;
 use std::path::PathBuf;
@@ -59,6 +61,8 @@ pub(crate) struct PromisesArgs {
     like: Option<Like>,
     #[command(flatten)]
     settings: SettingFlags,
+    #[command(flatten)]
+    owners: OwnerFlags,
     /// Nodes of the cluster [default: N with strict quorums, else more]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
@@ -148,6 +152,7 @@ impl PromisesArgs {
     fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, bool)> {
         let has_sentences = !self.json && self.every.is_empty();
         let zones = Zones::of(self.config.as_deref(), cluster)?;
+        let levels = Levels::of(&self.owners, self.config.as_deref(), cluster)?;
         if has_sentences {
             say(self.head(cluster))?;
         }
@@ -179,11 +184,12 @@ impl PromisesArgs {
         drop(meters);
         answers.sort_by_key(|answer| answer.promise);
         if has_sentences {
-            say_findings(&zones.text(&self.settings.words()))?;
+            say_findings(&(zones.text(&self.settings.words()) + &levels.text()))?;
             say(end(cluster, self.faults, &self.bounds(), &down) + &self.differences())?;
         }
         let mut json = self.json(cluster, &answers, &down);
         zones.add_to(&mut json);
+        levels.add_to(&mut json);
         Ok((json, answers.iter().all(|it| it.broken_by.is_some())))
     }
 

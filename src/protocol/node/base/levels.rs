@@ -40,11 +40,9 @@ impl Base {
     }
 
     fn demands(&self, key: &Key, level: Level, access: Access) -> Vec<Demand> {
-        let rings = &self.rings;
-        let read = if rings.reads_next { rings.target() } else { &rings.current };
         let lists: Vec<_> = match access {
-            Access::Read => [read.preference_list(key)].into(),
-            Access::Write => rings.lists(key).collect(),
+            Access::Read => [self.rings.read().preference_list(key)].into(),
+            Access::Write => self.rings.lists(key).collect(),
         };
         let zone = |node| self.zone(node);
         lists.iter().flat_map(|list| level.demands(list.primaries(), self.id, zone)).collect()

@@ -1,0 +1,189 @@
+//! Answers about consistency levels of single requests, and about a cut between zones.
+//!
+//! They follow from the demands that the core makes of each preference list of the ring, and assume no
+//! further fault. `tests/falsifier/levels.rs` checks each answer's scenario on random clusters.
+
+use super::zones::share_of_keys;
+use crate::scenario::{Property, Settings};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::level::{Count, Demand, Level};
+use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
+use serde_json::{Value, json};
+
+/// A question about levels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// Do writes with the cluster's W succeed in every zone, while no zone reaches another?
+    UsualWritesWhenCut,
+    /// Do writes at this level succeed in every zone, while the other zones are down or cut off?
+    Available(Count),
+    /// Does a write at this level survive the loss of any one zone?
+    Durable(Count),
+    /// Does a read with `local-quorum` see a write at this level?
+    Fresh { write: Count, is_same_zone: bool },
+    /// Does a read see a write if each counts this many owners, whatever fallbacks do?
+    Owners { pr: Count, pw: Count },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct LevelAnswer {
+    pub question: Question,
+    /// The share of the keys for which the answer is no.
+    pub broken_for: f64,
+}
+
+const LOCAL: Count = Count::LocalQuorum;
+const EACH: Count = Count::EachQuorum;
+
+/// The answers for a layout; none unless it has two zones or more.
+pub fn in_zones(settings: &Settings, layout: &Layout) -> Vec<LevelAnswer> {
+    if layout.members().iter().all(|member| member.zone == layout.members()[0].zone) {
+        return Vec::new();
+    }
+    let questions = [
+        Question::UsualWritesWhenCut,
+        Question::Available(LOCAL),
+        Question::Durable(LOCAL),
+        Question::Fresh { write: LOCAL, is_same_zone: true },
+        Question::Fresh { write: LOCAL, is_same_zone: false },
+        Question::Available(EACH),
+        Question::Durable(EACH),
+        Question::Fresh { write: EACH, is_same_zone: false },
+    ];
+    let ring = Ring::new(layout);
+    let answer = |question: Question| {
+        let breaks = |(_, list): &(u128, PreferenceList<'_>)| {
+            !KeyInZones { settings, layout, owners: list.primaries() }.keeps(question)
+        };
+        let shares = ring.ranges().filter(breaks).map(|(size, _)| size as f64 / u128::MAX as f64);
+        LevelAnswer { question, broken_for: shares.fold(0.0, |sum, share| sum + share) }
+    };
+    questions.map(answer).into()
+}
+
+/// The answer for Riak's `pr` and `pw`; `None` if one of them depends on zones or exceeds N.
+pub fn of_owners(n: u8, pr: Count, pw: Count) -> Option<LevelAnswer> {
+    let size = |count: Count| {
+        Some(count.of(n)).filter(|size| *size <= n && !Level::from(count).has_zones())
+    };
+    let overlaps = size(pr)? > n - size(pw)?;
+    Some(LevelAnswer { question: Question::Owners { pr, pw }, broken_for: f64::from(!overlaps) })
+}
+
+/// The owners of one key.
+struct KeyInZones<'a> {
+    settings: &'a Settings,
+    layout: &'a Layout,
+    owners: &'a [NodeId],
+}
+
+impl KeyInZones<'_> {
+    fn zone(&self, node: NodeId) -> Option<&String> {
+        self.layout.members().iter().find(|member| member.id == node)?.zone.as_ref()
+    }
+
+    fn demands(&self, count: Count, asked: NodeId) -> Vec<Demand> {
+        Level::from(count).demands(self.owners, asked, |node| self.zone(node))
+    }
+
+    /// One node of each zone.
+    fn contacts(&self) -> Vec<NodeId> {
+        let mut members = Vec::from_iter(self.layout.members());
+        members.sort_by_key(|member| &member.zone);
+        members.dedup_by_key(|member| &member.zone);
+        members.into_iter().map(|member| member.id).collect()
+    }
+
+    /// Whether the nodes of the zone of `asked` alone can acknowledge a request at this level.
+    fn zone_suffices(&self, count: Count, asked: NodeId) -> bool {
+        let is_here = |node: &&NodeId| self.zone(**node) == self.zone(asked);
+        let is_met = |it: &Demand| it.owners.iter().filter(is_here).count() >= it.need.into();
+        self.demands(count, asked).iter().all(is_met)
+    }
+
+    /// Whether every write quorum at `writer` meets every local read quorum at `reader`. A read in a zone
+    /// without replicas is refused, and so is not stale.
+    fn overlaps(&self, write: Count, writer: NodeId, reader: NodeId) -> bool {
+        let (writes, reads) = (self.demands(write, writer), self.demands(LOCAL, reader));
+        let is_refused = writes.iter().chain(&reads).any(|it| it.owners.is_empty());
+        is_refused || reads.iter().any(|read| writes.contains(read))
+    }
+
+    fn keeps(&self, question: Question) -> bool {
+        let contacts = self.contacts();
+        contacts.iter().all(|&here| match question {
+            Question::UsualWritesWhenCut if self.settings.quorum.is_sloppy() => {
+                let members = self.layout.members().iter();
+                members.filter(|it| it.zone.as_ref() == self.zone(here)).count()
+                    >= self.settings.w.into()
+            }
+            Question::UsualWritesWhenCut => {
+                self.zone_suffices(Count::Number(self.settings.w), here)
+            }
+            Question::Available(count) => self.zone_suffices(count, here),
+            Question::Durable(count) => !self.zone_suffices(count, here),
+            Question::Fresh { write, is_same_zone } => {
+                let mut readers = contacts.iter().filter(|it| (**it == here) == is_same_zone);
+                readers.all(|&reader| self.overlaps(write, here, reader))
+            }
+            Question::Owners { .. } => unreachable!("`of_owners` answers it, without a ring"),
+        })
+    }
+}
+
+impl LevelAnswer {
+    pub fn holds(&self) -> bool {
+        self.broken_for == 0.0
+    }
+
+    /// The property of a scenario that asks the same.
+    pub fn property(&self) -> Property {
+        match self.question {
+            Question::UsualWritesWhenCut | Question::Available(_) => Property::AvailableWrites,
+            Question::Durable(_) => Property::DurableF,
+            Question::Fresh { .. } | Question::Owners { .. } => Property::Regular,
+        }
+    }
+
+    /// The answer as a sentence, without "yes" or "no".
+    pub fn sentence(&self) -> String {
+        let pick = |yes: &'static str, no| if self.holds() { yes } else { no };
+        let goes_on = pick("go on in every zone", "fail in some zone");
+        let sees = pick("sees", "can miss");
+        let text = match self.question {
+            Question::UsualWritesWhenCut => {
+                format!("While the zones are cut apart, writes with the cluster's W {goes_on}")
+            }
+            Question::Available(count) => {
+                format!("While the other zones are down or cut off, writes with {count} {goes_on}")
+            }
+            Question::Durable(count) => {
+                let outcome =
+                    pick("survives the loss of any one zone", "can be lost with one zone");
+                format!("A write with {count} {outcome}")
+            }
+            Question::Fresh { write, is_same_zone } => {
+                let zone = if is_same_zone { "the writer's zone" } else { "another zone" };
+                format!("A read with local-quorum in {zone} {sees} a write with {write}")
+            }
+            Question::Owners { pr, pw } => {
+                return format!(
+                    "While fallbacks stand in, a read with pr={pr} {sees} a write with pw={pw}."
+                );
+            }
+        };
+        match self.holds() {
+            true => format!("{text}."),
+            false => format!("{text}, for {}.", share_of_keys(self.broken_for)),
+        }
+    }
+
+    pub fn json(&self) -> Value {
+        json!({
+            "name": self.property().name(),
+            "verdict": if self.holds() { "holds" } else { "refuted" },
+            "sentence": self.sentence(),
+            "share-of-keys": (!self.holds()).then_some(self.broken_for),
+        })
+    }
+}

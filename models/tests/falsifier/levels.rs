@@ -1,0 +1,93 @@
+//! Compares the answers about consistency levels with checks of small clusters in every placement.
+
+use super::limits;
+use crate::sampled;
+use dynamo_models::check::{Verdict, check};
+use dynamo_models::promises::levels::{LevelAnswer, Question, in_zones, of_owners};
+use dynamo_models::scenario::Scenario;
+use dynamo_models::world::ClusterModel;
+use dynamo_protocol::level::Count;
+
+/// One client with these steps. R is N, so that the model's final read is never stale.
+fn scenario(cluster: &str, steps: &[String], faults: &str) -> Scenario {
+    let text = format!(
+        "format = 1\ntitle = 'Levels'\nclient = [{{ steps = {steps:?} }}]\nfaults = {{ {faults} }}\n\
+         [cluster]\nanti-entropy = 'off'\nread-repair = 'off'\npartitions = 16\n{cluster}"
+    );
+    Scenario::parse(&text, "levels").expect("a scenario")
+}
+
+fn holds(answer: &LevelAnswer, mut scenario: Scenario) -> bool {
+    scenario.expect = vec![(answer.property(), None)];
+    let report = check(&scenario, &limits(300_000).into(), &mut |_| true).expect("a cluster");
+    let verdict = &report.judgements[0].verdict;
+    assert_ne!(*verdict, Verdict::Inconclusive, "{}", scenario.to_toml());
+    *verdict == Verdict::Holds
+}
+
+/// The scripts that ask a question, one for each choice of nodes.
+fn scripts(question: Question, zones: &[char]) -> Vec<Vec<String>> {
+    match question {
+        Question::UsualWritesWhenCut | Question::Owners { .. } => vec![vec!["put k".into()]],
+        Question::Available(count) | Question::Durable(count) => {
+            vec![vec![format!("put k w={count}")]]
+        }
+        Question::Fresh { write, is_same_zone } => {
+            let pairs =
+                (0..zones.len()).flat_map(|one| (0..zones.len()).map(move |other| (one, other)));
+            let pairs = pairs.filter(|&(one, other)| (zones[one] == zones[other]) == is_same_zone);
+            let script = |(one, other)| {
+                vec![format!("put k@{one} w={write}"), format!("get k@{other} r=local-quorum")]
+            };
+            pairs.map(script).collect()
+        }
+    }
+}
+
+#[test]
+fn answers_about_zones_are_the_verdicts_of_checks() {
+    let all = [
+        ("aab", 3),
+        ("ab", 2),
+        ("aabb", 2),
+        ("abb", 1),
+        ("aabb", 4),
+        ("aabb", 3),
+        ("abc", 2),
+        ("aabc", 3),
+    ];
+    let mut counts = [0, 0];
+    for (zones, n) in sampled(all, 3) {
+        let zones = Vec::from_iter(zones.chars());
+        let cluster = format!(
+            "nodes = {}\nn = {n}\nr = {n}\nw = 1\nquorum = 'strict'\nzones = {zones:?}",
+            zones.len()
+        );
+        let first = scenario(&cluster, &["put k".into()], "");
+        let model = ClusterModel::new(&first).expect("a cluster");
+        for answer in
+            in_zones(&first.cluster, model.config().founding().expect("a layout").current())
+        {
+            let mut scripts = scripts(answer.question, &zones).into_iter();
+            let found = scripts.all(|steps| holds(&answer, scenario(&cluster, &steps, "")));
+            // `available-writes` asks for less than the answer: that some zone goes on while one is down.
+            let is_weaker =
+                matches!(answer.question, Question::UsualWritesWhenCut | Question::Available(_));
+            assert!(answer.holds() == found || (is_weaker && found), "{answer:?}\n{cluster}");
+            counts[usize::from(found)] += 1;
+        }
+    }
+    assert!(counts.iter().all(|count| *count >= 4), "{counts:?}");
+}
+
+#[test]
+fn owners_overlap_if_and_only_if_the_check_says_so() {
+    for (pr, pw) in [(1, 1), (1, 2), (2, 1)] {
+        let answer = of_owners(2, Count::Number(pr), Count::Number(pw)).expect("an answer");
+        // Only the script is sloppy: the model's final read has no `pr`.
+        let steps = [format!("put k@0 w=2 pw={pw} sloppy"), format!("get k@1 r=1 pr={pr} sloppy")];
+        let cluster = "nodes = 3\nn = 2\nr = 2\nw = 2\nquorum = 'strict'";
+        let scenario = scenario(cluster, &steps, "timeouts = 1");
+        assert_eq!(holds(&answer, scenario), answer.holds(), "pr={pr} pw={pw}");
+    }
+}
