@@ -1,9 +1,8 @@
 //! The core follows the proved model, and the check of that notices the museum's bugs.
 
-use crate::museum::short;
 use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
-use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::scenario::{Museum, Property, Scenario};
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::message::{Answer, Replicas};
@@ -46,7 +45,8 @@ const ALLOWED: [(&str, &[&str]); 4] = [
 #[test]
 fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
     let mut caught = 0;
-    for exhibit in short() {
+    let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).unwrap();
+    for exhibit in museum.worlds {
         if let Some(outside) = exhibit.broken.outside_the_proof() {
             println!("{}: outside the model: {outside}", exhibit.bug);
             continue;
@@ -58,7 +58,7 @@ fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
         println!("{}: {expected}", exhibit.bug);
         caught += usize::from(!is_allowed);
     }
-    assert!(caught >= 15, "{caught}");
+    assert!(caught >= 17, "{caught}");
 }
 
 #[test]

@@ -27,8 +27,12 @@ pub(super) struct Disk {
     /// Whether a replay has marked the disk as full. A crash clears this.
     pub(super) is_full: bool,
     /// The node's latest steps, while the refinement check wants them.
-    pub(super) steps: Option<Vec<(Input, Effects)>>,
+    pub(super) steps: Option<Box<Steps>>,
 }
+
+/// Inputs of a node, each with its effects.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Steps(pub(super) Vec<(Input, Effects)>);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Change {
@@ -230,12 +234,12 @@ impl Store for Disk {
 
     fn begins(&mut self, input: &Input) {
         if let Some(steps) = &mut self.steps {
-            steps.push((input.clone(), Effects::default()));
+            steps.0.push((input.clone(), Effects::default()));
         }
     }
 
     fn ends(&mut self, effects: &Effects) {
-        if let Some((_, noted)) = self.steps.as_mut().and_then(|steps| steps.last_mut()) {
+        if let Some((_, noted)) = self.steps.as_mut().and_then(|steps| steps.0.last_mut()) {
             noted.clone_from(effects);
         }
     }

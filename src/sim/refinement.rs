@@ -88,7 +88,7 @@ impl Refiner {
             let shadow = Node::new(self.config.clone(), id, WithTrees::new(disk.clone()));
             let watcher = self.shadows.remove(&id).map(|it| it.1).unwrap_or_default();
             self.shadows.insert(id, (shadow, watcher));
-            disk.steps = Some(Vec::new());
+            disk.steps = Some(Box::default());
         }
     }
 
@@ -96,7 +96,7 @@ impl Refiner {
     pub(super) fn check(&mut self, id: NodeId, disk: &mut Disk, now: Time) {
         let Some(noted) = disk.steps.take() else { return };
         let Some((shadow, watcher)) = self.shadows.get_mut(&id) else { return };
-        for (input, effects) in noted {
+        for (input, effects) in noted.0 {
             if self.steps == self.max_steps {
                 return;
             }
@@ -126,6 +126,6 @@ impl Refiner {
             store.flush();
             store.take_changes();
         }
-        disk.steps = Some(Vec::new());
+        disk.steps = Some(Box::default());
     }
 }
