@@ -109,7 +109,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-restart-offers-the-hints-of-one-home",
             "answered-put-is-finished",
             "a-refill-that-begins-anew-sets-no-timers",
-            "asking-one-peer-forgets-the-others",
             "only-the-first-silence-is-looked-after",
         ],
     ),
