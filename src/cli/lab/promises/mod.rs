@@ -46,9 +46,8 @@ use zones::Zones;
 Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 bad usage or input.
 
 Examples:
-  dynamo promises --n 3 --r 2 --w 2
-  dynamo promises --n 3 --r 2 --w 2 --show regular
   dynamo promises --n 9 --quorum strict
+  dynamo promises --n 3 --r 2 --w 2 --show regular
   dynamo promises --like cassandra-quorum")]
 pub(crate) struct PromisesArgs {
     /// Take the settings from a node's configuration file; flags change them

@@ -19,7 +19,7 @@ use std::process::ExitCode;
 /// folder models/simulations has setups to start from.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 every property holds, 1 one is violated or a step deviates from the proved model, 2 Ctrl-C came first, 64 bad
+Exit codes: 0 every property holds, 1 one is violated or a step deviates from the proved model, 2 Ctrl-C came first, 64 bad \
 usage or input.
 
 Examples:
