@@ -59,7 +59,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Stateright's Explorer, with the verdicts of a check. `checker().serve(..)` works too, but opens without them.
+/// Stateright's Explorer, with the verdicts of a check. `checker().serve(..)` works too, but opens
+/// without them.
 fn explorer(scenario: &Scenario) -> Result<Explorer<ActorCluster>, Box<dyn Error>> {
     let report = Check::new(scenario).encoding(Encoding::Actor).run()?;
     let mut explorer = Explorer::new(&report, ActorCluster::new)?;

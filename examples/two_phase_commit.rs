@@ -1,6 +1,8 @@
-//! Two-phase commit as a plain Stateright model, searched by this project's engine. Nothing here is about Dynamo.
+//! Two-phase commit as a plain Stateright model, searched by this project's engine. Nothing here is
+//! about Dynamo.
 //!
-//! `cargo run --example two_phase_commit` checks the protocol, and then a coordinator that commits too early.
+//! `cargo run --example two_phase_commit` checks the protocol, and then a coordinator that commits
+//! too early.
 
 use dynamo::engine::Search;
 use stateright::{Model, Property};

@@ -1,4 +1,5 @@
-//! A variant of the protocol, without a change in the crate: a fallback releases a hint as soon as it has sent it.
+//! A variant of the protocol, without a change in the crate: a fallback releases a hint as soon as
+//! it has sent it.
 //!
 //!     cargo run --release --example variant
 

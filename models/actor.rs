@@ -1,4 +1,5 @@
-//! Dynamo's node as a Stateright actor. The same actor is checked (`actor_model.rs`), explored, and spawned over UDP.
+//! Dynamo's node as a Stateright actor. The same actor is checked (`actor_model.rs`), explored, and
+//! spawned over UDP.
 //!
 //! The actor contains no protocol logic. It passes each event to [`Node::handle`], saves what is
 //! durable, and then turns the effects into Stateright's commands.
@@ -182,7 +183,8 @@ impl NodeActor {
         let NodeState { node, callers, effects } = state;
         let before = node.store().clone();
         effects.0 = inputs.into_iter().flat_map(|input| self.variant.handle(node, input)).collect();
-        // Stateright runs commands in order, so nothing leaves the node before its writes are saved.
+        // Stateright runs commands in order, so nothing leaves the node before its writes are
+        // saved.
         if *node.store() != before {
             out.save(match self.machine {
                 Machine::Model(..) => node.store().after_crash(),

@@ -201,7 +201,8 @@ impl Hosts for Step<'_> {
 }
 
 impl Step<'_> {
-    /// Reads a node back from Stateright's state. A message or an answer counts only if it is in Stateright's network.
+    /// Reads a node back from Stateright's state. A message or an answer counts only if it is in
+    /// Stateright's network.
     fn result(&mut self, node: NodeId) -> Handled {
         let place = node.0 as usize;
         let timers = self.actors.timers_set[place].iter().map(|(_, timer)| *timer).collect();

@@ -1,5 +1,5 @@
-//! Computes a hash of everything that can change the result of an exploration: the sources, their dependencies
-//! and the compiler. Results saved under another hash are stale.
+//! Computes a hash of everything that can change the result of an exploration: the sources, their
+//! dependencies and the compiler. Results saved under another hash are stale.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -1,6 +1,8 @@
-//! The cluster model: the protocol's own nodes, a network, scripted clients, and faults with budgets.
+//! The cluster model: the protocol's own nodes, a network, scripted clients, and faults with
+//! budgets.
 //!
-//! A step of a node is a call of [`Node::handle`](dynamo_protocol::node::Node::handle). The model repeats no rule of the protocol.
+//! A step of a node is a call of [`Node::handle`](dynamo_protocol::node::Node::handle). The model
+//! repeats no rule of the protocol.
 //!
 //! | at run time | in the model |
 //! |---|---|
@@ -185,9 +187,9 @@ impl ClusterModel {
         self.scenario.expect.iter().map(|&(property, _)| property).filter(judged)
     }
 
-    /// The initial state of the exploration: the founded cluster, the state after the scenario's setup, or that of
-    /// [`ClusterModel::continued`]. If an answer or a step of the setup has violated a property, the property is
-    /// violated here.
+    /// The initial state of the exploration: the founded cluster, the state after the scenario's
+    /// setup, or that of [`ClusterModel::continued`]. If an answer or a step of the setup has
+    /// violated a property, the property is violated here.
     pub fn initial(&self) -> State {
         if let Some(state) = &self.reached {
             return State::clone(state);
@@ -277,8 +279,9 @@ impl ClusterModel {
         self.judge_resurrection(before, after);
     }
 
-    /// Applies what an action changes outside the nodes. If a node must then handle an event, returns both
-    /// for [`ClusterModel::handle`]. Crashes, restarts and flushes are applied here completely.
+    /// Applies what an action changes outside the nodes. If a node must then handle an event,
+    /// returns both for [`ClusterModel::handle`]. Crashes, restarts and flushes are applied here
+    /// completely.
     pub(super) fn tell(
         &self,
         after: &mut State,
@@ -335,8 +338,8 @@ impl ClusterModel {
         None
     }
 
-    /// Lets a node handle an event. All effects take place in the same step: messages are in flight, timers
-    /// are set, and clients have their answers.
+    /// Lets a node handle an event. All effects take place in the same step: messages are in
+    /// flight, timers are set, and clients have their answers.
     pub(super) fn handle(
         &self,
         state: &mut State,
@@ -356,7 +359,8 @@ impl ClusterModel {
         self.answer_all(state, replies)
     }
 
-    /// The result of an event at a host, from the cache if it is there; `None` if the event is impossible.
+    /// The result of an event at a host, from the cache if it is there; `None` if the event is
+    /// impossible.
     pub(super) fn handled(&self, host: &Hashed<Host>, event: &Event) -> Option<Arc<Handled>> {
         self.memo.handle(&self.config, host, event)
     }
@@ -392,8 +396,8 @@ impl ClusterModel {
         &self.scenario.faults
     }
 
-    /// Whether `client` may take its next step. In a sequential scenario all clients before it must have
-    /// finished.
+    /// Whether `client` may take its next step. In a sequential scenario all clients before it must
+    /// have finished.
     pub(super) fn may_start(&self, state: &State, client: usize) -> bool {
         match self.scenario.schedule {
             Schedule::Concurrent => self.is_next_of_its_like(state, client),
@@ -407,9 +411,9 @@ impl ClusterModel {
     }
 }
 
-/// The configuration of a scenario's cluster. Nodes are numbered so that the first key's preference list is
-/// n0, n1, n2, ... as long as there are no weights and zones. Then each node gets its weight and its zone,
-/// which may change the list.
+/// The configuration of a scenario's cluster. Nodes are numbered so that the first key's preference
+/// list is n0, n1, n2, ... as long as there are no weights and zones. Then each node gets its
+/// weight and its zone, which may change the list.
 fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
     let settings = &scenario.cluster.settings;
     let founders = u64::from(scenario.founders());

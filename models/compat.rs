@@ -28,8 +28,8 @@ pub(crate) mod check {
         #[deprecated(note = "see `Strategy::first_states`")]
         pub const WHOLE_STATES: u64 = 250_000;
 
-        /// A fault-free scenario with its background repair turned off. `None` if it has no such repair, or
-        /// if repair could deliver something that a put's own messages do not.
+        /// A fault-free scenario with its background repair turned off. `None` if it has no such
+        /// repair, or if repair could deliver something that a put's own messages do not.
         #[deprecated(note = "`check` abstracts repair by itself")]
         pub fn without_repair(scenario: &Scenario) -> Option<Scenario> {
             let cluster = &scenario.cluster;

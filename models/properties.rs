@@ -1,4 +1,5 @@
-//! The properties that Stateright checks on the actors, and the view of a state on which users write their own.
+//! The properties that Stateright checks on the actors, and the view of a state on which users
+//! write their own.
 //!
 //! | property | Stateright checks |
 //! |---|---|
@@ -7,7 +8,8 @@
 //! | `linearizable` | `always`: its `LinearizabilityTester` accepts the clients' history |
 //! | a mechanism of `reaches` | `sometimes` |
 //!
-//! `converges` is not an `eventually`, because that misses cycles in Stateright 0.31, and depends on the order of actions.
+//! `converges` is not an `eventually`, because that misses cycles in Stateright 0.31, and depends
+//! on the order of actions.
 
 use super::actor_model::{ActorCluster, ActorState};
 use super::numbered::{Numbered, numbered};
@@ -145,9 +147,10 @@ impl ActorCluster {
 
 /// One state of a cluster, as seen by a user-defined property.
 ///
-/// Nodes are n0, n1, ..., in the order of the first key's preference list. The puts of a scenario write `v1`, `v2`, ..., in
-/// the order of its scripts. With zones or weights, the search tries each placement of a key on the ring: the key is then
-/// renamed (`cart~5`), and any node may be its first owner.
+/// Nodes are n0, n1, ..., in the order of the first key's preference list. The puts of a scenario
+/// write `v1`, `v2`, ..., in the order of its scripts. With zones or weights, the search tries each
+/// placement of a key on the ring: the key is then renamed (`cart~5`), and any node may be its
+/// first owner.
 pub struct Snapshot<'a> {
     state: &'a ActorState,
 }
@@ -193,7 +196,8 @@ impl<'a> Snapshot<'a> {
         })
     }
 
-    /// The messages in flight between nodes. With reductions on, a message that can have no effect any more is left out.
+    /// The messages in flight between nodes. With reductions on, a message that can have no effect
+    /// any more is left out.
     pub fn messages(&self) -> impl Iterator<Item = &'a Envelope> + use<'a> {
         self.state.cluster.network.iter().map(|envelope| &**envelope)
     }

@@ -1,4 +1,5 @@
-//! The files of this folder, which the web page shows. They are a crate, because a package cannot embed files outside of itself.
+//! The files of this folder, which the web page shows. They are a crate, because a package cannot
+//! embed files outside of itself.
 
 use include_dir::{Dir, include_dir};
 

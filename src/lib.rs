@@ -31,7 +31,8 @@
 //! | talk to real nodes | [`client`] |
 //! | read or drive the protocol itself | [`protocol`] |
 //!
-//! `docs/stateright.md` and `examples/` in the repository show more. The other modules are parts of the command `dynamo`.
+//! `docs/stateright.md` and `examples/` in the repository show more. The other modules are parts of
+//! the command `dynamo`.
 
 pub use dynamo_node::client;
 pub use dynamo_protocol as protocol;
@@ -56,8 +57,9 @@ pub use dynamo_lab::{
 #[doc(hidden)]
 pub use dynamo_plot::{self as plot, balance};
 
-/// A node for production contains none of the wrong decisions that re-create known bugs. If this fails, some
-/// package of the same build has the feature `museum` of `dynamo-protocol`: build `-p dynamo` alone.
+/// A node for production contains none of the wrong decisions that re-create known bugs. If this
+/// fails, some package of the same build has the feature `museum` of `dynamo-protocol`: build
+/// `-p dynamo` alone.
 #[cfg(not(feature = "lab"))]
 const _: () = {
     let mut left = dynamo_protocol::policy::Policy::DECISIONS;

@@ -80,7 +80,8 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     (0..3).for_each(|node| cluster.kill(node));
     let (code, said) = audit(&folder);
     let nodes = said["nodes"].as_array().unwrap();
-    // `kill -9` can hit a node while it writes its journal. The audit must then say that it is partial.
+    // `kill -9` can hit a node while it writes its journal. The audit must then say that it is
+    // partial.
     let is_torn = |node: &Json| node["skipped"].to_string().contains("is cut off");
     let result = |node| if is_torn(node) { "conforms as far as judged" } else { "conforms" };
     assert_eq!(code, Some(if nodes.iter().any(is_torn) { 2 } else { 0 }), "{said:#}");

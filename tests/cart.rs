@@ -8,7 +8,8 @@ use std::thread;
 
 const SHOPPERS: usize = 4;
 
-/// The changes that the shoppers make before the kill, while the node is down, and after its restart.
+/// The changes that the shoppers make before the kill, while the node is down, and after its
+/// restart.
 const CHANGES: usize = 60;
 
 fn read(client: &mut Client, merge: Merge) -> Cart {
@@ -78,7 +79,8 @@ fn shoppers_lose_no_item_and_get_none_back_while_a_node_is_killed() {
     let changes: Vec<Changes> = thread::scope(|scope| {
         let closing = Closing(stop);
         let shopper = |name| {
-            // Each shopper starts at another node, so one of them is a client of the node that dies.
+            // Each shopper starts at another node, so one of them is a client of the node that
+            // dies.
             let mut nodes = cluster.addresses();
             nodes.rotate_left(name);
             scope.spawn(move || shop(Client::connect(&nodes).unwrap(), name, count, stop))

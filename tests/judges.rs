@@ -104,7 +104,8 @@ impl Watched {
             for property in PROPERTIES {
                 let (model, history) = (after.violated.has(property), says.contains(&property));
                 let agree = match property {
-                    // Only the model can remove a tombstone too early, so only it watches gets for that.
+                    // Only the model can remove a tombstone too early, so only it watches gets for
+                    // that.
                     Property::NoResurrection if !after.run.ghost.revived.is_empty() => model,
                     // The oracles may report a resurrected value several times. They must agree on
                     // whether it has been resurrected so far.

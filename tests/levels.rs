@@ -1,9 +1,10 @@
 //! Consistency levels and zones on real nodes.
 
 use crate::support::{Cluster, patient, wait_until};
-use dynamo_node::client::{Client, ClientError, Count, Key, PutError, Read};
+use dynamo_node::client::{Client, ClientError, Count, Key, Level, PutError, Read};
 use dynamo_node::faults::{FaultConfig, Partition};
 use dynamo_node::local::Plan;
+use dynamo_node::wire::status::Digests;
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::Settings;
@@ -33,6 +34,26 @@ fn a_level_decides_whether_a_request_needs_the_dead_node() {
         matches!(read, Read::QuorumUnavailable { got: 1, need: 2 } | Read::TimedOut),
         "{read:?}"
     );
+}
+
+#[test]
+fn a_put_that_needs_a_suspected_owner_is_not_applied() {
+    let mut cluster = Cluster::start_plan(&Plan { cluster: Settings::new(2, 1, 1), ..patient(3) });
+    cluster.kill(2);
+    let suspects = |node| cluster.examine(node, Digests::Nothing).suspects.len() == 1;
+    wait_until("both nodes suspect the third", || suspects(0) && suspects(1));
+    let mut client = cluster.client(0);
+    let mut keys = (0..40).map(|number| Key::from(number.to_string().as_str()));
+    client.set_write_level(Level::default().with_owners(Count::All));
+    let is_refused = |key: &Key| {
+        matches!(client.put(key, "v".into(), None), Err(PutError::Refused(Refusal::LevelTooHigh)))
+    };
+    let key = keys.find(is_refused).expect("the dead node owns two thirds of the keys");
+    assert_eq!(cluster.values(1, &key.to_string()), [""; 0]);
+    let mut sloppy = client_at(&cluster, 0, Count::All);
+    wait_until("a fallback counts", || {
+        sloppy.put(&key, "v".into(), None).is_ok_and(|replicas| replicas.fallbacks.len() == 1)
+    });
 }
 
 /// Seven nodes, of which the first four are in the east. The zones hear nothing of each other.
@@ -85,7 +106,7 @@ fn local_quorum_goes_on_while_the_other_zone_is_cut_off_and_a_node_is_dead() {
     assert!(matches!(each, Err(PutError::MaybeApplied(_))), "{each:?}");
 }
 
-/// `DYNAMO_RELEASED` names the command of 46cc41b, which has no levels.
+/// `DYNAMO_RELEASED` names the command of a release without levels.
 #[test]
 #[ignore = "needs the released program"]
 fn installed_release_refuses_levels_and_serves_as_a_replica() {

@@ -22,8 +22,8 @@ const COLD_AT_THREE: Range<usize> = 12..72;
 const COLD_AT_FIVE: Range<usize> = 72..132;
 const KEYS: usize = COLD_AT_FIVE.end;
 
-/// Each key holds a number that its only writer raises. A get must return at least the number that was
-/// acknowledged before the get began.
+/// Each key holds a number that its only writer raises. A get must return at least the number that
+/// was acknowledged before the get began.
 struct Ledger {
     acknowledged: [AtomicU64; KEYS],
     stale: Mutex<Vec<String>>,

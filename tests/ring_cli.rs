@@ -276,6 +276,7 @@ fn given_tokens_answer_a_textbook_exercise() {
         ("--token A=10 A=20 --n 1", "named twice"),
         ("--token A=100 --n 1", "raise --size"),
         ("--token A --n 1", "write it as A=10"),
+        ("--node A --n 1 --join B=5", "with --token"),
         ("--node A --n 1 --join A", "cannot join"),
     ] {
         assert!(refusal(arguments).contains(said), "{arguments}");

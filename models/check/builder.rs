@@ -31,7 +31,8 @@ pub enum Encoding {
 pub enum Engine {
     /// Our engine, breadth-first. The default for the cluster model.
     Dynamo,
-    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and `converges` is not checked.
+    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and
+    /// `converges` is not checked.
     DynamoDfs,
     /// Stateright's breadth-first checker. The default for actors.
     #[cfg(feature = "stateright")]
@@ -135,8 +136,9 @@ impl<'a> Check<'a> {
 
     /// Runs a variant of the protocol: every node calls `handle` in place of [`Node::handle`].
     ///
-    /// `handle` usually calls `node.handle(input)`, and changes the input, the effects or the disk. Its result must depend
-    /// on its arguments alone, because the search caches it. The search of a variant uses no symmetry and no abstraction.
+    /// `handle` usually calls `node.handle(input)`, and changes the input, the effects or the disk.
+    /// Its result must depend on its arguments alone, because the search caches it. The search of a
+    /// variant uses no symmetry and no abstraction.
     pub fn variant(
         self,
         handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,

@@ -41,7 +41,8 @@ impl Report {
         self.judgements.iter().map(|one| self.finding_of(one)).chain(self.own.iter().cloned())
     }
 
-    /// The result for the property or goal of this name, such as `no-lost-write`; `None` if it was not checked.
+    /// The result for the property or goal of this name, such as `no-lost-write`; `None` if it was
+    /// not checked.
     pub fn finding(&self, name: &str) -> Option<Finding> {
         let judged = self.judgements.iter().find(|one| one.property.name() == name);
         let own = || self.own.iter().find(|one| one.name == name).cloned();

@@ -20,7 +20,8 @@ pub(super) fn models(
     Ok([model.clone(), model.with_history()])
 }
 
-/// Runs each stage for both passes before the next stage, so that a long search does not use up the time of a short one.
+/// Runs each stage for both passes before the next stage, so that a long search does not use up the
+/// time of a short one.
 pub(super) fn in_stages(
     models: &[ClusterModel; 2],
     options: &Options,

@@ -13,7 +13,8 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Refinement {
-    /// Every step of the searches of the whole model is. This says nothing of steps that were not explored.
+    /// Every step of the searches of the whole model is. This says nothing of steps that were not
+    /// explored.
     Holds,
     /// Some step is not. The report has a verdict for `refines`.
     Refuted,
@@ -35,8 +36,8 @@ impl Report {
         }
     }
 
-    /// For each of the two properties that some step has violated, searches for a counterexample and
-    /// adds the verdict as an unexpected one.
+    /// For each of the two properties that some step has violated, searches for a counterexample
+    /// and adds the verdict as an unexpected one.
     pub(super) fn with_premise(
         mut self,
         limits: Limits,

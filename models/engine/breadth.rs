@@ -19,8 +19,8 @@ use std::time::Duration;
 /// The number of states in a batch. All of them are expanded before any successor is numbered.
 pub(crate) const BATCH: usize = 1024;
 
-/// The number of states that one thread takes at a time. The result for a piece must not depend on other
-/// pieces of the same batch; otherwise results would depend on the threads.
+/// The number of states that one thread takes at a time. The result for a piece must not depend on
+/// other pieces of the same batch; otherwise results would depend on the threads.
 pub(crate) const PIECE: usize = 32;
 
 /// The state limit once a premise of the space is violated. The space may then be infinite, but a
@@ -56,8 +56,8 @@ enum Begin<S: Space> {
 
 type Layer<S> = Vec<(u32, <S as Space>::State)>;
 
-/// The frontier: the rest of the layer that is being expanded, and the states already found in the next
-/// layer.
+/// The frontier: the rest of the layer that is being expanded, and the states already found in the
+/// next layer.
 pub(crate) struct Waiting<S: Space> {
     pub(crate) layer: Layer<S>,
     pub(crate) next: Layer<S>,
@@ -85,7 +85,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         }
     }
 
-    /// Searches for all minimal sets of faults that violate a property, not only for the first violation.
+    /// Searches for all minimal sets of faults that violate a property, not only for the first
+    /// violation.
     pub(crate) fn with_frontier(mut self) -> Self {
         self.ledger.frontier = Some(Vec::new());
         self
@@ -159,8 +160,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         layer
     }
 
-    /// Explores `layer` and everything that follows. `next` contains the states of the next layer that are
-    /// already known.
+    /// Explores `layer` and everything that follows. `next` contains the states of the next layer
+    /// that are already known.
     fn run(&mut self, mut layer: Layer<S>, mut next: Layer<S>) -> Option<Stopped> {
         loop {
             let mut left = layer.len();
@@ -297,8 +298,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self.ledger.elapsed + self.called.elapsed()
     }
 
-    /// Writes a checkpoint if one is due, or at the `end` of the search if anything has changed since the
-    /// last one.
+    /// Writes a checkpoint if one is due, or at the `end` of the search if anything has changed
+    /// since the last one.
     fn keep(&mut self, end: bool) {
         let elapsed = self.elapsed();
         let Ledger { expanded, all_refuted, .. } = self.ledger;

@@ -57,7 +57,8 @@ impl Checkpoint {
         Checkpoint { path, key: key.into(), is_eager: false }
     }
 
-    /// A checkpoint that is written after each batch of states, without the minimum time in between.
+    /// A checkpoint that is written after each batch of states, without the minimum time in
+    /// between.
     #[doc(hidden)]
     #[must_use]
     pub fn eager(self) -> Checkpoint {
@@ -92,8 +93,8 @@ impl Checkpoint {
         }
     }
 
-    /// Writes the checkpoint and replaces the old file atomically. If the process is killed, either the old
-    /// or the new checkpoint is there.
+    /// Writes the checkpoint and replaces the old file atomically. If the process is killed, either
+    /// the old or the new checkpoint is there.
     pub(crate) fn save(&self, ledger: &Ledger) -> Result<(), CheckpointError> {
         self.write(ledger).map_err(|error| self.io("write", error))
     }

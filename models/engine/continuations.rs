@@ -1,5 +1,5 @@
-//! Decides reachability: from every reachable state, some continuation without further faults reaches
-//! the goal (AG EF).
+//! Decides reachability: from every reachable state, some continuation without further faults
+//! reaches the goal (AG EF).
 //!
 //! The graph of all non-fault steps is kept as one array of successors. States are numbered in the
 //! order in which they are found, and expanded in the same order, so each state needs only the end
@@ -83,8 +83,8 @@ impl Continuations {
             sum += *place;
             *place = sum;
         }
-        // `places` now holds the end of each state's predecessors. Each insertion moves it towards their
-        // start.
+        // `places` now holds the end of each state's predecessors. Each insertion moves it towards
+        // their start.
         let mut predecessors = vec![0; self.successors.len()];
         let mut begin = 0;
         for (from, &end) in (0..).zip(&self.ends) {
@@ -111,8 +111,9 @@ impl Continuations {
     }
 }
 
-/// Searches for the goal from `state` without further faults. Returns the number of states that it visited, `state`
-/// included. `None` if the goal is reachable, or if the search would visit more than `most` states.
+/// Searches for the goal from `state` without further faults. Returns the number of states that it
+/// visited, `state` included. `None` if the goal is reachable, or if the search would visit more
+/// than `most` states.
 #[doc(hidden)]
 pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     let mut seen = HashSet::from([fingerprint(state)]);

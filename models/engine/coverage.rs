@@ -1,5 +1,5 @@
-//! Coverage: how often each kind of action was taken, and how often it led to a new state. It shows which
-//! actions a verdict does not cover because they never happened.
+//! Coverage: how often each kind of action was taken, and how often it led to a new state. It shows
+//! which actions a verdict does not cover because they never happened.
 
 use serde::{Deserialize, Serialize};
 

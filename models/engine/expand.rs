@@ -7,8 +7,8 @@ use crate::ledger::Ledger;
 use crate::space::{Marks, Space};
 use hashbrown::HashTable;
 
-/// The result of expanding a piece of a batch. Whole states are kept apart from the steps, because not every
-/// step leads to an unseen one.
+/// The result of expanding a piece of a batch. Whole states are kept apart from the steps, because
+/// not every step leads to an unseen one.
 pub(crate) struct Expanded<S> {
     states: Vec<Parent>,
     steps: Vec<Step>,

@@ -74,8 +74,9 @@ pub struct Exploration<A, P = Property> {
     pub stopped: Option<Stopped>,
     /// The running time, including earlier runs that this one resumed.
     pub elapsed: Duration,
-    /// For each refuted property, the actions that lead to a state that violates it. A breadth-first search finds a
-    /// shortest sequence. For liveness the sequence is a lasso: a shortest stem, and one round of the cycle.
+    /// For each refuted property, the actions that lead to a state that violates it. A
+    /// breadth-first search finds a shortest sequence. For liveness the sequence is a lasso: a
+    /// shortest stem, and one round of the cycle.
     pub refuted: Vec<(P, Vec<A>)>,
     /// The marks that some step has set.
     pub marks: Marks,

@@ -64,7 +64,8 @@ impl Graph {
         }
     }
 
-    /// Adds a duty of the state that is being expanded. A state with [`Duty::Once`] must get no other.
+    /// Adds a duty of the state that is being expanded. A state with [`Duty::Once`] must get no
+    /// other.
     pub(crate) fn owes(&mut self, duty: Duty, to: u32) {
         let edge = self.edge(duty, to);
         self.edges.push(edge);

@@ -14,15 +14,15 @@ pub fn long_fingerprint<T: Hash>(value: &T) -> u128 {
     with_feed(value, xxh3_128)
 }
 
-/// Applies `hash` to the bytes that `value` feeds to a hasher. Integers are little-endian on every machine,
-/// so fingerprints do not depend on the machine.
+/// Applies `hash` to the bytes that `value` feeds to a hasher. Integers are little-endian on every
+/// machine, so fingerprints do not depend on the machine.
 fn with_feed<T: Hash, R>(value: &T, hash: fn(&[u8]) -> R) -> R {
     thread_local!(static BYTES: Cell<Vec<u8>> = const { Cell::new(Vec::new()) });
     BYTES.with(|bytes| {
         let mut feed = Feed(bytes.take());
         feed.0.clear();
-        // A part of `value` that caches its hash may call this function again. That call finds no buffer here and
-        // allocates its own.
+        // A part of `value` that caches its hash may call this function again. That call finds no
+        // buffer here and allocates its own.
         feed.0.reserve(512);
         value.hash(&mut feed);
         let hash = hash(&feed.0);

@@ -60,7 +60,8 @@ impl Known {
             let unique = configurations as u64;
             let progress =
                 Progress { unique, memory_bytes: unique * STATE_BYTES, ..Progress::default() };
-            // Measuring the memory of the process takes longer than most searches, so short ones skip it.
+            // Measuring the memory of the process takes longer than most searches, so short ones
+            // skip it.
             let process = limits.process.filter(|_| unique > 0);
             let limits = Limits { process, ..limits };
             if let Some(met) = limits.met(&progress, 0, began.elapsed()) {
@@ -84,14 +85,15 @@ impl Known {
         self.limits = Some((limits, began));
     }
 
-    /// A copy for a parallel search. What the fork adds stays in the fork until [`Known::learn`] merges it.
+    /// A copy for a parallel search. What the fork adds stays in the fork until [`Known::learn`]
+    /// merges it.
     pub(crate) fn fork(&self) -> Known {
         let (shared, gave_up) = (Arc::clone(&self.shared), Arc::clone(&self.gave_up));
         Known { shared, own: HashTable::new(), limits: self.limits, gave_up }
     }
 
-    /// Merges what forks have added. Takes the forks by value: while one is alive, `Arc::make_mut` would copy
-    /// the whole table.
+    /// Merges what forks have added. Takes the forks by value: while one is alive, `Arc::make_mut`
+    /// would copy the whole table.
     pub(crate) fn learn(&mut self, forks: Vec<Known>) {
         let own = forks.into_iter().map(|fork| fork.own).collect::<Vec<_>>();
         let shared = Arc::make_mut(&mut self.shared);

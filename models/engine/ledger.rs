@@ -1,5 +1,5 @@
-//! The search's progress: everything that a checkpoint needs. The states that are not expanded yet are not
-//! part of it, because they can be rebuilt (`resume.rs`).
+//! The search's progress: everything that a checkpoint needs. The states that are not expanded yet
+//! are not part of it, because they can be rebuilt (`resume.rs`).
 
 use crate::Progress;
 use crate::continuations::Continuations;
@@ -101,8 +101,9 @@ impl Ledger {
         }
     }
 
-    /// Records a violation, unless a known one needs no more faults. Removes known violations that need more.
-    /// States come in order of their depth, so the first violation with a set of faults is a shortest one.
+    /// Records a violation, unless a known one needs no more faults. Removes known violations that
+    /// need more. States come in order of their depth, so the first violation with a set of faults
+    /// is a shortest one.
     fn find(&mut self, new: Found) {
         let is_new = |old: &Found| old.property != new.property || !old.spent.is_within(new.spent);
         if self.found.iter().all(is_new) {

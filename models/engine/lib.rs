@@ -1,5 +1,5 @@
-//! Exhaustive searches of a state space: in memory, on disk, or on many machines. [`Search`] starts all of them. It takes
-//! a [`Space`], or with the feature `stateright` any `stateright::Model`.
+//! Exhaustive searches of a state space: in memory, on disk, or on many machines. [`Search`] starts
+//! all of them. It takes a [`Space`], or with the feature `stateright` any `stateright::Model`.
 //!
 //! ```
 //! use dynamo_engine::{Marks, Property, Search, Space, Violated};
@@ -18,16 +18,17 @@
 //! assert_eq!(found.trace(NEVER_SEVEN), Some(&[2, 5][..]));
 //! ```
 //!
-//! For each visited state the search in memory keeps a 64-bit fingerprint and the number of the state's parent, 18 to
-//! 24 bytes with the hash table. It keeps whole states of the two newest layers only. To rebuild a trace, it
-//! steps again from the initial state. Two states with the same fingerprint would be taken for one:
-//! [`Exploration::omission_odds`] gives the probability, and tests compare the counts with an explorer that
-//! keeps whole states.
+//! For each visited state the search in memory keeps a 64-bit fingerprint and the number of the
+//! state's parent, 18 to 24 bytes with the hash table. It keeps whole states of the two newest
+//! layers only. To rebuild a trace, it steps again from the initial state. Two states with the same
+//! fingerprint would be taken for one: [`Exploration::omission_odds`] gives the probability, and
+//! tests compare the counts with an explorer that keeps whole states.
 //!
-//! An invariant is checked at each state. Liveness and reachability are decided on a graph of steps, once the space is
-//! exhausted (`fairness.rs`, `continuations.rs`).
+//! An invariant is checked at each state. Liveness and reachability are decided on a graph of
+//! steps, once the space is exhausted (`fairness.rs`, `continuations.rs`).
 //!
-//! A search is generic, so it is compiled in the crate that names the space. Optimise that crate as well as this one.
+//! A search is generic, so it is compiled in the crate that names the space. Optimise that crate as
+//! well as this one.
 
 #![warn(missing_docs)]
 

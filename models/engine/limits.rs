@@ -90,8 +90,8 @@ impl ProcessMemory {
     }
 }
 
-/// Extra bytes that a hash table takes at once if it is about to grow. It then moves into a new table of
-/// twice the size, and both exist for a moment.
+/// Extra bytes that a hash table takes at once if it is about to grow. It then moves into a new
+/// table of twice the size, and both exist for a moment.
 pub(crate) fn growth_bytes<T>(table: &HashTable<T>) -> u64 {
     let is_about_to_grow = table.len() + table.capacity() / 16 >= table.capacity();
     if is_about_to_grow { 2 * table.allocation_size() as u64 } else { 0 }

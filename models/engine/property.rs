@@ -18,9 +18,11 @@ pub struct Property {
 /// How a search decides a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PropertyKind {
-    /// No reachable state has it among [`crate::Space::violated`] or [`crate::Space::violated_ahead`].
+    /// No reachable state has it among [`crate::Space::violated`] or
+    /// [`crate::Space::violated_ahead`].
     Invariant,
-    /// Every fair run without further faults stays at the [`Goal`] from some state on. [`crate::Duty`] defines the fairness.
+    /// Every fair run without further faults stays at the [`Goal`] from some state on.
+    /// [`crate::Duty`] defines the fairness.
     Liveness,
     /// From every reachable state, some run without further faults reaches the [`Goal`].
     Reachability,
@@ -91,7 +93,8 @@ impl FromIterator<Property> for Violated {
 pub enum Goal {
     /// Not a goal state.
     Missed,
-    /// At the goal, but only because nothing has happened yet that could miss it. Only the counts differ from `Met`.
+    /// At the goal, but only because nothing has happened yet that could miss it. Only the counts
+    /// differ from `Met`.
     Vacuous,
     /// A goal state.
     Met,

@@ -1,5 +1,5 @@
-//! Rebuilds the frontier of an exploration, the states that are not expanded yet, from its checkpoint. A
-//! checkpoint contains no whole states.
+//! Rebuilds the frontier of an exploration, the states that are not expanded yet, from its
+//! checkpoint. A checkpoint contains no whole states.
 
 use crate::breadth::{BATCH, PIECE, Waiting};
 use crate::ledger::Ledger;
@@ -16,9 +16,9 @@ pub(crate) enum Halt {
 
 /// Rebuilds the frontier. Stops if `goes_on` returns false.
 ///
-/// States are numbered in the order in which their parents were expanded. So this function rebuilds them
-/// layer by layer, and needs no more whole states at a time than the search did. It rebuilds only the
-/// frontier and the ancestors of its states.
+/// States are numbered in the order in which their parents were expanded. So this function rebuilds
+/// them layer by layer, and needs no more whole states at a time than the search did. It rebuilds
+/// only the frontier and the ancestors of its states.
 pub(crate) fn waiting<S: Space>(
     space: &S,
     ledger: &Ledger,

@@ -27,7 +27,8 @@ pub struct Search<'a, Q> {
     report: Box<dyn FnMut(&Progress) -> bool + 'a>,
 }
 
-/// The input of a [`Search`]: a space with properties, or a Stateright model. Other crates cannot implement it.
+/// The input of a [`Search`]: a space with properties, or a Stateright model. Other crates cannot
+/// implement it.
 pub trait Query {
     /// The result of a search.
     type Answer;
@@ -105,8 +106,9 @@ impl<'a, S: Space> Search<'a, SpaceQuery<'a, S>> {
         Search::of(SpaceQuery { space, asked })
     }
 
-    /// Searches breadth-first and finds, for each property, every minimal set of faults that is enough to violate it
-    /// ([`Space::spent`]), shortest first. A property that is violated without any fault is not searched further.
+    /// Searches breadth-first and finds, for each property, every minimal set of faults that is
+    /// enough to violate it ([`Space::spent`]), shortest first. A property that is violated without
+    /// any fault is not searched further.
     pub fn minimal_faults(self) -> Exploration<S::Action> {
         self.in_memory(false, |pass| pass.breadth_first().with_frontier().explore())
     }
@@ -117,7 +119,8 @@ impl<'a, Q: Query> Search<'a, Q> {
         Search { query, limits: Limits::default(), report: Box::new(|_| true) }
     }
 
-    /// Sets the limits and the number of threads. By default there is no limit, and a thread for each core.
+    /// Sets the limits and the number of threads. By default there is no limit, and a thread for
+    /// each core.
     pub fn limits(self, limits: Limits) -> Self {
         Search { limits, ..self }
     }

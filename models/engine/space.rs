@@ -7,7 +7,8 @@ use crate::property::{Goal, Property, Spent, Violated};
 use serde::{Deserialize, Serialize};
 use std::hash::Hash;
 
-/// A state space with one initial state. Only `initial`, `actions`, `step` and `violated` are required.
+/// A state space with one initial state. Only `initial`, `actions`, `step` and `violated` are
+/// required.
 pub trait Space: Sync {
     /// A state. States with equal hashes count as the same state.
     type State: Clone + Hash + Send + Sync;
@@ -16,8 +17,8 @@ pub trait Space: Sync {
 
     /// The initial state.
     fn initial(&self) -> Self::State;
-    /// All actions that are possible at a state. The order must be the same at each call: checkpoints contain
-    /// indexes into this list, and counterexamples depend on the order.
+    /// All actions that are possible at a state. The order must be the same at each call:
+    /// checkpoints contain indexes into this list, and counterexamples depend on the order.
     fn actions(&self, state: &Self::State) -> Vec<Self::Action>;
     /// The state after an action. Adds to `marks` what the step has exercised.
     fn step(&self, state: &Self::State, action: &Self::Action, marks: &mut Marks) -> Self::State;
@@ -53,8 +54,8 @@ pub trait Space: Sync {
         }
     }
 
-    /// The hash by which a state is remembered. It must be the same on every machine. A search in memory keeps its lower
-    /// 64 bits.
+    /// The hash by which a state is remembered. It must be the same on every machine. A search in
+    /// memory keeps its lower 64 bits.
     fn fingerprint(&self, state: &Self::State) -> u128 {
         long_fingerprint(state)
     }
@@ -89,7 +90,8 @@ pub trait Space: Sync {
         false
     }
 
-    /// Whether an action is a fault. Reachability considers only continuations without further faults.
+    /// Whether an action is a fault. Reachability considers only continuations without further
+    /// faults.
     fn is_fault(&self, _action: &Self::Action) -> bool {
         false
     }

@@ -1,5 +1,5 @@
-//! The visited states: a hash table from fingerprints to state numbers, and for each state the parent that
-//! first led to it.
+//! The visited states: a hash table from fingerprints to state numbers, and for each state the
+//! parent that first led to it.
 
 use crate::limits::growth_bytes;
 use hashbrown::HashTable;
@@ -11,10 +11,11 @@ use std::ops::RangeInclusive;
 pub(crate) struct Visited {
     fingerprints: Vec<u64>,
     parents: Vec<u32>,
-    /// For each state, the index of its parent's action that led to it. Kept only if checkpoints are written.
+    /// For each state, the index of its parent's action that led to it. Kept only if checkpoints
+    /// are written.
     actions: Option<Vec<u8>>,
-    /// The state number for each fingerprint. Not written to checkpoints: [`Visited::find_places`] rebuilds
-    /// the table.
+    /// The state number for each fingerprint. Not written to checkpoints: [`Visited::find_places`]
+    /// rebuilds the table.
     #[serde(skip)]
     places: HashTable<u32>,
 }
@@ -34,8 +35,8 @@ impl Visited {
         self.actions = Some(Vec::new());
     }
 
-    /// Adds a state if its fingerprint is new. Returns its number, and whether it is new. `place` is the
-    /// index of the action that leads to it among all actions of `parent`.
+    /// Adds a state if its fingerprint is new. Returns its number, and whether it is new. `place`
+    /// is the index of the action that leads to it among all actions of `parent`.
     pub(crate) fn insert(&mut self, fingerprint: u64, parent: u32, place: usize) -> (u32, bool) {
         let fingerprints = &self.fingerprints;
         let same = |&place: &u32| fingerprints[place as usize] == fingerprint;
@@ -55,8 +56,8 @@ impl Visited {
         }
     }
 
-    /// Keeps only the first `len` states. Clears the hash table, so that no state can be found or added
-    /// correctly afterwards: use it only before a checkpoint is written.
+    /// Keeps only the first `len` states. Clears the hash table, so that no state can be found or
+    /// added correctly afterwards: use it only before a checkpoint is written.
     pub(crate) fn truncate(&mut self, len: u32) {
         self.places.clear();
         self.fingerprints.truncate(len as usize);
@@ -106,8 +107,8 @@ impl Visited {
         path
     }
 
-    /// Whether the 32-bit state numbers are about to run out. A batch must still fit, so 2²⁴ numbers are left
-    /// free.
+    /// Whether the 32-bit state numbers are about to run out. A batch must still fit, so 2²⁴
+    /// numbers are left free.
     pub(crate) fn is_full(&self) -> bool {
         self.fingerprints.len() as u64 + (1 << 24) > u64::from(u32::MAX)
     }

@@ -1,5 +1,5 @@
-//! Seeded random walks. They find a long counterexample sooner than a breadth-first search, and never show that a property
-//! holds. Each walk favours other kinds of action, as in swarm testing.
+//! Seeded random walks. They find a long counterexample sooner than a breadth-first search, and
+//! never show that a property holds. Each walk favours other kinds of action, as in swarm testing.
 
 use crate::clock::Instant;
 use crate::hash::fingerprint;

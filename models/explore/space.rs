@@ -1,4 +1,5 @@
-//! [`Space`]: a state space with Dynamo's properties and faults. `adapter.rs` hands it to the engine.
+//! [`Space`]: a state space with Dynamo's properties and faults. `adapter.rs` hands it to the
+//! engine.
 
 use super::{Duty, Known, Marks};
 use crate::hashed::long_fingerprint;

@@ -5,7 +5,8 @@
 //! (`guarantees.rs`), and is tested by seeded random runs (`runs.rs`). So a family can refute a
 //! property, but never show that one holds.
 //!
-//! The families aim at the branches of the core that the written scenarios do not reach (`reports/mutation.md`).
+//! The families aim at the branches of the core that the written scenarios do not reach
+//! (`reports/mutation.md`).
 
 mod guarantees;
 mod runs;

@@ -104,8 +104,8 @@ impl Tried {
 }
 
 impl Shown {
-    /// The length of the counterexample: client operations, faults and background exchanges. A lasso counts up to its point
-    /// of no return.
+    /// The length of the counterexample: client operations, faults and background exchanges. A
+    /// lasso counts up to its point of no return.
     pub fn length(&self) -> Option<usize> {
         let mut trace = self.counterexample.clone()?;
         if let Some(step) = trace.lasso().and_then(|_| trace.point_of_no_return()) {
@@ -115,8 +115,8 @@ impl Shown {
         Some(length.operations + length.faults + length.background)
     }
 
-    /// Compares the result with the exhibit: the counterexample must not be longer than stated, and the safe
-    /// protocol must keep the property.
+    /// Compares the result with the exhibit: the counterexample must not be longer than stated, and
+    /// the safe protocol must keep the property.
     pub fn outcome(&self, exhibit: &Exhibit) -> Outcome {
         let broken = match self.length() {
             Some(length) if length <= exhibit.within => Outcome::AsExpected,

@@ -1,4 +1,5 @@
-//! Rules that place copies badly: two copies of a key on one machine, or a quorum that depends on one machine.
+//! Rules that place copies badly: two copies of a key on one machine, or a quorum that depends on
+//! one machine.
 
 use super::{Tried, look};
 use dynamo_protocol::ids::NodeId;

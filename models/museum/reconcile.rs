@@ -7,7 +7,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, Stage};
 use std::collections::BTreeSet;
 
-/// A ring of one partition: its owner, and a vector clock that counts the changes by each of two nodes.
+/// A ring of one partition: its owner, and a vector clock that counts the changes by each of two
+/// nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct OldRing {
     clock: [u8; 2],

@@ -1,7 +1,7 @@
 //! Answers about consistency levels of single requests, and about a cut between zones.
 //!
-//! They follow from the demands that the core makes of each preference list of the ring, and assume no
-//! further fault. `tests/falsifier/levels.rs` checks each answer's scenario on random clusters.
+//! They follow from the demands that the core makes of each preference list of the ring, and assume
+//! no further fault. `tests/falsifier/levels.rs` checks each answer's scenario on random clusters.
 
 use super::zones::share_of_keys;
 use crate::scenario::{Property, Settings};
@@ -101,8 +101,8 @@ impl KeyInZones<'_> {
         self.demands(count, asked).iter().all(is_met)
     }
 
-    /// Whether every write quorum at `writer` meets every local read quorum at `reader`. A read in a zone
-    /// without replicas is refused, and so is not stale.
+    /// Whether every write quorum at `writer` meets every local read quorum at `reader`. A read in
+    /// a zone without replicas is refused, and so is not stale.
     fn overlaps(&self, write: Count, writer: NodeId, reader: NodeId) -> bool {
         let (writes, reads) = (self.demands(write, writer), self.demands(LOCAL, reader));
         let is_refused = writes.iter().chain(&reads).any(|it| it.owners.is_empty());
@@ -149,7 +149,7 @@ impl LevelAnswer {
     pub fn sentence(&self) -> String {
         let pick = |yes: &'static str, no| if self.holds() { yes } else { no };
         let goes_on = pick("go on in every zone", "fail in some zone");
-        let sees = pick("sees", "can miss");
+        let sees = pick("either fails or sees", "can miss");
         let text = match self.question {
             Question::UsualWritesWhenCut => {
                 format!("While the zones are cut apart, writes with the cluster's W {goes_on}")

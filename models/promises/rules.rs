@@ -2,11 +2,11 @@
 //! to search. For every N they also cover what the table lacks: concurrent writes, anti-entropy,
 //! buffered writes, strict quorums with more than N nodes, and versions other than dotted ones.
 //!
-//! No answer comes from a rule where a theorem applies (`proved.rs`). A rule says "Yes" only for the
-//! settings and guarantees that the proved model leaves out.
+//! No answer comes from a rule where a theorem applies (`proved.rs`). A rule says "Yes" only for
+//! the settings and guarantees that the proved model leaves out.
 //!
-//! A test compares the rules with every row of the table, and others with searches of some clusters with N up to 3.
-//! `tests/falsifier/` tries to refute each "Yes" in random scenarios.
+//! A test compares the rules with every row of the table, and others with searches of some clusters
+//! with N up to 3. `tests/falsifier/` tries to refute each "Yes" in random scenarios.
 
 use super::{Promise, enough_nodes, minimal, needs_fault};
 use crate::scenario::{
@@ -102,7 +102,8 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
     let Settings { n, r, w, quorum, read_repair, versioning, anti_entropy, .. } = cluster.settings;
     let has_fallbacks = quorum == Quorum::Sloppy;
     let waits = read_repair == ReadRepair::Blocking;
-    // A crash loses buffered writes, and the node does not refill: it answers reads with what it has left.
+    // A crash loses buffered writes, and the node does not refill: it answers reads with what it
+    // has left.
     let forgets = cluster.durability == Durability::Buffered;
     let lost_disk =
         if forgets { Least::Example(Fault::Crash) } else { Least::Only(Fault::DiskLoss) };

@@ -1,5 +1,6 @@
-//! The known theorems, from `theorems.jsonl`: one row a line. Each search ran to completion, which takes minutes for the whole
-//! table. `models/tests/table.rs` measures the rows again and renders the tables of `reports/theorems.md` from them.
+//! The known theorems, from `theorems.jsonl`: one row a line. Each search ran to completion, which
+//! takes minutes for the whole table. `models/tests/table.rs` measures the rows again and renders
+//! the tables of `reports/theorems.md` from them.
 
 use crate::scenario::{Cluster, Fault, FaultCounts, Property};
 use crate::theorems::{Configuration, PROPERTIES};
@@ -83,8 +84,8 @@ pub(super) fn of(cluster: &Cluster) -> Option<&'static Row> {
 }
 
 impl Row {
-    /// All minimal sets of faults that break a property; none if it holds. `None` if the tables do not speak
-    /// of the property.
+    /// All minimal sets of faults that break a property; none if it holds. `None` if the tables do
+    /// not speak of the property.
     pub fn broken_by(&self, property: Property) -> Option<&[FaultCounts]> {
         Some(&self.broken_by[column(property)?])
     }

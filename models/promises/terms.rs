@@ -19,9 +19,11 @@ pub enum Condition {
     /// Every put is acknowledged.
     PutsSucceed,
     ClocksAgree,
-    /// At most this many nodes coordinate the puts of the key, so that no vector clock is truncated.
+    /// At most this many nodes coordinate the puts of the key, so that no vector clock is
+    /// truncated.
     FewCoordinators(u8),
-    /// The cluster does not grow beyond [`Terms::most_nodes`]: a larger one is known to break the guarantee.
+    /// The cluster does not grow beyond [`Terms::most_nodes`]: a larger one is known to break the
+    /// guarantee.
     FewNodes,
 }
 
@@ -103,7 +105,8 @@ fn of_versions(versioning: Versioning, promise: Promise, most: u8) -> Vec<Condit
         (_, Versioning::LastWriterWins) => vec![OneWriter, ClocksAgree],
         (_, Versioning::VectorClock { .. }) => vec![OneWriter, GetsFirst],
     };
-    // A reader can see the value of a failed put. The next put replaces that value without knowing it.
+    // A reader can see the value of a failed put. The next put replaces that value without knowing
+    // it.
     conditions.extend((promise == Promise::MonotonicReads && most > 0).then_some(PutsSucceed));
     conditions
 }

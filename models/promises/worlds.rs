@@ -21,7 +21,8 @@ use crate::scenario::{
     Versioning,
 };
 
-/// The script of a client: operations on one key, and the owner that it asks; `None` tries every node.
+/// The script of a client: operations on one key, and the owner that it asks; `None` tries every
+/// node.
 type Script = &'static [(Op, Option<u8>)];
 
 const PUT: (Op, Option<u8>) = (Op::Put, Some(0));
@@ -91,7 +92,8 @@ impl Promise {
             late.cluster.nodes = cluster.n + 1;
             worlds.push(late);
         }
-        // A put at the only owner leaves no hint. A fallback keeps one once a get has made it suspect the owner.
+        // A put at the only owner leaves no hint. A fallback keeps one once a get has made it
+        // suspect the owner.
         let small = worlds[0].cluster;
         if self == Promise::Converges && small.n == 1 && small.nodes > 1 && !small.handoff {
             let script = [Op::Get, Op::Put].map(|op| Step::at(op, Some(1)));
@@ -124,8 +126,9 @@ impl Promise {
                 (small.quorum, small.nodes) = (Quorum::Strict, cluster.n);
             }
         }
-        // With last-writer-wins a put replaces everything that was acknowledged before it. In the model a put with
-        // W = 1 takes one step, so two of them never overlap, and the loss of one would not be seen.
+        // With last-writer-wins a put replaces everything that was acknowledged before it. In the
+        // model a put with W = 1 takes one step, so two of them never overlap, and the loss of one
+        // would not be seen.
         if self == Promise::ConcurrentWrites && cluster.versioning == Versioning::LastWriterWins {
             small.n = small.n.max(2);
             small.w = small.w.max(2);

@@ -1,7 +1,7 @@
 //! Computes what the loss of one zone does to a cluster, from the preference lists of its ring.
 //!
-//! The answers follow from counting the copies in each zone. `tests/falsifier/` compares them with checks of random
-//! clusters.
+//! The answers follow from counting the copies in each zone. `tests/falsifier/` compares them with
+//! checks of random clusters.
 
 use super::answers_needed;
 use crate::scenario::{Property, Quorum, Settings};

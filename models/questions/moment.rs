@@ -270,7 +270,8 @@ impl Moment {
             None => config.ring().clone(),
         };
         let list: Vec<NodeId> = ring.preference_list(&self.key).all().collect();
-        let (settings, policy) = (*config.settings(), Policy::default());
+        let settings = ring.replication(config.settings()).over(config.settings());
+        let policy = Policy::default();
         let nodes = list.len().min(MAX_NODES.into()) as u8;
         let mut cluster = without_bystanders(Cluster { nodes, settings, policy });
         let (owners, others) = list.split_at(settings.n.into());

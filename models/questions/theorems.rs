@@ -1,6 +1,6 @@
-//! What each configuration guarantees, as a table of theorems. For each (N,R,W), kind of quorum and kind of read
-//! repair it says which properties hold within the bounds. For each property that does not hold it lists all
-//! minimal sets of faults that break it.
+//! What each configuration guarantees, as a table of theorems. For each (N,R,W), kind of quorum and
+//! kind of read repair it says which properties hold within the bounds. For each property that does
+//! not hold it lists all minimal sets of faults that break it.
 //!
 //! Each property is checked in the standard scenarios of its guarantee (`promises/worlds.rs`). All
 //! usual faults may happen, up to a total.
@@ -55,8 +55,8 @@ pub const PROPERTIES: [Property; 8] = [
 named! {
     /// The number of gets in the scenarios that are searched.
     pub enum Gets: "number of gets" {
-        /// At most two, in the standard scenarios. Where fallbacks answer reads, one example of a fault that breaks them is
-        /// enough.
+        /// At most two, in the standard scenarios. Where fallbacks answer reads, one example of a
+        /// fault that breaks them is enough.
         Two = "2",
         /// Three, in one larger scenario, and every set of faults. This takes ten times as long.
         Three = "3",
@@ -125,7 +125,8 @@ pub struct Broken {
     pub counterexample: TraceFile,
 }
 
-/// The rows that the report always contains: each of [`LECTURE`] with every kind of quorum and read repair.
+/// The rows that the report always contains: each of [`LECTURE`] with every kind of quorum and read
+/// repair.
 pub fn required() -> impl Iterator<Item = Configuration> {
     LECTURE.into_iter().flat_map(|(n, r, w)| {
         Quorum::ALL.iter().flat_map(move |&quorum| {

@@ -1,5 +1,5 @@
-//! Recognises kinds of application by their scripts, so that a scenario without `[expect]` also checks
-//! the properties that they need.
+//! Recognises kinds of application by their scripts, so that a scenario without `[expect]` also
+//! checks the properties that they need.
 
 use super::{Op, Property, Scenario, Step};
 

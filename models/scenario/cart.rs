@@ -1,5 +1,5 @@
-//! The steps `add ITEM to KEY` and `remove ITEM from KEY`. Each is a put of the cart that the client
-//! has last read, with one change.
+//! The steps `add ITEM to KEY` and `remove ITEM from KEY`. Each is a put of the cart that the
+//! client has last read, with one change.
 
 use super::{MAX_KEY_CHARS, Op, Problem, Property, Scenario, Step};
 use std::fmt;
@@ -70,7 +70,8 @@ impl Scenario {
         self.clients.iter().flatten().any(|step| step.edit.is_some())
     }
 
-    /// Checks that a key is either a cart or a plain value, and that a property of carts has a cart to check.
+    /// Checks that a key is either a cart or a plain value, and that a property of carts has a cart
+    /// to check.
     pub(crate) fn check_carts(&self) -> Result<(), Problem> {
         let steps = || self.clients.iter().flatten();
         let is_cart = |key: &str| steps().any(|step| step.key == key && step.edit.is_some());

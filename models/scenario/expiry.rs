@@ -1,17 +1,20 @@
-//! A scenario's `[expiry]`: the data that other stores drop after a time. Only the model can drop it; the
-//! configuration of a node has no such table.
+//! A scenario's `[expiry]`: the data that other stores drop after a time. Only the model can drop
+//! it; the configuration of a node has no such table.
 
 use super::table::Table;
 use super::{Cluster, Problem, ScenarioError, Switch};
 
 pub(super) const KEYS: &[&str] = &["tombstones", "hints"];
 
-/// The data that expires. The model has no clock: it may expire whenever no message and no request is under way.
+/// The data that expires. The model has no clock: it may expire whenever no message and no request
+/// is under way.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Expiry {
-    /// Whether the running nodes drop a tombstone after a grace period, even if a replica has missed it.
+    /// Whether the running nodes drop a tombstone after a grace period, even if a replica has
+    /// missed it.
     pub tombstones: bool,
-    /// Whether a fallback drops a hint after a window, if the hint's owner is still down or cut off.
+    /// Whether a fallback drops a hint after a window, if the hint's owner is still down or cut
+    /// off.
     pub hints: bool,
 }
 

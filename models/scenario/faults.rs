@@ -2,12 +2,14 @@
 //!
 //! To add a kind of fault:
 //! 1. Add a variant to [`Fault`]. The compiler asks for its names in [`Fault::words`].
-//! 2. Add an [`Action`](crate::world::Action), and its `Kind` with `Kind::fault`. Follow the compiler to what
-//!    the action does and says.
-//! 3. Offer the action while its budget lasts: in `node_actions` (`world/faults.rs`) or `network_actions`.
-//! 4. Offer it in `world/packed/abstraction/steps.rs` as well, or let `Abstraction::refusal` name it.
-//! 5. Write a scenario with it. The test `every_fault_is_an_action` names a fault that no action commits;
-//!    `coverage_adds_up_and_keeps_to_the_budgets` names an action that no scenario takes.
+//! 2. Add an [`Action`](crate::world::Action), and its `Kind` with `Kind::fault`. Follow the
+//!    compiler to what the action does and says.
+//! 3. Offer the action while its budget lasts: in `node_actions` (`world/faults.rs`) or
+//!    `network_actions`.
+//! 4. Offer it in `world/packed/abstraction/steps.rs` as well, or let `Abstraction::refusal` name
+//!    it.
+//! 5. Write a scenario with it. The test `every_fault_is_an_action` names a fault that no action
+//!    commits; `coverage_adds_up_and_keeps_to_the_budgets` names an action that no scenario takes.
 
 use super::zones::{self, ZoneFaults};
 use super::{Cluster, MAX_BUDGET, Problem};
@@ -33,15 +35,19 @@ named! {
         DiskLoss = "disk-loss",
         /// The nodes are split in two sides that do not hear each other. Healing is free.
         Partition = "partition",
-        /// A disk has no room for more data, until room is made or the node starts again. Both are free.
+        /// A disk has no room for more data, until room is made or the node starts again. Both are
+        /// free.
         FullDisk = "full-disk",
         /// A client's put reaches its node once more, while the client waits for the answer.
         RepeatedPut = "repeated-put",
-        /// The messages of some nodes do not reach the others, but they hear the others. Healing is free.
+        /// The messages of some nodes do not reach the others, but they hear the others. Healing is
+        /// free.
         OneWayPartition = "one-way-partition",
-        /// The answer to a request does not reach its client. The request goes on, and so does the client.
+        /// The answer to a request does not reach its client. The request goes on, and so does the
+        /// client.
         LostAnswer = "lost-answer",
-        /// The failure detector of a node suspects another node, rightly or not, without a request that has timed out.
+        /// The failure detector of a node suspects another node, rightly or not, without a request
+        /// that has timed out.
         Suspicion = "suspicion",
     }
 }

@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// The TOML files of a folder and its subfolders, sorted by path. Links to folders are not followed, because
-/// they could form a cycle.
+/// The TOML files of a folder and its subfolders, sorted by path. Links to folders are not
+/// followed, because they could form a cycle.
 pub(super) fn files(folder: &Path) -> Result<Vec<PathBuf>, ScenarioError> {
     let fail = |error: std::io::Error| {
         let problem = Problem::new(format!("cannot be listed ({error})"), "check the path");

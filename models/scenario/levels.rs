@@ -1,14 +1,10 @@
 //! The words at the end of a step: a consistency level and a kind of quorum, as in
 //! `get k@0 r=quorum pr=1 sloppy`.
 
-use super::{Op, Problem, Quorum, Scenario, Step};
+use super::table::Table;
+use super::{Move, Op, Problem, Quorum, Scenario, ScenarioError, Step};
 use dynamo_protocol::level::Level;
 use std::fmt;
-
-/// The names of a level's two counts, for gets and for writes.
-fn names(op: Op) -> [&'static str; 2] {
-    if op == Op::Get { ["r", "pr"] } else { ["w", "pw"] }
-}
 
 /// Parses the words after the key. `step` is the whole text, for error messages.
 pub(super) fn read<'t>(
@@ -17,7 +13,7 @@ pub(super) fn read<'t>(
     words: impl Iterator<Item = &'t str>,
 ) -> Result<Option<Quorum>, Problem> {
     let (mut kind, mut level) = (None, Level::default());
-    let [replicas, owners] = names(op);
+    let [replicas, owners] = Level::names(op != Op::Get);
     for word in words {
         match word.split_once('=') {
             Some((name, count)) if name == replicas && level.replicas.is_none() => {
@@ -48,11 +44,26 @@ fn no_value(op: Op, Problem { message, help }: Problem) -> Problem {
 
 /// Prints the words after the key, each with a space before it.
 pub(super) fn write(f: &mut fmt::Formatter<'_>, step: &Step) -> fmt::Result {
-    let level = step.level().unwrap_or_default();
-    for (name, count) in names(step.op).into_iter().zip([level.replicas, level.owners]) {
-        count.iter().try_for_each(|count| write!(f, " {name}={count}"))?;
-    }
+    f.write_str(&step.level().unwrap_or_default().words(step.is_put()))?;
     step.quorum.and_then(Quorum::kind).iter().try_for_each(|kind| write!(f, " {kind}"))
+}
+
+/// Refuses a level above the largest N. Its request would always be refused, so every property of
+/// the answer would hold without meaning anything.
+pub(super) fn check(root: &Table<'_>, scenario: &Scenario) -> Result<(), ScenarioError> {
+    let orders = scenario.membership.iter().flat_map(|it| it.operators.iter().flatten());
+    let later = orders.flat_map(|order| &order.what).filter_map(|part| match part {
+        Move::Replication(replication) => Some(replication.n),
+        _ => None,
+    });
+    let n = later.fold(scenario.cluster.n, u8::max);
+    let is_too_high = |step: &&Step| {
+        let level = step.level().unwrap_or_default();
+        [level.replicas, level.owners].into_iter().flatten().any(|count| count.of(n) > n)
+    };
+    let Some(step) = scenario.clients.iter().flatten().find(is_too_high) else { return Ok(()) };
+    let message = format!("step `{step}` waits for more replicas than there are");
+    Err(root.problem_with("client", Problem::new(message, format!("use a level of at most {n}"))))
 }
 
 impl Step {
@@ -67,7 +78,8 @@ impl Scenario {
         self.clients.iter().flatten().filter_map(Step::level)
     }
 
-    /// The quorum with which `available-*` sends its put or get: that of the first such step with a level.
+    /// The quorum with which `available-*` sends its put or get: that of the first such step with a
+    /// level.
     pub(crate) fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
         let mut steps = self.clients.iter().flatten();
         steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum

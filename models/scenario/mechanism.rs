@@ -2,7 +2,8 @@
 //! results: `holds` means little if no run exercised the mechanism in question.
 //!
 //! To add a mechanism:
-//! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it out.
+//! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it
+//!    out.
 //! 2. Let the core note it (`Note` in `src/protocol/door.rs`). Follow the compiler to `reached` in
 //!    `world/space.rs`, which maps notes to mechanisms.
 //! 3. Demand it with `reaches` in two scenarios: a test names every mechanism that fewer demand.

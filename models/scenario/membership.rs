@@ -14,7 +14,8 @@ pub const MAX_OPERATORS: usize = 3;
 pub struct Membership {
     /// The number of founding members. They are the first nodes of the cluster.
     pub founders: u8,
-    /// The orders of each operator. An operator gives the next order when the previous one was accepted.
+    /// The orders of each operator. An operator gives the next order when the previous one was
+    /// accepted.
     pub operators: Vec<Vec<Order>>,
     /// The pairs of nodes that may start a gossip; empty if all may.
     pub gossips: Vec<Gossip>,

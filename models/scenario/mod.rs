@@ -42,7 +42,8 @@
 //!
 //! [membership]                 # without it all nodes are members, and stay so
 //! founders = 3                 # how many nodes, from n0, are members at the start
-//! operators = [["leave 2@0"]]  # one list for each operator; also "join 3@0", "replace 1 3@0", "down 1@0"
+//! operators = [["leave 2@0"]]  # one list for each operator; also "join 3@0", "replace 1 3@0", "down 1@0",
+//!                              # "replication 3 2 2@0"
 //! gossips = ["0-1", "0-2"]     # the pairs that may gossip; by default all
 //!
 //! [faults]                     # total budgets
@@ -59,9 +60,10 @@
 //! no-lost-write = "holds"      # or "refuted"
 //! ```
 //!
-//! Only `format`, `title`, `n`, `r`, `w` and one client are required. [`Settings::new`] has the defaults of
-//! `[cluster]`: quorums are sloppy and anti-entropy is on. `schedule`, `tier` and `f` have the defaults shown
-//! above. A budget is 0 unless it is given. [`Mechanism`] has the names for `reaches`.
+//! Only `format`, `title`, `n`, `r`, `w` and one client are required. [`Settings::new`] has the
+//! defaults of `[cluster]`: quorums are sloppy and anti-entropy is on. `schedule`, `tier` and `f`
+//! have the defaults shown above. A budget is 0 unless it is given. [`Mechanism`] has the names for
+//! `reaches`.
 
 mod applications;
 mod cart;
@@ -248,8 +250,8 @@ impl Scenario {
         Self::parse(&text, &file)
     }
 
-    /// Reads all scenarios at a path, in the order of [`Self::files`]. Each comes with its name: the file name
-    /// without the extension.
+    /// Reads all scenarios at a path, in the order of [`Self::files`]. Each comes with its name:
+    /// the file name without the extension.
     pub fn load_all(path: impl AsRef<Path>) -> Result<Vec<(String, Self)>, ScenarioError> {
         let load = |file: PathBuf| Ok((Self::name_of(&file), Self::load(&file)?));
         Self::files(path)?.into_iter().map(load).collect()
@@ -279,15 +281,15 @@ impl Scenario {
         Err(ScenarioError::of_file(&folder.display().to_string(), problem))
     }
 
-    /// The scenario files at a path: the file itself, or all TOML files of the folder and its subfolders,
-    /// sorted by path.
+    /// The scenario files at a path: the file itself, or all TOML files of the folder and its
+    /// subfolders, sorted by path.
     pub fn files(path: impl AsRef<Path>) -> Result<Vec<PathBuf>, ScenarioError> {
         let path = path.as_ref();
         if path.is_dir() { files(path) } else { Ok(vec![path.into()]) }
     }
 
-    /// Prints the scenario as a file: complete, in a fixed order, with aligned comments. Parsing the result
-    /// gives an equal scenario.
+    /// Prints the scenario as a file: complete, in a fixed order, with aligned comments. Parsing
+    /// the result gives an equal scenario.
     pub fn to_toml(&self) -> String {
         print::file(self, Style::Commented)
     }

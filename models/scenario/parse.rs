@@ -6,7 +6,7 @@ use super::{
     Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
     Tier, exhibit, expiry,
     faults::{self, Fault, FaultCounts},
-    past, setup,
+    levels, past, setup,
     table::{Source, Table, wrong_type},
     zones,
 };
@@ -65,8 +65,8 @@ pub(super) fn document<T>(
     read(&Table::root(source, document.get_ref()))
 }
 
-/// Reads the scenario of a whole file. Settings and decisions in `above` take precedence over those of the
-/// file; the museum passes its `[unsafe]` table here.
+/// Reads the scenario of a whole file. Settings and decisions in `above` take precedence over those
+/// of the file; the museum passes its `[unsafe]` table here.
 pub(super) fn of_root<'t>(
     root: &Table<'t>,
     above: Option<&Table<'t>>,
@@ -93,6 +93,7 @@ pub(super) fn of_root<'t>(
         placement,
         cluster,
     };
+    levels::check(root, &scenario)?;
     zones::read(root, &mut scenario)?;
     scenario.past = past::read(root, &scenario)?;
     scenario.reaches = reaches(root, &scenario)?;

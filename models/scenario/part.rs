@@ -19,7 +19,8 @@ pub enum Part {
 named! {
     /// A removable part other than a client step or a fault. `node` removes one node at a time.
     pub enum Feature: "part" {
-        /// Steps that may ask any node; without it client 0 asks node 0, client 1 node 1, and so on up to N.
+        /// Steps that may ask any node; without it client 0 asks node 0, client 1 node 1, and so on
+        /// up to N.
         AnyContact = "any-contact",
         /// One node, the last.
         Node = "node",
@@ -39,8 +40,8 @@ named! {
 }
 
 impl Scenario {
-    /// All parts that can be left out. A fault appears as often as its budget allows. Even if all parts are
-    /// left out, one step remains: the first that writes, or else the first.
+    /// All parts that can be left out. A fault appears as often as its budget allows. Even if all
+    /// parts are left out, one step remains: the first that writes, or else the first.
     ///
     /// Empty for a scenario with a setup or a past, which may need any part.
     #[doc(hidden)]

@@ -9,14 +9,15 @@ pub const MAX_WEIGHT: u8 = 8;
 
 /// The weights and zones of the nodes.
 ///
-/// If all nodes have the same weight, they are numbered in ring order, starting at the first key. So without
-/// weights and zones the key's preference list is n0, n1, and so on. With them the ring has several
-/// placements of a key, and `dynamo check` tries each.
+/// If all nodes have the same weight, they are numbered in ring order, starting at the first key.
+/// So without weights and zones the key's preference list is n0, n1, and so on. With them the ring
+/// has several placements of a key, and `dynamo check` tries each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Placement {
     /// The weight of each node, from n0; empty if all nodes weigh 1.
     pub weights: Vec<u8>,
-    /// The zone of each node, from n0. Nodes of one zone fail together. If empty, each node is its own zone.
+    /// The zone of each node, from n0. Nodes of one zone fail together. If empty, each node is its
+    /// own zone.
     pub zones: Vec<String>,
 }
 

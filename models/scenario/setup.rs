@@ -1,4 +1,5 @@
-//! The setup: a fixed schedule that runs before the exploration begins, such as `["order 0", "moving"]`.
+//! The setup: a fixed schedule that runs before the exploration begins, such as
+//! `["order 0", "moving"]`.
 //!
 //! | step | what happens |
 //! |---|---|
@@ -14,9 +15,9 @@
 //!
 //! Only the remaining steps of the clients are explored. There is no final read.
 //!
-//! After each step all messages arrive, and a request that no node can answer any more times out. With `call 0
-//! late 2` the messages that this step sends to node 2 are still in flight when the exploration begins; with
-//! `call 0 late 2 3` also those to node 3.
+//! After each step all messages arrive, and a request that no node can answer any more times out.
+//! With `call 0 late 2` the messages that this step sends to node 2 are still in flight when the
+//! exploration begins; with `call 0 late 2 3` also those to node 3.
 
 use super::table::Table;
 use super::{MAX_NODES, Problem, ScenarioError};

@@ -1,5 +1,6 @@
-//! The steps of a client's script: `get KEY`, `put KEY`, `put-blind KEY` or `delete KEY`. Each may be followed
-//! by `@NODE`, and then by a consistency level and a kind of quorum. `cart.rs` has the steps that change a cart.
+//! The steps of a client's script: `get KEY`, `put KEY`, `put-blind KEY` or `delete KEY`. Each may
+//! be followed by `@NODE`, and then by a consistency level and a kind of quorum. `cart.rs` has the
+//! steps that change a cart.
 
 use super::{Edit, MAX_KEY_CHARS, Problem, Quorum, levels};
 use dynamo_protocol::named;
@@ -104,8 +105,8 @@ impl FromStr for Step {
 /// A write in a scenario's scripts, see [`Scenario::puts`](super::Scenario::puts).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Put<'s> {
-    /// The number of the value, from 1, in script order: the puts of client 0 come first. A delete's tombstone
-    /// has a number too. Displayed as `v1`, `v2` and so on.
+    /// The number of the value, from 1, in script order: the puts of client 0 come first. A
+    /// delete's tombstone has a number too. Displayed as `v1`, `v2` and so on.
     pub value: u8,
     /// The client's index.
     pub client: usize,

@@ -19,8 +19,8 @@ pub(super) struct Source<'t> {
 }
 
 impl<'t> Source<'t> {
-    /// An error at the byte `offset` of the text. If the offset is at the end of the file, the error gets the
-    /// last line with text.
+    /// An error at the byte `offset` of the text. If the offset is at the end of the file, the
+    /// error gets the last line with text.
     pub(super) fn problem_at(self, offset: usize, problem: Problem) -> ScenarioError {
         let end = offset.min(self.text.trim_end().len());
         let before = &self.text.as_bytes()[..end];

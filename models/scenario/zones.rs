@@ -1,7 +1,7 @@
 //! Faults of whole zones: the keys `zone-cuts` and `zone-loss` in `[faults]`.
 //!
-//! Neither is a new action of the model. A cut is a partition that splits no zone. A zone is lost when
-//! its nodes lose their disks, in any order and with any steps in between.
+//! Neither is a new action of the model. A cut is a partition that splits no zone. A zone is lost
+//! when its nodes lose their disks, in any order and with any steps in between.
 
 use super::table::Table;
 use super::{Fault, MAX_BUDGET, Placement, Problem, Scenario, ScenarioError};

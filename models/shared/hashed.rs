@@ -1,5 +1,5 @@
-//! Values that cache their hash. A state has many parts, and most steps change few of them: only the changed
-//! parts are hashed again.
+//! Values that cache their hash. A state has many parts, and most steps change few of them: only
+//! the changed parts are hashed again.
 
 use std::cmp;
 use std::fmt;
@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 pub use dynamo_engine::{fingerprint, long_fingerprint};
 
-/// A shared value that is hashed once, to 128 bits. Equality compares the values, not only the hashes: a
-/// collision can give two states one fingerprint, but never makes them equal. A mutable borrow copies the
-/// value if it is shared, and resets the hash.
+/// A shared value that is hashed once, to 128 bits. Equality compares the values, not only the
+/// hashes: a collision can give two states one fingerprint, but never makes them equal. A mutable
+/// borrow copies the value if it is shared, and resets the hash.
 pub struct Hashed<T>(Arc<Content<T>>);
 
 struct Content<T> {
@@ -124,8 +124,8 @@ impl<T: Hash> Hash for Hashed<T> {
     }
 }
 
-/// Combines hashes and small numbers into a hash for a table. It is weak: use it only where the table also
-/// compares the full keys.
+/// Combines hashes and small numbers into a hash for a table. It is weak: use it only where the
+/// table also compares the full keys.
 pub(crate) fn mixed(parts: impl IntoIterator<Item = u64>) -> u64 {
     let mix =
         |sum: u64, part: u64| (sum.rotate_left(23) ^ part).wrapping_mul(0x9e37_79b9_7f4a_7c15);

@@ -6,9 +6,9 @@
 //! such as `k~7` that hashes there. The result is an ordinary scenario whose traces replay. A key
 //! with a `~` is not moved again.
 //!
-//! Two lists are the same placement if a renaming of nodes turns one into the other. The renaming keeps the nodes that
-//! the scenario names. For `durable-f` and `available-*` it also keeps which nodes share a zone. Of several keys, one
-//! moves at a time.
+//! Two lists are the same placement if a renaming of nodes turns one into the other. The renaming
+//! keeps the nodes that the scenario names. For `durable-f` and `available-*` it also keeps which
+//! nodes share a zone. Of several keys, one moves at a time.
 
 use crate::scenario::{Durability, Placement, Property, Scenario};
 use crate::world::{ClusterModel, ModelError};
@@ -128,7 +128,8 @@ fn shape(scenario: &Scenario, list: PreferenceList<'_>, has_zones: bool) -> Shap
 }
 
 impl ClusterModel {
-    /// Where the keys lie, such as `k~7 on n0 (a) n1 (b) n2 (a), then n3 (b)`. `None` without zones and weights.
+    /// Where the keys lie, such as `k~7 on n0 (a) n1 (b) n2 (a), then n3 (b)`. `None` without zones
+    /// and weights.
     pub fn placement(&self) -> Option<String> {
         let placement = &self.scenario().placement;
         let node = |node: NodeId| match placement.zone(node.0) {

@@ -1,8 +1,8 @@
 //! The protocol's node and the scripted client as Stateright actors.
 //!
-//! Both are thin wrappers: a node's step is [`Node::handle`], and a client takes its next request from the plan
-//! of the cluster model. Nodes come first in the numbering of actors: node `n` is actor `n`, and client `c` of
-//! a cluster of N nodes is actor N + c.
+//! Both are thin wrappers: a node's step is [`Node::handle`], and a client takes its next request
+//! from the plan of the cluster model. Nodes come first in the numbering of actors: node `n` is
+//! actor `n`, and client `c` of a cluster of N nodes is actor N + c.
 
 use crate::world::{ClusterModel, Disk, client_of, request_id, write_node};
 use ::stateright::actor::{Actor, Id, Out, model_timeout};
@@ -47,19 +47,19 @@ pub enum Saved {
     Answers(Vec<Answer>),
 }
 
-/// A timer with the node that set it. Stateright 0.31 hashes the timers of all actors together. Without the
-/// owner, two states that differ only in whose timer is set would count as one.
+/// A timer with the node that set it. Stateright 0.31 hashes the timers of all actors together.
+/// Without the owner, two states that differ only in whose timer is set would count as one.
 pub type OwnedTimer = (NodeId, Timer);
 
-/// An actor of the cluster: a node or a client. All actors of a Stateright model have the same type, and
-/// Stateright's own `Choice` drops `on_random` and is shown badly by the Explorer.
+/// An actor of the cluster: a node or a client. All actors of a Stateright model have the same
+/// type, and Stateright's own `Choice` drops `on_random` and is shown badly by the Explorer.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Participant {
     /// Runs the protocol's own [`Node`] and turns its effects into commands.
     ///
-    /// There is no clock: every [`Ambient`] has the stamp 0, so the versioning must not need one. Each node
-    /// numbers its epochs 0, 1, and so on; the disk shows which one is next.
+    /// There is no clock: every [`Ambient`] has the stamp 0, so the versioning must not need one.
+    /// Each node numbers its epochs 0, 1, and so on; the disk shows which one is next.
     Node { config: Arc<Config>, id: NodeId, nodes: usize, has_timers: bool },
     /// Follows its script in a scenario. Each step must name the node that it asks.
     ///
@@ -128,7 +128,8 @@ fn peer(node: NodeId) -> Id {
     Id::from(node.0 as usize)
 }
 
-/// The next epoch is one above the highest on the disk, because epochs are used in order and saved at once.
+/// The next epoch is one above the highest on the disk, because epochs are used in order and saved
+/// at once.
 fn ambient(disk: &Disk) -> Ambient {
     let epochs = disk.records().filter_map(|(_, record)| match record {
         Record::Counter { epoch, .. } => Some(epoch.0 + 1),

@@ -1,5 +1,5 @@
-//! Checks scenarios with Stateright's own checkers. They give a second opinion on verdicts and counts, and a
-//! baseline for the speed of our engine.
+//! Checks scenarios with Stateright's own checkers. They give a second opinion on verdicts and
+//! counts, and a baseline for the speed of our engine.
 
 use super::actor_model::ActorCluster;
 use super::encoding::Encoded;
@@ -32,8 +32,8 @@ pub trait Judged:
 {
     fn false_at(&self, state: &Self::State) -> Violated;
 
-    /// The state after an action; `None` if the action does nothing. The mechanisms that the step reaches are
-    /// added to `marks`.
+    /// The state after an action; `None` if the action does nothing. The mechanisms that the step
+    /// reaches are added to `marks`.
     fn after(
         &self,
         state: &Self::State,
@@ -98,8 +98,9 @@ pub(super) enum Until {
     Decided,
 }
 
-/// A model that can be stopped, and that keeps the first discovery for each property. Stateright 0.31 ignores a time limit
-/// when it runs with one thread, has no limit on unique states, and replaces a discovery by each later one.
+/// A model that can be stopped, and that keeps the first discovery for each property. Stateright
+/// 0.31 ignores a time limit when it runs with one thread, has no limit on unique states, and
+/// replaces a discovery by each later one.
 struct Watched<M: Model> {
     model: M,
     properties: Vec<Property<M>>,

@@ -124,8 +124,8 @@ impl ActorEncoding {
         refuse(scenario.membership.is_some(), "change of the layout", cluster)?;
         refuse(scenario.expiry.is_on(), "expiry", cluster)?;
         refuse(scenario.cluster.reap, "wait that messages do not outlive", cluster)?;
-        // Background work never ends: its timers fire for ever, and the network keeps every message that they
-        // send.
+        // Background work never ends: its timers fire for ever, and the network keeps every message
+        // that they send.
         let exchanges = scenario.cluster.anti_entropy;
         let hands_off = scenario.asks_sloppily() && scenario.cluster.handoff;
         refuse(exchanges || hands_off, "end of work that is done in the background", cluster)?;

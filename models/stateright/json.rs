@@ -1,5 +1,5 @@
-//! The four functions that [`stateright::actor::spawn`] needs for a [`NodeActor`](super::NodeActor): messages as JSON, and
-//! the disk as bytes.
+//! The four functions that [`stateright::actor::spawn`] needs for a
+//! [`NodeActor`](super::NodeActor): messages as JSON, and the disk as bytes.
 //!
 //! | a client sends | and gets |
 //! |---|---|
@@ -7,8 +7,9 @@
 //! | `{"put": {"key": "cart", "value": "tea", "context": "0001…"}}` | `{"stored": true}` |
 //! | `{"delete": {"key": "cart", "context": "0001…"}}` | `{"stored": true}` |
 //!
-//! The context comes from a get. A put without it replaces nothing, and makes a sibling. A request that fails gets
-//! `{"error": "…"}`. A datagram that is none of these requests gets no answer. Nodes send `{"peer": "0001…"}` to each other.
+//! The context comes from a get. A put without it replaces nothing, and makes a sibling. A request
+//! that fails gets `{"error": "…"}`. A datagram that is none of these requests gets no answer.
+//! Nodes send `{"peer": "0001…"}` to each other.
 
 use super::Msg;
 use super::actor::now;

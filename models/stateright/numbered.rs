@@ -1,5 +1,5 @@
-//! Makes Stateright properties out of closures. Stateright takes only plain functions that capture nothing, so each property
-//! gets a function that knows its number.
+//! Makes Stateright properties out of closures. Stateright takes only plain functions that capture
+//! nothing, so each property gets a function that knows its number.
 
 use ::stateright::{Expectation, Model, Property};
 

@@ -3,9 +3,10 @@
 //! ARCHITECTURE.md says of strict quorums:
 //!
 //! - the coordinator of a put stores it and sends it to all owners; W copies make the answer;
-//! - a get returns the merge of the first R copies; with blocking repair it waits until N-R+1 owners hold that;
-//! - a node that crashes forgets its requests; one that loses its disk answers no read before it has copied from all
-//!   other owners.
+//! - a get returns the merge of the first R copies; with blocking repair it waits until N-R+1
+//!   owners hold that;
+//! - a node that crashes forgets its requests; one that loses its disk answers no read before it
+//!   has copied from all other owners.
 //!
 //! Read repair after the answer is left out: it may always come too late.
 

@@ -56,12 +56,13 @@ impl Trace {
         Some(format!("{down}, whatever else happens, no fresh client that {request}"))
     }
 
-    /// The first step, counted from 1, after which the violation is unavoidable: every run without further
-    /// faults that finishes all scripts and messages violates the property. 0 if this is so from the start.
-    /// `None` if the trace refutes nothing or the search is too large.
+    /// The first step, counted from 1, after which the violation is unavoidable: every run without
+    /// further faults that finishes all scripts and messages violates the property. 0 if this is so
+    /// from the start. `None` if the trace refutes nothing or the search is too large.
     ///
-    /// For `can-converge` and `available-*` this is the last step: their shortest counterexamples end in the first state
-    /// from which no good run is left. A lasso has such a step only if no run leads out of it to agreement.
+    /// For `can-converge` and `available-*` this is the last step: their shortest counterexamples
+    /// end in the first state from which no good run is left. A lasso has such a step only if no
+    /// run leads out of it to agreement.
     pub fn point_of_no_return(&self) -> Option<usize> {
         let property = self.property.filter(|_| self.refutes())?;
         if property == Property::Converges {

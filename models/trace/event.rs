@@ -1,4 +1,5 @@
-//! The events of a step, derived from the effects of the acting node and from the states before and after.
+//! The events of a step, derived from the effects of the acting node and from the states before and
+//! after.
 
 use crate::scenario::Property;
 use crate::world::{Envelope, State, client_of};

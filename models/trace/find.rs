@@ -13,7 +13,8 @@ use crate::world::{Action, ClusterModel, ModelError};
 pub enum Found {
     /// A run was found.
     Trace(Box<Trace>),
-    /// There is no such run within the scenario's bounds: the property holds, or no run reaches the mechanisms.
+    /// There is no such run within the scenario's bounds: the property holds, or no run reaches the
+    /// mechanisms.
     Holds,
     /// A limit ended the search.
     Inconclusive,

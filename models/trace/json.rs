@@ -60,7 +60,8 @@ pub struct StepRecord {
     pub digests: BTreeMap<String, String>,
 }
 
-/// The stable name of an action. It is unique among the actions that are possible in the same state.
+/// The stable name of an action. It is unique among the actions that are possible in the same
+/// state.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]

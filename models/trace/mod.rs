@@ -180,8 +180,8 @@ impl Trace {
         }
     }
 
-    /// Sets the state after the setup to the model's initial state, which includes the violations of all setup
-    /// steps.
+    /// Sets the state after the setup to the model's initial state, which includes the violations
+    /// of all setup steps.
     fn end_setup(&mut self) {
         if let Some(last) = self.steps.last_mut() {
             last.after = self.model.initial();

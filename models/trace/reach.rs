@@ -1,8 +1,9 @@
 //! Finds examples of success: a run that exercises given mechanisms, like Stateright's `sometimes`
 //! properties.
 //!
-//! A mechanism is reached by a step, not in a state. So the search adds to each state the mechanisms that the run has
-//! reached so far ([`Reaching`]). As in `dynamo check`, the steps of a scenario's setup do not count.
+//! A mechanism is reached by a step, not in a state. So the search adds to each state the
+//! mechanisms that the run has reached so far ([`Reaching`]). As in `dynamo check`, the steps of a
+//! scenario's setup do not count.
 
 use super::{Event, Trace};
 use crate::check::Encoding;
@@ -72,7 +73,8 @@ impl Space for Reaching {
     }
 }
 
-/// Searches breadth-first. Returns a shortest run that reaches all `mechanisms`, if the search has found one.
+/// Searches breadth-first. Returns a shortest run that reaches all `mechanisms`, if the search has
+/// found one.
 pub(super) fn search(
     encoding: Encoding,
     model: &ClusterModel,
@@ -95,14 +97,14 @@ pub(super) fn search(
 }
 
 impl Trace {
-    /// The mechanisms that this run is an example of, in the order in which it reaches them. Each comes with the
-    /// first step that reaches it, from 0. Empty for a counterexample.
+    /// The mechanisms that this run is an example of, in the order in which it reaches them. Each
+    /// comes with the first step that reaches it, from 0. Empty for a counterexample.
     pub fn reaches(&self) -> &[(Mechanism, usize)] {
         &self.reaches
     }
 
-    /// Makes this run an example of `mechanisms`: the first step that reaches one gets an event that says so.
-    /// Mechanisms that no step reaches are left out.
+    /// Makes this run an example of `mechanisms`: the first step that reaches one gets an event
+    /// that says so. Mechanisms that no step reaches are left out.
     #[must_use]
     pub fn reaching(mut self, mechanisms: &[Mechanism]) -> Trace {
         if mechanisms.is_empty() {
@@ -121,7 +123,8 @@ impl Trace {
         self
     }
 
-    /// The names of [`Trace::reaches`], such as `hint-kept, hint-delivered`. `None` for a counterexample.
+    /// The names of [`Trace::reaches`], such as `hint-kept, hint-delivered`. `None` for a
+    /// counterexample.
     pub(super) fn reached(&self) -> Option<String> {
         let names = Vec::from_iter(self.reaches.iter().map(|(mechanism, _)| mechanism.name()));
         (!names.is_empty()).then(|| names.join(", "))

@@ -1,4 +1,5 @@
-//! Replays a trace file on the core, step by step. The digest of every node must match after each step.
+//! Replays a trace file on the core, step by step. The digest of every node must match after each
+//! step.
 
 use super::json::{ActionName, FORMAT, StepRecord, named};
 use super::{Trace, TraceFile, model_for};
@@ -34,8 +35,8 @@ pub enum Mismatch {
     },
 }
 
-/// Runs the steps of a file on the core and compares the digest of every node after each step. Returns the run
-/// as a trace.
+/// Runs the steps of a file on the core and compares the digest of every node after each step.
+/// Returns the run as a trace.
 pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     let refused = |why: String| Err(Mismatch::File(why));
     if file.format != FORMAT {

@@ -1,7 +1,7 @@
 //! A log for ShiViz (<https://bestchai.bitbucket.io/shiviz/>): events with vector clocks.
 //!
-//! Each event takes two lines, for the default expression `(?<event>.*)\n(?<host>\S*) (?<clock>{.*})`.
-//! A lost message, a partition and its end are events of a host named `network`.
+//! Each event takes two lines, for the default expression `(?<event>.*)\n(?<host>\S*)
+//! (?<clock>{.*})`. A lost message, a partition and its end are events of a host named `network`.
 
 use super::{Event, Step, Trace};
 use crate::world::Action;

@@ -1,4 +1,5 @@
-//! Tells a trace as a story, for readers who do not know the protocol: one plain sentence for each step.
+//! Tells a trace as a story, for readers who do not know the protocol: one plain sentence for each
+//! step.
 
 use super::{Event, Step, Trace};
 use crate::world::{Action, names_of};
@@ -190,8 +191,8 @@ fn changes(step: &Step) -> impl Iterator<Item = String> {
     stored.chain(writes).chain(reads)
 }
 
-/// A sentence such as `n1 asks for a copy from n0 and n3 (in place of n2).` `home` selects the messages, and
-/// returns the owner that the receiver stands in for, if any.
+/// A sentence such as `n1 asks for a copy from n0 and n3 (in place of n2).` `home` selects the
+/// messages, and returns the owner that the receiver stands in for, if any.
 fn asked(
     step: &Step,
     verb: &str,

@@ -1,8 +1,8 @@
-//! Draws a trace as an SVG picture. Time runs downwards. A message is an arrow from the step that sent it to
-//! the step in which it arrived.
+//! Draws a trace as an SVG picture. Time runs downwards. A message is an arrow from the step that
+//! sent it to the step in which it arrived.
 //!
-//! The column on the right describes each step beside its row. The arrows carry only the first word of their
-//! message, so that labels do not overlap.
+//! The column on the right describes each step beside its row. The arrows carry only the first word
+//! of their message, so that labels do not overlap.
 
 use super::{Event, Flight, Step, Trace};
 use crate::world::Action;
@@ -173,7 +173,8 @@ impl<'t> Picture<'t> {
         }
     }
 
-    /// Draws the names, and below each a lifeline. The line of a node is dashed while the node is down.
+    /// Draws the names, and below each a lifeline. The line of a node is dashed while the node is
+    /// down.
     fn lifelines(&mut self) {
         let (trace, last) = (self.trace, self.end_y());
         for client in 0..trace.clients() {

@@ -5,7 +5,8 @@ use crate::numbers::counted;
 use crate::scenario::Property;
 use std::fmt::Write;
 
-/// The trace as text: a header, then each step on a numbered line with its events below, then the ending.
+/// The trace as text: a header, then each step on a numbered line with its events below, then the
+/// ending.
 pub fn text(trace: &Trace) -> String {
     let mut text = String::new();
     let scenario = trace.model.scenario();

@@ -6,7 +6,8 @@ use crate::world::{Action, Host, Puts, State};
 use dynamo_protocol::store::{Record, RecordKey};
 
 impl Trace {
-    /// The copies of each node at the end, the acknowledged writes, and the reason why the property is false.
+    /// The copies of each node at the end, the acknowledged writes, and the reason why the property
+    /// is false.
     pub fn summary(&self) -> Vec<String> {
         let last = self.last();
         let mut lines: Vec<String> = (0..self.nodes()).map(|node| holdings(last, node)).collect();
@@ -174,7 +175,8 @@ fn holdings(state: &State, node: usize) -> String {
     format!("n{node}{down} holds {copies}")
 }
 
-/// What a node has on its disk: each copy, such as `k = v1 {n0:1}`, and each hint, such as `for n2: k = v1 {n0:1}`.
+/// What a node has on its disk: each copy, such as `k = v1 {n0:1}`, and each hint, such as
+/// `for n2: k = v1 {n0:1}`.
 #[doc(hidden)]
 pub fn copies(host: &Host) -> Vec<String> {
     let copies = host.disk().records().filter_map(|(name, record)| match (name, record) {

@@ -30,8 +30,8 @@ pub enum Action {
     },
     /// A message arrives.
     Deliver(Hashed<Envelope>),
-    /// A message is lost without spending a fault: its receiver is down or cut off, or its sender has crashed
-    /// since.
+    /// A message is lost without spending a fault: its receiver is down or cut off, or its sender
+    /// has crashed since.
     Lose(Hashed<Envelope>),
     /// Fault: a message is lost.
     Drop(Hashed<Envelope>),

@@ -1,4 +1,5 @@
-//! Decides whether the replicas agree at a state. `converges` demands that every fair run ends in agreement.
+//! Decides whether the replicas agree at a state. `converges` demands that every fair run ends in
+//! agreement.
 
 use super::ClusterModel;
 use super::Disk;

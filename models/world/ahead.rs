@@ -51,8 +51,8 @@ pub(super) struct Question {
     pub(super) key: usize,
 }
 
-/// The first session of the fresh client. It must be later than all others, because nodes may refuse old
-/// sessions.
+/// The first session of the fresh client. It must be later than all others, because nodes may
+/// refuse old sessions.
 pub(super) const FRESH_SESSION: u8 = u8::MAX / 2;
 
 impl ClusterModel {

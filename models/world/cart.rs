@@ -1,9 +1,10 @@
 //! The shopping carts of clients: the values that they put, and the properties `no-lost-item` and
 //! `no-returned-item`.
 //!
-//! Clients merge and change a cart with [`Contents`], as the client library does. The properties compare
-//! the cart in the merge of all copies and hints with the history, which knows nothing of tags: a remove
-//! *cancels* the adds of its item that it overwrote. A delete cancels all adds that it overwrote.
+//! Clients merge and change a cart with [`Contents`], as the client library does. The properties
+//! compare the cart in the merge of all copies and hints with the history, which knows nothing of
+//! tags: a remove *cancels* the adds of its item that it overwrote. A delete cancels all adds that
+//! it overwrote.
 
 use super::{ClusterModel, State};
 use crate::scenario::{Edit, Op};
@@ -27,7 +28,8 @@ pub(super) fn cart_read(answer: &Answer) -> Contents {
 }
 
 impl ClusterModel {
-    /// The value of a put whose client has read the cart `read`. The tag of an add is the number of its put.
+    /// The value of a put whose client has read the cart `read`. The tag of an add is the number of
+    /// its put.
     pub(super) fn value_of(&self, put: usize, read: Option<&Contents>) -> Option<Value> {
         let Some(edit) = &self.plan().step_of(put).edit else { return self.plan().value(put) };
         let mut cart = read.cloned().unwrap_or_default();
@@ -38,7 +40,8 @@ impl ClusterModel {
         Some(cart.to_value())
     }
 
-    /// An acknowledged add whose item is missing, although no remove that has taken effect cancels it.
+    /// An acknowledged add whose item is missing, although no remove that has taken effect cancels
+    /// it.
     pub(crate) fn lost_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective =
@@ -47,8 +50,8 @@ impl ClusterModel {
         adds.find(|&(add, item)| !self.cart_of(state, add).items().contains(item)).map(|it| it.0)
     }
 
-    /// An add whose item is in the cart, although acknowledged removes cancel every add of that item that has
-    /// taken effect.
+    /// An add whose item is in the cart, although acknowledged removes cancel every add of that
+    /// item that has taken effect.
     pub(crate) fn returned_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective = ghost.covered_by(self.held(state));

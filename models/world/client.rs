@@ -1,8 +1,9 @@
 //! Clients: which requests they can send, and what they remember of the answers.
 //!
-//! A node handles a request in the step in which the client sends it, and the client has the answer in the
-//! step in which a node gives it. A scenario can ask for answers that are lost, and for puts that are repeated while their
-//! client waits. The model does not cover requests that are lost, or that arrive after their client has given up.
+//! A node handles a request in the step in which the client sends it, and the client has the answer
+//! in the step in which a node gives it. A scenario can ask for answers that are lost, and for puts
+//! that are repeated while their client waits. The model does not cover requests that are lost, or
+//! that arrive after their client has given up.
 
 use super::ClusterModel;
 use super::action::Action;

@@ -1,5 +1,5 @@
-//! The disk of a node in the model. Its records are in persistent maps, so that states share the records that
-//! did not change.
+//! The disk of a node in the model. Its records are in persistent maps, so that states share the
+//! records that did not change.
 
 use dynamo_protocol::merkle::LEAF_MAX;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
@@ -41,14 +41,15 @@ impl Disk {
         Disk { has_small_leaves, ..Disk::default() }
     }
 
-    /// Whether two disks share their records in memory: neither was written since one was cloned from the
-    /// other.
+    /// Whether two disks share their records in memory: neither was written since one was cloned
+    /// from the other.
     #[doc(hidden)]
     pub fn untouched_since(&self, other: &Disk) -> bool {
         self.visible.ptr_eq(&other.visible)
     }
 
-    /// The records that differ from those of an earlier state of the disk; `None` for a removed one.
+    /// The records that differ from those of an earlier state of the disk; `None` for a removed
+    /// one.
     pub(super) fn writes_since(&self, old: &Disk) -> Vec<(RecordKey, Option<Record>)> {
         if self.untouched_since(old) {
             return Vec::new();
@@ -154,8 +155,8 @@ impl Store for Disk {
     }
 
     fn remove(&mut self, key: &RecordKey, durability: Durability) {
-        // Do nothing if there is no such record: a change would copy the map, and [`Disk::untouched_since`]
-        // would be false.
+        // Do nothing if there is no such record: a change would copy the map, and
+        // [`Disk::untouched_since`] would be false.
         let holds = |records: &Records| records.contains_key(key);
         if holds(&self.visible) || self.durable.as_ref().is_some_and(holds) {
             self.write(durability, |records| {

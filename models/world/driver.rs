@@ -1,4 +1,5 @@
-//! Chooses the code that runs a node in a step: the model's own cache, or Stateright's `ActorModel`.
+//! Chooses the code that runs a node in a step: the model's own cache, or Stateright's
+//! `ActorModel`.
 
 use super::memo::{Event, Handled};
 use super::{ClusterModel, State};

@@ -1,10 +1,11 @@
-//! Tombstones and hints that expire, as in other stores, and the values that removed tombstones let back.
+//! Tombstones and hints that expire, as in other stores, and the values that removed tombstones let
+//! back.
 //!
-//! A grace period or a hint window outlasts every message and every request, so nothing expires while one is
-//! under way. It need not outlast an outage, nor the time until anti-entropy runs.
+//! A grace period or a hint window outlasts every message and every request, so nothing expires
+//! while one is under way. It need not outlast an outage, nor the time until anti-entropy runs.
 //!
-//! The grace period counts from the delete, so all running nodes drop the tombstones of a key in one step. A
-//! node that is down drops its own in a later step.
+//! The grace period counts from the delete, so all running nodes drop the tombstones of a key in
+//! one step. A node that is down drops its own in a later step.
 
 use super::driver::Driver;
 use super::memo::Event;
@@ -19,7 +20,8 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
 
 impl ClusterModel {
-    /// Adds the actions by which data expires. They read all hosts, so the packed model does not cache them.
+    /// Adds the actions by which data expires. They read all hosts, so the packed model does not
+    /// cache them.
     pub(super) fn expiries(&self, state: &State, actions: &mut Vec<Action>) {
         let expiry = self.scenario().expiry;
         let running = || state.nodes.iter().filter_map(|host| host.up());
@@ -53,9 +55,9 @@ impl ClusterModel {
         }
     }
 
-    /// Records the deleted values that a get has `returned` after their tombstone was removed. They violate
-    /// `no-resurrection` even while another replica still holds the tombstone. Only the deletes in
-    /// `acknowledged` count: those that were acknowledged before the get began.
+    /// Records the deleted values that a get has `returned` after their tombstone was removed. They
+    /// violate `no-resurrection` even while another replica still holds the tombstone. Only the
+    /// deletes in `acknowledged` count: those that were acknowledged before the get began.
     pub(super) fn note_revived(&self, ghost: &mut Ghost, returned: Puts, acknowledged: Puts) {
         if !self.asks(Property::NoResurrection) {
             return;
@@ -81,7 +83,8 @@ fn tombstones(node: &Node<Disk>, key: &Key) -> Option<Object> {
     }
 }
 
-/// Removes a copy or a hint from a node's disk, as a compaction would. The core has no input for this.
+/// Removes a copy or a hint from a node's disk, as a compaction would. The core has no input for
+/// this.
 pub(crate) fn expire(config: &Config, node: &mut Node<Disk>, name: &RecordKey) {
     if let RecordKey::Object(key) = name
         && config.settings().anti_entropy

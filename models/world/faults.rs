@@ -84,8 +84,9 @@ impl ClusterModel {
         }
     }
 
-    /// Whether a timeout is premature: the request could still be answered, because one of its messages is in
-    /// flight or another node works on it. Timers of background work are never premature.
+    /// Whether a timeout is premature: the request could still be answered, because one of its
+    /// messages is in flight or another node works on it. Timers of background work are never
+    /// premature.
     pub(super) fn is_premature(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         let id = match timer {
             Timer::Request(id) => id,
@@ -94,7 +95,8 @@ impl ClusterModel {
                 return network
                     .any(|e| (e.from == node || e.to == node) && is_rollback_check(&e.message));
             }
-            // When this timer fires, a put suspects the replicas that did not answer; a get does not.
+            // When this timer fires, a put suspects the replicas that did not answer; a get does
+            // not.
             Timer::Straggler(id) if self.plan().put_of_request(id).is_some() => id,
             _ => return false,
         };

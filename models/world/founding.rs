@@ -33,7 +33,8 @@ struct Stored<'a> {
 }
 
 impl ClusterModel {
-    /// The founded cluster: all nodes have just bootstrapped and hold the scenario's past. No message is in flight.
+    /// The founded cluster: all nodes have just bootstrapped and hold the scenario's past. No
+    /// message is in flight.
     pub fn founded(&self) -> State {
         let nodes = u64::from(self.scenario.cluster.nodes);
         let disk = Disk::empty(self.scenario.batches == Batches::Small);

@@ -64,9 +64,9 @@ impl ClusterModel {
 
     /// Whether a message is *dead*: it can no longer have an effect. The candidates are:
     ///
-    /// - answers to a finished request, and reads whose answer would be one. A finished request stays finished: a client
-    ///   sends a get only once, and a repeated put is recognised by its session, or refused by a node whose disk may have
-    ///   lost the session;
+    /// - answers to a finished request, and reads whose answer would be one. A finished request
+    ///   stays finished: a client sends a get only once, and a repeated put is recognised by its
+    ///   session, or refused by a node whose disk may have lost the session;
     /// - comparisons of Merkle trees. If the trees differ later, the next exchange finds it;
     /// - messages whose view makes them useless ([`ClusterModel::view_matters`]).
     pub(super) fn is_dead(&self, state: &State, envelope: &Hashed<Envelope>) -> bool {
@@ -146,7 +146,8 @@ impl ClusterModel {
         after.host == *host || (!self.is_unpruned && serves && has_lapsed())
     }
 
-    /// Whether a timer of background work has something to do, given what the node and its peer hold.
+    /// Whether a timer of background work has something to do, given what the node and its peer
+    /// hold.
     pub(super) fn has_work(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         match timer {
             Timer::Exchange(peer) => self.is_unpruned || self.finds_something(state, node, peer),

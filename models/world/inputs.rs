@@ -1,4 +1,5 @@
-//! The inputs that the nodes get in a step. A replay gives the same ones to nodes outside the model.
+//! The inputs that the nodes get in a step. A replay gives the same ones to nodes outside the
+//! model.
 
 use super::driver::Driver;
 use super::{Action, ClusterModel, Event, State};
@@ -6,8 +7,8 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 
 impl ClusterModel {
-    /// The inputs that nodes handle in the step from `before` by `action`, in order. Empty if the action does
-    /// something else: a crash, a flush, a partition, the loss of a message.
+    /// The inputs that nodes handle in the step from `before` by `action`, in order. Empty if the
+    /// action does something else: a crash, a flush, a partition, the loss of a message.
     #[doc(hidden)]
     pub fn inputs(&self, before: &State, action: &Action) -> Vec<(NodeId, Input)> {
         let events = match action {

@@ -44,7 +44,8 @@ impl ClusterModel {
         }
     }
 
-    /// Whether a step has only merged into the copies of its node. Crashes, lost disks and expiry are exempt.
+    /// Whether a step has only merged into the copies of its node. Crashes, lost disks and expiry
+    /// are exempt.
     pub(super) fn only_merges(&self, before: &State, action: &Action, after: &State) -> bool {
         matches!(action, Action::Crash(_) | Action::LoseDisk(_) | Action::Wipe(_))
             || matches!(action, Action::ExpireTombstones(_))
@@ -201,8 +202,8 @@ impl ClusterModel {
             let (client, step) = step_of(operation);
             match plan.step(client, step) {
                 Some(step) => plan.key(step) == key,
-                // The final read. The history contains at most one, and it is of the key that was just
-                // answered.
+                // The final read. The history contains at most one, and it is of the key that was
+                // just answered.
                 None => true,
             }
         };
@@ -246,8 +247,8 @@ impl ClusterModel {
         self.held_by(&self.disks(state), 0)
     }
 
-    /// Whether no value has reappeared that was gone before this step, and no get has returned a value
-    /// whose tombstone was removed. Also records which values are gone now.
+    /// Whether no value has reappeared that was gone before this step, and no get has returned a
+    /// value whose tombstone was removed. Also records which values are gone now.
     pub(super) fn no_resurrection(&self, after: &mut State) -> bool {
         let (held, before) = (self.held(after), after.run.ghost.gone);
         let gone = after.run.ghost.gone_from(held);
@@ -303,7 +304,8 @@ impl ClusterModel {
     }
 }
 
-/// Whether no copy holds two siblings of which one covers the other. Two siblings of one put are wrong, too.
+/// Whether no copy holds two siblings of which one covers the other. Two siblings of one put are
+/// wrong, too.
 fn no_false_concurrency(disks: &Disks, ghost: &Ghost) -> bool {
     let is_right =
         |copy: &Copy| copy.siblings == copy.held.len() && !ghost.has_order_within(copy.held);

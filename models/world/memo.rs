@@ -1,8 +1,8 @@
-//! A cache of node steps. The same event at an equal host always has the same result, so most steps of an
-//! exploration are a look-up.
+//! A cache of node steps. The same event at an equal host always has the same result, so most steps
+//! of an exploration are a look-up.
 //!
-//! Equal hosts and equal messages are also stored only once, so that most comparisons are comparisons of
-//! pointers.
+//! Equal hosts and equal messages are also stored only once, so that most comparisons are
+//! comparisons of pointers.
 
 use super::disk::Disk;
 use super::expiry::expire;
@@ -83,8 +83,8 @@ impl Memo {
         Memo { variant, ..Memo::default() }
     }
 
-    /// The result of an event at `host`. `None` if the event is impossible: it needs a running node and this
-    /// one is down, or the reverse.
+    /// The result of an event at `host`. `None` if the event is impossible: it needs a running node
+    /// and this one is down, or the reverse.
     pub(super) fn handle(
         &self,
         config: &Arc<Config>,
@@ -128,7 +128,8 @@ impl Memo {
 }
 
 impl Host {
-    /// The host after an event in the shipped protocol, and the effects; `None` if the event is impossible.
+    /// The host after an event in the shipped protocol, and the effects; `None` if the event is
+    /// impossible.
     pub(super) fn after(&self, config: &Arc<Config>, event: &Event) -> Option<(Host, Effects)> {
         self.after_in(&Variant::default(), config, event)
     }

@@ -1,5 +1,5 @@
-//! The parts of the cluster model: its state, its actions, and the rules for clients, network and faults. [`ClusterModel`] in
-//! `models/cluster_model.rs` puts them together.
+//! The parts of the cluster model: its state, its actions, and the rules for clients, network and
+//! faults. [`ClusterModel`] in `models/cluster_model.rs` puts them together.
 
 mod action;
 mod agree;

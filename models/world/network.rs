@@ -1,5 +1,5 @@
-//! The network: which messages can be delivered, lost or duplicated, and what a node's effects change outside
-//! the node.
+//! The network: which messages can be delivered, lost or duplicated, and what a node's effects
+//! change outside the node.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -72,7 +72,8 @@ pub(super) fn is_exchange(message: &Message) -> bool {
     )
 }
 
-/// The answers that a step gives to clients. A change of the layout can finish several requests at once.
+/// The answers that a step gives to clients. A change of the layout can finish several requests at
+/// once.
 pub(super) type Replies<'a> = SmallVec<[(RequestId, &'a Answer); 1]>;
 
 pub(super) fn set_timers(effects: &Effects, timers: &mut BTreeSet<Timer>) {

@@ -77,8 +77,8 @@ impl ClusterModel {
         Some(self.request(&state, client, answers.len()))
     }
 
-    /// Replays each call that is known to have begun, even if it has no answer yet: another client may
-    /// already have read the put.
+    /// Replays each call that is known to have begun, even if it has no answer yet: another client
+    /// may already have read the put.
     fn call_all(&self, state: &mut State, clients: &[Seen]) {
         for (client, seen) in clients.iter().enumerate() {
             let step = usize::from(state.run.clients[client].done);

@@ -34,8 +34,8 @@ impl ClusterModel {
         self.scenario().membership.as_ref().map_or(&[], |membership| &membership.operators)
     }
 
-    /// Gives an operator's next order to its contact. If the order declares a node down, requests that wait for this node
-    /// may finish.
+    /// Gives an operator's next order to its contact. If the order declares a node down, requests
+    /// that wait for this node may finish.
     pub(super) fn order(&self, state: &mut State, operator: usize) -> (NodeId, Event) {
         let order = &self.operators()[operator][usize::from(state.run.ordered[operator])];
         state.run.ordered[operator] += 1;
@@ -61,8 +61,8 @@ impl ClusterModel {
         membership.is_some_and(|membership| membership.gossips(node.0, peer.0))
     }
 
-    /// Whether a gossip between two nodes can change anything: they know different layouts, or one has
-    /// finished the present stage of a change and the other does not know it yet.
+    /// Whether a gossip between two nodes can change anything: they know different layouts, or one
+    /// has finished the present stage of a change and the other does not know it yet.
     pub(super) fn gossip_matters(&self, state: &State, node: NodeId, peer: NodeId) -> bool {
         let (Some(mine), Some(theirs)) = (state.up(node), state.up(peer)) else { return false };
         digest(mine) != digest(theirs) || hears(mine, theirs) || hears(theirs, mine)
@@ -71,8 +71,9 @@ impl ClusterModel {
     /// Whether a gossip message, or a message that is valid only under its sender's view of the
     /// layout, can still have an effect.
     ///
-    /// A node's view never goes back, unless its disk is lost or restored. So gossip has no effect once sender and
-    /// receiver know the same layouts. A request of a view that both have left is never served.
+    /// A node's view never goes back, unless its disk is lost or restored. So gossip has no effect
+    /// once sender and receiver know the same layouts. A request of a view that both have left is
+    /// never served.
     pub(super) fn view_matters(&self, state: &State, envelope: &Envelope) -> bool {
         let (Some(from), Some(to)) = (state.up(envelope.from), state.up(envelope.to)) else {
             return true;
@@ -90,8 +91,8 @@ impl ClusterModel {
         if !network::is_gossip(&envelope.message) || !may_begin || digest(from) != digest(to) {
             return true;
         }
-        // A node repeats a refused request once it hears that the other node has the same view. This message
-        // may be the one that says so.
+        // A node repeats a refused request once it hears that the other node has the same view.
+        // This message may be the one that says so.
         let asks_again = |asker: &Node<Disk>, of: &Node<Disk>| {
             asker.is_behind(of.id()) || asker.waits_for(of.id())
         };

@@ -82,8 +82,8 @@ impl Plan {
         (0..self.puts()).filter(of_key).fold(Puts::default(), |set, put| set.with(Puts::one(put)))
     }
 
-    /// The value that a put writes: v1, v2, ... in script order; `None` for a delete. The value of a
-    /// cart depends on the run, see `ClusterModel::value_of`.
+    /// The value that a put writes: v1, v2, ... in script order; `None` for a delete. The value of
+    /// a cart depends on the run, see `ClusterModel::value_of`.
     pub fn value(&self, put: usize) -> Option<Value> {
         let (client, step) = self.puts[put];
         let deletes = self.scripts[client][step].op == Op::Delete;
@@ -109,8 +109,8 @@ impl Plan {
         Some(&self.keys[self.key(self.step(client, step)?)])
     }
 
-    /// Whether a client starts a new session after this answer: its put may still be applied later, or no
-    /// node has answered.
+    /// Whether a client starts a new session after this answer: its put may still be applied later,
+    /// or no node has answered.
     pub fn ends_session(&self, client: usize, step: usize, answer: &Answer) -> bool {
         match answer {
             Answer::TimedOut | Answer::OtherSession { .. } => true,

@@ -17,6 +17,7 @@ impl Scenario {
             .or(self.membership.is_some().then_some(Outside::LayoutChange))
             .or(self.faults.unnoticed.then_some(Outside::UnnoticedBackup))
             .or(self.levels().next().map(|_| Outside::Levels))
+            .or(self.expiry.is_on().then_some(Outside::Expiry))
     }
 }
 

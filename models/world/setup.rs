@@ -106,8 +106,8 @@ impl SetupRun<'_> {
         self.timers().into_iter().find(is_timeout)
     }
 
-    /// Drives a change of the layout until all members are in `phase`. The nodes gossip. For a phase after
-    /// `Moving` they also exchange copies, hand off hints, and settle.
+    /// Drives a change of the layout until all members are in `phase`. The nodes gossip. For a
+    /// phase after `Moving` they also exchange copies, hand off hints, and settle.
     fn change_until(&mut self, phase: Phase) -> Option<()> {
         let is_there = |state: &State| has_come_to(state, phase);
         while !is_there(&self.state) {
@@ -152,7 +152,8 @@ fn has_come_to(state: &State, phase: Phase) -> bool {
     })
 }
 
-/// The node, client or operator that an action belongs to, and the other node that takes part in it.
+/// The node, client or operator that an action belongs to, and the other node that takes part in
+/// it.
 fn names(action: &Action) -> (Option<u8>, Option<u8>) {
     let small = |node: &NodeId| u8::try_from(node.0).ok();
     match action {

@@ -123,7 +123,8 @@ impl ClusterModel {
         )
     }
 
-    /// The puts that the merge of all owners' copies and hints holds, without the disks in the set `removed`.
+    /// The puts that the merge of all owners' copies and hints holds, without the disks in the set
+    /// `removed`.
     pub(super) fn held_by(&self, disks: &Disks, removed: u32) -> Puts {
         self.views.held.answer(
             mixed(hashes(disks).chain([u64::from(removed)])),

@@ -1,5 +1,5 @@
-//! Implements [`Space`], the interface of the exploration engine, for the cluster model. Also decides which
-//! mechanism of the protocol a step has reached.
+//! Implements [`Space`], the interface of the exploration engine, for the cluster model. Also
+//! decides which mechanism of the protocol a step has reached.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -188,7 +188,8 @@ impl ClusterModel {
     }
 }
 
-/// Whether the action brings a put to its coordinator, and the put replaces the siblings there by one version.
+/// Whether the action brings a put to its coordinator, and the put replaces the siblings there by
+/// one version.
 fn reconciles(before: &State, action: &Action, after: &State) -> bool {
     let node = match action {
         Action::Call { node, .. } | Action::LoseAnswer { node, .. } => *node,

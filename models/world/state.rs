@@ -1,4 +1,5 @@
-//! A state of the cluster model: nodes, messages in flight, clients, the history, and the faults spent.
+//! A state of the cluster model: nodes, messages in flight, clients, the history, and the faults
+//! spent.
 
 use super::disk::Disk;
 use super::plan::client_of;
@@ -38,13 +39,13 @@ pub struct State {
     /// The nodes that a partition separates from n0, as a bit set; 0 without a partition. If the
     /// highest bit is set, the partition is one-way: these nodes cannot send to the others.
     pub far_side: u8,
-    /// The properties that are false at this state. A property of answers is false only if the step into this
-    /// state gave a wrong answer.
+    /// The properties that are false at this state. A property of answers is false only if the step
+    /// into this state gave a wrong answer.
     pub violated: Violated,
 }
 
-/// The parts of a state that change only when a client calls or is answered, an operator gives an order, or a
-/// node takes an epoch.
+/// The parts of a state that change only when a client calls or is answered, an operator gives an
+/// order, or a node takes an epoch.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Run {
@@ -246,7 +247,8 @@ impl State {
         self.relabel(lives_on, |envelope| envelope.dying |= 1 << reaper.0);
     }
 
-    /// Marks the messages of a node that has crashed: from now on they may be lost without spending a fault.
+    /// Marks the messages of a node that has crashed: from now on they may be lost without spending
+    /// a fault.
     pub(super) fn orphan(&mut self, sender: NodeId) {
         let is_its_own = |envelope: &Envelope| envelope.from == sender && !envelope.orphan;
         self.relabel(is_its_own, |envelope| envelope.orphan = true);

@@ -4,19 +4,20 @@
 //! only by swapping keys that have the same preference list. No verdict then depends on which
 //! client is which. So the later client waits until the earlier one has sent its first request.
 //!
-//! The reduction changes and merges no states. Of all runs that differ only in which client is which, it
-//! explores one. That is also a run of the whole space, and as long as the others. So the reduction is sound
-//! for `converges`, too: a state contains nothing about clients that have not begun, so each continuation
-//! that is left out has an equivalent one that is explored.
+//! The reduction changes and merges no states. Of all runs that differ only in which client is
+//! which, it explores one. That is also a run of the whole space, and as long as the others. So the
+//! reduction is sound for `converges`, too: a state contains nothing about clients that have not
+//! begun, so each continuation that is left out has an equivalent one that is explored.
 //!
-//! The reduction relies on `unique-dots`: if one dot names two values, nodes keep the larger value, and
-//! clients are not interchangeable. Where `unique-dots` is refuted, other verdicts may depend on the
-//! reduction.
+//! The reduction relies on `unique-dots`: if one dot names two values, nodes keep the larger value,
+//! and clients are not interchangeable. Where `unique-dots` is refuted, other verdicts may depend
+//! on the reduction.
 //!
-//! The reduction is off if the order of names matters. A node that has lost its disk refuses sessions up to
-//! the latest one (see `Start`), so the order of client ids matters. It also matters for two last-writer-wins
-//! puts at the same time, for truncated vector clocks, for policies of the museum, and perhaps for a variant. The order of keys
-//! matters for pages, batches and hints. In a sequential scenario the clients take turns anyway.
+//! The reduction is off if the order of names matters. A node that has lost its disk refuses
+//! sessions up to the latest one (see `Start`), so the order of client ids matters. It also matters
+//! for two last-writer-wins puts at the same time, for truncated vector clocks, for policies of the
+//! museum, and perhaps for a variant. The order of keys matters for pages, batches and hints. In a
+//! sequential scenario the clients take turns anyway.
 
 use super::ClusterModel;
 use super::state::State;
@@ -30,9 +31,9 @@ use std::collections::BTreeMap;
 type Exchange<'a> = BTreeMap<&'a str, &'a str>;
 
 impl ClusterModel {
-    /// Turns on symmetry reduction. Verdicts and the lengths of counterexamples do not change. Without effect
-    /// if it is not known to be sound for the scenario, or if no two clients are alike: see
-    /// [`ClusterModel::is_symmetric`].
+    /// Turns on symmetry reduction. Verdicts and the lengths of counterexamples do not change.
+    /// Without effect if it is not known to be sound for the scenario, or if no two clients are
+    /// alike: see [`ClusterModel::is_symmetric`].
     #[must_use]
     pub fn up_to_symmetry(mut self) -> ClusterModel {
         let clients = self.scenario.clients.len();

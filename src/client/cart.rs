@@ -36,20 +36,22 @@ impl Cart {
         self.contents.items()
     }
 
-    /// Adds an item. The add gets its random tag here, so every put of this cart carries the same tag.
+    /// Adds an item. The add gets its random tag here, so every put of this cart carries the same
+    /// tag.
     pub fn add(&mut self, item: &str) {
         self.contents.add(self.merge, item, Tag(rand::random()));
     }
 
-    /// Removes an item. The item stays if a client has added it and this cart has not seen that add.
+    /// Removes an item. The item stays if a client has added it and this cart has not seen that
+    /// add.
     pub fn remove(&mut self, item: &str) {
         self.contents.remove(item);
     }
 }
 
 impl Client {
-    /// Reads a cart, and merges its siblings. A key without a value is an empty cart. `merge` applies to the
-    /// items that are then added.
+    /// Reads a cart, and merges its siblings. A key without a value is an empty cart. `merge`
+    /// applies to the items that are then added.
     ///
     /// # Errors
     /// See [`CartError`].
@@ -65,9 +67,10 @@ impl Client {
     /// Writes a cart over the siblings that it was merged from.
     ///
     /// # Errors
-    /// As [`Client::put`]. After [`PutError::MaybeApplied`], put the same cart again: if both puts take effect,
-    /// they are equal siblings. Do not add the item to a new [`Cart`] instead. That add has another tag, so
-    /// the first one can arrive after the item was removed, and bring it back.
+    /// As [`Client::put`]. After [`PutError::MaybeApplied`], put the same cart again: if both puts
+    /// take effect, they are equal siblings. Do not add the item to a new [`Cart`] instead. That
+    /// add has another tag, so the first one can arrive after the item was removed, and bring it
+    /// back.
     pub fn put_cart(&mut self, cart: &Cart) -> Result<Replicas, PutError> {
         self.put(&cart.key, cart.contents.to_value(), Some(cart.context.clone()))
     }

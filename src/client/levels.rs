@@ -48,8 +48,8 @@ impl Client {
         self.quorum(is_put)?.level()
     }
 
-    /// Whether the request has a level, and `node` is of a version without levels. Such a node drops
-    /// the request without an answer. Call this only while no request is in flight.
+    /// Whether the request has a level, and `node` is of a version without levels. Such a node
+    /// drops the request without an answer. Call this only while no request is in flight.
     pub(super) fn is_too_old(&mut self, node: SocketAddr, is_put: bool) -> io::Result<bool> {
         if self.level(is_put).is_none() || self.levels.understood_by.contains(&node) {
             return Ok(false);

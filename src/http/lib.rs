@@ -1,8 +1,9 @@
-//! The HTTP server for a node's metrics, the page of `dynamo web` and the front of the Explorer. It uses one thread and
-//! one request for each connection, and limits connections, sizes and time, so a slow or hostile client cannot stop a node.
+//! The HTTP server for a node's metrics, the page of `dynamo web` and the front of the Explorer. It
+//! uses one thread and one request for each connection, and limits connections, sizes and time, so
+//! a slow or hostile client cannot stop a node.
 //!
-//! The usual small servers do not fit: `tiny_http` allocates as many bytes as a request announces, and another writes to
-//! the terminal whenever a client disconnects.
+//! The usual small servers do not fit: `tiny_http` allocates as many bytes as a request announces,
+//! and another writes to the terminal whenever a client disconnects.
 
 #![warn(missing_docs)]
 
@@ -21,7 +22,8 @@ const MAX_CONNECTIONS: usize = 128;
 /// How long a connection may take for the head of its request, and for leaving after the answer.
 const MAX_TIME: Duration = Duration::from_secs(10);
 
-/// How long a connection may send or take nothing, and how long the end of the server waits for one.
+/// How long a connection may send or take nothing, and how long the end of the server waits for
+/// one.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// A complete request.
@@ -74,8 +76,8 @@ impl Request {
         found.map(|(_, value)| &value[..])
     }
 
-    /// A refusal, unless `Host` and `Origin` name this port on loopback. A page of another site can make a browser send
-    /// requests here, also under that site's own name (DNS rebinding).
+    /// A refusal, unless `Host` and `Origin` name this port on loopback. A page of another site can
+    /// make a browser send requests here, also under that site's own name (DNS rebinding).
     pub fn refuse_other_sites(&self, port: u16) -> Option<Response> {
         let is_own = |host: &str| {
             let (name, named_port) = host.rsplit_once(':').unwrap_or((host, "80"));
@@ -89,7 +91,8 @@ impl Request {
     }
 }
 
-/// Answers requests with bodies of at most `most` bytes until `is_over` is set and one more connection comes.
+/// Answers requests with bodies of at most `most` bytes until `is_over` is set and one more
+/// connection comes.
 pub fn serve(
     listener: &TcpListener,
     most: usize,

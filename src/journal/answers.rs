@@ -79,7 +79,8 @@ impl Tape {
         (self.turn, self.at, self.is_durable) = (turn, at, false);
     }
 
-    /// The content of a record that the current step has not written. The cache omits large records.
+    /// The content of a record that the current step has not written. The cache omits large
+    /// records.
     fn latest(&self, name: &RecordKey) -> Option<&Content> {
         let read = || self.reads.iter().find(|read| read.0 == *name).map(|read| &read.1);
         self.known.get(name).or_else(read)

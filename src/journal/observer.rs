@@ -13,8 +13,9 @@ pub struct Replayed<'a> {
     /// The node after the step. Do not read its store: a read consumes the journal.
     pub node: &'a Node,
     pub step: &'a Step,
-    /// The content of a record before the step. A record that the journal has not shown lately counts
-    /// as absent. The step has not read such a record, so it is the same step on a disk without it.
+    /// The content of a record before the step. A record that the journal has not shown lately
+    /// counts as absent. The step has not read such a record, so it is the same step on a disk
+    /// without it.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
     /// The written records that a crash can undo.
     pub buffered: &'a [RecordKey],

@@ -1,10 +1,11 @@
 //! Dynamo's correctness properties, and the *histories* that they are checked against.
 //!
-//! A history records which writes each client had read when it wrote. It is built from the clients' requests
-//! and answers, never from the store's own clocks: a wrong clock must not be able to hide itself.
+//! A history records which writes each client had read when it wrote. It is built from the clients'
+//! requests and answers, never from the store's own clocks: a wrong clock must not be able to hide
+//! itself.
 //!
-//! Write `x` *covers* write `v` if `x` is `v`, or if the client of `x` had read a write that covers `v`. In the
-//! second case `x` *overwrote* `v`.
+//! Write `x` *covers* write `v` if `x` is `v`, or if the client of `x` had read a write that covers
+//! `v`. In the second case `x` *overwrote* `v`.
 //!
 //! The history has two implementations:
 //!

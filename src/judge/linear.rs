@@ -1,4 +1,5 @@
-//! Decides whether a history is linearizable: whether its operations fit one order that respects real time.
+//! Decides whether a history is linearizable: whether its operations fit one order that respects
+//! real time.
 //!
 //! The sequential specification of a key is a set of writes. A put replaces the writes that its
 //! client had read; under last-writer-wins it replaces all. A get returns the set. Each key is

@@ -28,7 +28,8 @@ struct Past {
     replaced: Option<u64>,
     /// How many stores and hints hold it.
     copies: u32,
-    /// Whether it was replaced and later missing from the merge of all copies. From then on it must not return.
+    /// Whether it was replaced and later missing from the merge of all copies. From then on it must
+    /// not return.
     is_gone: bool,
 }
 
@@ -100,15 +101,15 @@ impl History {
         }
     }
 
-    /// Whether any copy of a replaced write of this key is left. If not, [`History::merged`] finds nothing and
-    /// need not be called.
+    /// Whether any copy of a replaced write of this key is left. If not, [`History::merged`] finds
+    /// nothing and need not be called.
     pub fn holds_replaced(&self, key: u32) -> bool {
         let mut held = self.keys[key as usize].held.iter();
         held.any(|write| self.writes[*write as usize].replaced.is_some())
     }
 
-    /// Records that the merge of all copies of a key is `all`. Returns the resurrected writes: they were
-    /// replaced and missing from an earlier merge.
+    /// Records that the merge of all copies of a key is `all`. Returns the resurrected writes: they
+    /// were replaced and missing from an earlier merge.
     pub fn merged(&mut self, key: u32, all: &[Write]) -> Vec<Write> {
         let mut back = Vec::new();
         for write in &self.keys[key as usize].held {
@@ -135,8 +136,9 @@ impl History {
         &self.keys[key as usize].frontier
     }
 
-    /// Removes the lost writes of a key from its frontier and returns them, so each loss is reported once. A
-    /// write of the frontier is lost if neither a copy nor a reaped tombstone covers it.
+    /// Removes the lost writes of a key from its frontier and returns them, so each loss is
+    /// reported once. A write of the frontier is lost if neither a copy nor a reaped tombstone
+    /// covers it.
     pub fn take_lost(&mut self, key: u32) -> Vec<Write> {
         let held = &self.keys[key as usize].held;
         let lost = self.uncovered(key, held, self.frontier(key));
@@ -149,8 +151,8 @@ impl History {
         Begun { moment: self.moment, frontier: self.frontier(key).to_vec() }
     }
 
-    /// Whether a read that returned `returned` is regular: it covers every write acknowledged before it began,
-    /// and returns no write that one of them had replaced.
+    /// Whether a read that returned `returned` is regular: it covers every write acknowledged
+    /// before it began, and returns no write that one of them had replaced.
     pub fn is_regular(&self, key: u32, begun: &Begun, returned: &[Write]) -> bool {
         let is_old = |write: &Write| {
             self.writes[*write as usize].replaced.is_some_and(|moment| moment < begun.moment)
@@ -187,8 +189,8 @@ impl History {
         self.covered_from(0, writes)
     }
 
-    /// The writes numbered `floor` or higher that `from` covers. A write covers only earlier writes, so the
-    /// search can stop at `floor`.
+    /// The writes numbered `floor` or higher that `from` covers. A write covers only earlier
+    /// writes, so the search can stop at `floor`.
     fn covered_from(&self, floor: Write, from: &[Write]) -> BTreeSet<Write> {
         let mut open = from.to_vec();
         let mut covered = BTreeSet::new();
@@ -207,8 +209,8 @@ mod tests {
 
     const NONE: [Write; 0] = [];
 
-    /// One key whose writes are acknowledged when they are called. Entry i lists the writes that write i had
-    /// read.
+    /// One key whose writes are acknowledged when they are called. Entry i lists the writes that
+    /// write i had read.
     fn history(reads: &[&[Write]]) -> History {
         let mut history = History::new(1);
         for read in reads {

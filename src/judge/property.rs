@@ -7,7 +7,8 @@ named! {
     /// true while it holds. A write *replaced* another one if its client had really read the other,
     /// directly or through other writes.
     pub enum Property: "property" {
-        /// No acknowledged write is lost: a replica or a hint holds it, or a write that replaced it.
+        /// No acknowledged write is lost: a replica or a hint holds it, or a write that replaced
+        /// it.
         NoLostWrite = "no-lost-write",
         /// No two values share a dot, the name of a write.
         UniqueDots = "unique-dots",
@@ -19,33 +20,43 @@ named! {
         ReadYourWrites = "read-your-writes",
         /// A client reads again what it has read before, or writes that replaced it.
         MonotonicReads = "monotonic-reads",
-        /// A get misses no write acknowledged before it, and returns nothing that such a write replaced.
+        /// A get misses no write acknowledged before it, and returns nothing that such a write
+        /// replaced.
         Regular = "regular",
         /// All answers fit one order of the requests that respects real time.
         Linearizable = "linearizable",
-        /// No acknowledged write is lost, even if any f replicas lose their disks after the faults of the scenario.
+        /// No acknowledged write is lost, even if any f replicas lose their disks after the faults
+        /// of the scenario.
         DurableF = "durable-f",
-        /// What was deleted or replaced never comes back once it is gone from all replicas and hints, or once its tombstone is removed.
+        /// What was deleted or replaced never comes back once it is gone from all replicas and
+        /// hints, or once its tombstone is removed.
         NoResurrection = "no-resurrection",
-        /// Once faults and clients have stopped, the owners become equal and stay so, on every fair run.
+        /// Once faults and clients have stopped, the owners become equal and stay so, on every fair
+        /// run.
         Converges = "converges",
         /// While any f nodes are down, a new put can be stored.
         AvailableWrites = "available-writes",
         /// While any f nodes are down, a get can be answered.
         AvailableReads = "available-reads",
-        /// Every request to a member succeeds, unless a fault has happened since the exploration began.
+        /// Every request to a member succeeds, unless a fault has happened since the exploration
+        /// began.
         NoFalseFailure = "no-false-failure",
-        /// Without further faults, some run always leads to equal owners, although a fair one need not.
+        /// Without further faults, some run always leads to equal owners, although a fair one need
+        /// not.
         CanConverge = "can-converge",
-        /// No step takes a version from a copy, unless it is replaced, reaped, or handed to other nodes.
+        /// No step takes a version from a copy, unless it is replaced, reaped, or handed to other
+        /// nodes.
         OnlyMerges = "only-merges",
         /// Every step of a node is a step of the abstract model that `dynamo prove` proves.
         Refines = "refines",
-        /// Of two writes that did not see each other at most one succeeds, as create-if-absent and compare-and-set need.
+        /// Of two writes that did not see each other at most one succeeds, as create-if-absent and
+        /// compare-and-set need.
         NoSiblings = "no-siblings",
-        /// After an acknowledged add, the merged copies of a cart hold the item, until a client reads and removes it.
+        /// After an acknowledged add, the merged copies of a cart hold the item, until a client
+        /// reads and removes it.
         NoLostItem = "no-lost-item",
-        /// After an acknowledged remove, the merged copies of a cart lack the item, unless the remove had not seen an add of it.
+        /// After an acknowledged remove, the merged copies of a cart lack the item, unless the
+        /// remove had not seen an add of it.
         NoReturnedItem = "no-returned-item",
     }
 }
@@ -103,7 +114,8 @@ impl Property {
     }
 
     /// Whether a scenario that lists no properties checks this one, whatever its clients do.
-    /// `converges` implies `can-converge`, and every search checks `only-merges` and `refines` anyway.
+    /// `converges` implies `can-converge`, and every search checks `only-merges` and `refines`
+    /// anyway.
     pub const fn is_usual(self) -> bool {
         !matches!(self, Property::CanConverge | Property::OnlyMerges | Property::Refines)
             && !self.is_of_application()

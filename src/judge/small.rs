@@ -1,5 +1,5 @@
-//! A history of at most [`MAX_PUTS`] puts, as sets of bits. The model checker copies, compares and hashes one
-//! in every state.
+//! A history of at most [`MAX_PUTS`] puts, as sets of bits. The model checker copies, compares and
+//! hashes one in every state.
 //!
 //! A delete counts as a put here.
 
@@ -79,7 +79,8 @@ pub struct Ghost {
     overwrote: [Puts; MAX_PUTS],
     pub called: Puts,
     pub acknowledged: Puts,
-    /// The reaped or expired tombstones. They leave no copy, but still cover the puts that they covered.
+    /// The reaped or expired tombstones. They leave no copy, but still cover the puts that they
+    /// covered.
     pub reaped: Puts,
     /// The puts that an acknowledged put overwrote, and that were missing from all stores at some
     /// time. Kept only for `no-resurrection`.
@@ -87,8 +88,8 @@ pub struct Ghost {
     /// The deleted values that a get returned after their tombstone was removed. Kept only for
     /// `no-resurrection`.
     pub revived: Puts,
-    /// Under last-writer-wins, the puts that overwrote an acknowledged put that their client had not
-    /// read. Kept only for `no-siblings`.
+    /// Under last-writer-wins, the puts that overwrote an acknowledged put that their client had
+    /// not read. Kept only for `no-siblings`.
     pub uninformed: Puts,
     /// Every operation with its real-time order. Kept only for `linearizable`.
     pub history: Option<Vec<Operation>>,
@@ -170,8 +171,8 @@ impl Ghost {
         if ordered.is_empty() { with_it } else { with_it.max(self.most_concurrent(others)) }
     }
 
-    /// The acknowledged members of `puts` that succeeded without knowing of another acknowledged one,
-    /// which did not know of them either.
+    /// The acknowledged members of `puts` that succeeded without knowing of another acknowledged
+    /// one, which did not know of them either.
     pub fn rivals(&self, puts: Puts) -> Puts {
         let stored = puts.shared(self.acknowledged);
         let has_rival = |&put: &usize| {
@@ -193,16 +194,16 @@ impl Ghost {
         self.uncovered(held, self.acknowledged)
     }
 
-    /// Whether a get that returned `returned` is regular: it covers `acknowledged`, the puts acknowledged
-    /// before it began, and returns no put that one of them overwrote.
+    /// Whether a get that returned `returned` is regular: it covers `acknowledged`, the puts
+    /// acknowledged before it began, and returns no put that one of them overwrote.
     #[inline]
     pub fn is_regular(&self, returned: Puts, acknowledged: Puts) -> bool {
         self.uncovered(returned, acknowledged).is_empty()
             && returned.shared(self.overwritten_by(acknowledged)).is_empty()
     }
 
-    /// The next value of [`Ghost::gone`], given that the stores hold `held`. A put that is in `held` and in the
-    /// previous value has been resurrected.
+    /// The next value of [`Ghost::gone`], given that the stores hold `held`. A put that is in
+    /// `held` and in the previous value has been resurrected.
     #[inline]
     pub fn gone_from(&self, held: Puts) -> Puts {
         self.gone.with(self.overwritten_by(self.acknowledged).without(held))

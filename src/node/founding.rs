@@ -14,8 +14,8 @@ const FILE: &str = "founding.toml";
 const HEAD: &str =
     "# What this node's cluster was founded on. The node reads it to say what has changed.\n";
 
-/// Settings in `[cluster]` that a node's file can never change, because data is placed and versioned by them.
-/// Later values of N, R and W are part of the layout.
+/// Settings in `[cluster]` that a node's file can never change, because data is placed and
+/// versioned by them. Later values of N, R and W are part of the layout.
 const FIXED: [&str; 11] = [
     "name",
     "n",

@@ -1,6 +1,7 @@
 //! Replaces the store of a node, because it is that of an earlier version, or damaged.
 //!
-//! 1. A new log is built in `store.part`. If that fails or the process ends, the old store is as it was.
+//! 1. A new log is built in `store.part`. If that fails or the process ends, the old store is as it
+//!    was.
 //! 2. `store.part` becomes `store.whole`. From here on, each start ends what is left to do.
 //! 3. The old store gets out of the way, and `store.whole` becomes `store`.
 

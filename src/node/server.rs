@@ -196,7 +196,8 @@ impl Server {
         self.probe.clone()
     }
 
-    /// The newest layout that the node acts on. Its members and its N, R and W may differ from the file's.
+    /// The newest layout that the node acts on. Its members and its N, R and W may differ from the
+    /// file's.
     pub fn ring(&self) -> &Ring {
         self.shell.node().ring()
     }

@@ -1,16 +1,18 @@
 //! A shopping cart as the value of a key, and how its siblings merge (paper §4.4).
 //!
-//! Nodes never look into a cart. The client library and the clients of the model both use this file.
+//! Nodes never look into a cart. The client library and the clients of the model both use this
+//! file.
 //!
-//! A cart is a set of *adds*, and siblings merge by the union of these sets. The two kinds of cart differ in
-//! what a remove leaves behind:
+//! A cart is a set of *adds*, and siblings merge by the union of these sets. The two kinds of cart
+//! differ in what a remove leaves behind:
 //!
 //! | [`Merge`] | after `add milk` | after `remove milk` | merged with a sibling that has the same add |
 //! |---|---|---|---|
 //! | `union` | `[+milk]` | `[]` | `[+milk]`: the item is back |
 //! | `observed-remove` | `[+milk#7]` | `[-milk#7]` | `[-milk#7]` |
 //!
-//! The table shows the stored values. In an item, `%`, `#` and a space are written as `%25`, `%23` and `%20`.
+//! The table shows the stored values. In an item, `%`, `#` and a space are written as `%25`, `%23`
+//! and `%20`.
 
 use crate::ids::Value;
 use crate::named;
@@ -30,8 +32,9 @@ named! {
     }
 }
 
-/// The name of one add. Two adds of an item to a cart must never share it: a remove of the first would also
-/// remove the second. A put that is sent again must keep it: a remove would miss the put that arrives late.
+/// The name of one add. Two adds of an item to a cart must never share it: a remove of the first
+/// would also remove the second. A put that is sent again must keep it: a remove would miss the put
+/// that arrives late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tag(pub u64);
 

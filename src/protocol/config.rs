@@ -1,4 +1,5 @@
-//! The configuration of a node: the settings of its cluster, and the layout on which the cluster was founded.
+//! The configuration of a node: the settings of its cluster, and the layout on which the cluster
+//! was founded.
 
 use crate::membership::Membership;
 use crate::names::Problem;
@@ -10,7 +11,8 @@ use crate::versions::Versioning;
 use alloc::format;
 use alloc::sync::Arc;
 
-/// The configuration of a node. It does not change while the node runs, and is no part of the node's state.
+/// The configuration of a node. It does not change while the node runs, and is no part of the
+/// node's state.
 #[derive(Clone, Debug)]
 pub struct Config {
     settings: Settings,
@@ -47,16 +49,17 @@ impl Config {
         Config::founded_as(None, settings, layout)
     }
 
-    /// The same for a cluster with a name, by which it differs from others of the same layout and settings.
+    /// The same for a cluster with a name, by which it differs from others of the same layout and
+    /// settings.
     pub fn founded_as(
         name: Option<&str>,
         settings: Settings,
         layout: Layout,
     ) -> Result<Config, Problem> {
         let config = Config::new(settings, Ring::new(&layout))?;
-        // These settings and the founding layout identify the cluster: nodes that disagree on owners, quorums
-        // or the order of versions must not work together. Every other setting belongs to one node and may
-        // change at each start.
+        // These settings and the founding layout identify the cluster: nodes that disagree on
+        // owners, quorums or the order of versions must not work together. Every other setting
+        // belongs to one node and may change at each start.
         let shared = (settings.r, settings.w, settings.versioning, settings.quorum);
         let founding = match name {
             Some(name) => Membership::founding(layout, &(shared, name)),
@@ -77,7 +80,8 @@ impl Config {
         Config { policy, ..self }
     }
 
-    /// The same with one item in each page and batch. So a model with two keys runs the code that continues them.
+    /// The same with one item in each page and batch. So a model with two keys runs the code that
+    /// continues them.
     #[doc(hidden)]
     #[must_use]
     pub fn with_small_batches(self) -> Config {

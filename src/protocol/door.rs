@@ -1,5 +1,5 @@
-//! The interface of the core: [`Input`] is everything that can happen to a node, [`Effect`] everything that a
-//! node can do. To add something that the core reports, see [`Note`].
+//! The interface of the core: [`Input`] is everything that can happen to a node, [`Effect`]
+//! everything that a node can do. To add something that the core reports, see [`Note`].
 
 use crate::ids::{ClientId, Key, NodeId, RequestId};
 use crate::membership::{Command, View};
@@ -21,8 +21,8 @@ pub enum Input {
         /// Time and a fresh epoch, supplied by the shell.
         ambient: Ambient,
     },
-    /// A client sends a request, but the node's outgoing queues are full. The node refuses the request as
-    /// busy.
+    /// A client sends a request, but the node's outgoing queues are full. The node refuses the
+    /// request as busy.
     Overload(Request),
     /// Another node sends a message.
     Peer {
@@ -37,14 +37,14 @@ pub enum Input {
     },
     /// A timer that the node has set fires. The node ignores a timer that is no longer needed.
     Timer(Timer),
-    /// The clock shows that this node has forgotten sessions with ids from the future, for instance after a
-    /// start with a wrong clock. The node accepts sessions after `latest` again.
+    /// The clock shows that this node has forgotten sessions with ids from the future, for instance
+    /// after a start with a wrong clock. The node accepts sessions after `latest` again.
     Clock {
         /// The highest id that a client session can have by now.
         latest: ClientId,
     },
-    /// An operator gives a command. [`crate::node::Node::check_command`] says beforehand whether the node
-    /// accepts it.
+    /// An operator gives a command. [`crate::node::Node::check_command`] says beforehand whether
+    /// the node accepts it.
     Operator(Command),
     /// The disk may be a restored backup: the node asks its neighbours, and serves no requests
     /// until they answer. A shell gives this input right after [`Input::Start`], unless it knows
@@ -59,8 +59,9 @@ pub enum Input {
     /// Raise the node's rollback counters, so that it detects the restore of any backup made before
     /// now.
     Mark,
-    /// An operator brings an object from a backup or another cluster. An owner merges it, and notes [`Note::Imported`]. The
-    /// model does not give this input; a scenario can begin with such copies (`[past]`).
+    /// An operator brings an object from a backup or another cluster. An owner merges it, and notes
+    /// [`Note::Imported`]. The model does not give this input; a scenario can begin with such
+    /// copies (`[past]`).
     Import {
         /// The object's key.
         key: Key,
@@ -75,8 +76,8 @@ pub enum Input {
 /// How a node's process starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Start {
-    /// With an empty disk, when the cluster is founded. An operator must ask for this explicitly, and only
-    /// once: a node that founds the cluster again has forgotten acknowledged writes.
+    /// With an empty disk, when the cluster is founded. An operator must ask for this explicitly,
+    /// and only once: a node that founds the cluster again has forgotten acknowledged writes.
     Bootstrap {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
@@ -86,17 +87,19 @@ pub enum Start {
         /// The highest id that a client session can have by now.
         latest: ClientId,
     },
-    /// With an empty disk, in a cluster that may know this node: its disk was lost. The node accepts writes
-    /// at once. Its copies count for reads only after it has merged the copies of all other owners.
+    /// With an empty disk, in a cluster that may know this node: its disk was lost. The node
+    /// accepts writes at once. Its copies count for reads only after it has merged the copies of
+    /// all other owners.
     Amnesia {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
         /// The highest id that a client session can have by now.
         latest: ClientId,
     },
-    /// With an older state of its disk: a restored backup or a damaged store. The node keeps the objects, as
-    /// if late messages had brought them; everything else is as after [`Start::Amnesia`]. A node refuses this
-    /// start if tombstones are reaped, because old objects could bring deleted values back.
+    /// With an older state of its disk: a restored backup or a damaged store. The node keeps the
+    /// objects, as if late messages had brought them; everything else is as after
+    /// [`Start::Amnesia`]. A node refuses this start if tombstones are reaped, because old objects
+    /// could bring deleted values back.
     Restored {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
@@ -110,7 +113,8 @@ pub enum Start {
 pub struct Ambient {
     /// The time on the shell's clock.
     pub stamp: Stamp,
-    /// An epoch that this node has never used. If an epoch came twice, one dot could name two writes.
+    /// An epoch that this node has never used. If an epoch came twice, one dot could name two
+    /// writes.
     pub epoch: Epoch,
 }
 
@@ -155,8 +159,8 @@ pub enum Delay {
     Retry,
     /// The time between two exchanges with the same node.
     Exchange,
-    /// The time between two rounds of reaping. It must be longer than the lifetime of any message: otherwise
-    /// a late message can bring a deleted value back.
+    /// The time between two rounds of reaping. It must be longer than the lifetime of any message:
+    /// otherwise a late message can bring a deleted value back.
     Reap,
     /// The time between two gossip messages to the same node.
     Gossip,
@@ -251,32 +255,35 @@ pub enum Ignored {
     BadStart,
     /// This node has already seen this put, or a later put of the same session.
     Duplicate,
-    /// The input belongs to a request, a question or a timer that is finished, or that this node never had.
+    /// The input belongs to a request, a question or a timer that is finished, or that this node
+    /// never had.
     Stale,
-    /// The object does not fit: another versioning scheme, a malformed object, or a key that this node does
-    /// not own.
+    /// The object does not fit: another versioning scheme, a malformed object, or a key that this
+    /// node does not own.
     ForeignObject,
     /// The key is longer than [`crate::limits::MAX_KEY_BYTES`].
     KeyTooLong,
     /// The sender is not a member of the cluster.
     Stranger,
-    /// The message is about a key that its sender or its receiver does not own, or is about to lose.
+    /// The message is about a key that its sender or its receiver does not own, or is about to
+    /// lose.
     NotAReplica,
     /// The sender acts on other layouts than this node.
     OtherView,
-    /// The sender belongs to another cluster, or its state of the layouts cannot have come from this cluster.
+    /// The sender belongs to another cluster, or its state of the layouts cannot have come from
+    /// this cluster.
     OtherCluster,
     /// The command is impossible in the node's present state.
     BadCommand,
-    /// The message brings an object to store, and the disk is full. To the sender it looks like a lost
-    /// message.
+    /// The message brings an object to store, and the disk is full. To the sender it looks like a
+    /// lost message.
     DiskFull,
     /// The node's rollback check is not finished, so the node serves no requests.
     Verifying,
 }
 
-/// The effects of one input, in order. The shell must commit the writes of the same `handle` before any
-/// effect leaves the node: otherwise a node acknowledges a write that a crash can take back.
+/// The effects of one input, in order. The shell must commit the writes of the same `handle` before
+/// any effect leaves the node: otherwise a node acknowledges a write that a crash can take back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[must_use]
 pub struct Effects(pub Vec<Effect>);

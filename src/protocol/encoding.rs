@@ -1,5 +1,6 @@
-//! Appends the canonical encoding (postcard) of a value to a buffer. `postcard::to_extend` does the same, but copies
-//! keys and values byte by byte. `Extended` adds to a released encoding without changing it.
+//! Appends the canonical encoding (postcard) of a value to a buffer. `postcard::to_extend` does the
+//! same, but copies keys and values byte by byte. `Extended` adds to a released encoding without
+//! changing it.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -39,8 +40,8 @@ impl Flavor for Append<'_> {
     }
 }
 
-/// A field that released versions encode as one byte other than 0. The byte 0 announces a `T` in its place.
-/// So values that need no `T` keep their bytes and their hashes.
+/// A field that released versions encode as one byte other than 0. The byte 0 announces a `T` in
+/// its place. So values that need no `T` keep their bytes and their hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Extended<T> {
     Byte(u8),

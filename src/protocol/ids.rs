@@ -4,19 +4,19 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A node of the cluster. At run time the id is a random number that stays when the address changes; in the
-/// model ids are 0, 1, 2, ...
+/// A node of the cluster. At run time the id is a random number that stays when the address
+/// changes; in the model ids are 0, 1, 2, ...
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
-/// A client session, which has at most one request under way. Ids grow with the time at which sessions start.
-/// So a node can forget the oldest sessions and refuse their later puts by id alone (see
-/// [`crate::limits::MAX_SESSIONS`]).
+/// A client session, which has at most one request under way. Ids grow with the time at which
+/// sessions start. So a node can forget the oldest sessions and refuse their later puts by id alone
+/// (see [`crate::limits::MAX_SESSIONS`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 
-/// The name of a client's request. It is never reused: a reused name would make a new put look like a
-/// repetition of the old one.
+/// The name of a client's request. It is never reused: a reused name would make a new put look like
+/// a repetition of the old one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
     /// The client session that sends the request.

@@ -3,6 +3,7 @@
 use crate::ids::NodeId;
 use crate::names::{Problem, unknown};
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
@@ -125,6 +126,19 @@ impl Level {
     #[must_use]
     pub fn with_owners(self, owners: Count) -> Level {
         Level { owners: Some(owners), ..self }
+    }
+
+    /// The names of the two counts in steps and flags, for a get or a put.
+    #[doc(hidden)]
+    pub fn names(is_put: bool) -> [&'static str; 2] {
+        if is_put { ["w", "pw"] } else { ["r", "pr"] }
+    }
+
+    /// The level as in a scenario's step, such as ` r=all pr=2`. Each word has a space before it.
+    #[doc(hidden)]
+    pub fn words(self, is_put: bool) -> String {
+        let counts = Level::names(is_put).into_iter().zip([self.replicas, self.owners]);
+        counts.filter_map(|(name, count)| Some(format!(" {name}={}", count?))).collect()
     }
 
     fn counts(self) -> impl Iterator<Item = Count> {

@@ -1,8 +1,9 @@
-//! The deterministic core of Dynamo: one state machine for each node, without clock, randomness or I/O.
+//! The deterministic core of Dynamo: one state machine for each node, without clock, randomness or
+//! I/O.
 //!
-//! [`node::Node::handle`] is the only entry point: it takes a [`door::Input`] and returns [`door::Effects`].
-//! The model checker, the simulator and the UDP node all run this code, so a verdict of the checker is about
-//! the code that serves clients.
+//! [`node::Node::handle`] is the only entry point: it takes a [`door::Input`] and returns
+//! [`door::Effects`]. The model checker, the simulator and the UDP node all run this code, so a
+//! verdict of the checker is about the code that serves clients.
 //!
 //! | module | what it is |
 //! |---|---|
@@ -22,8 +23,8 @@
 //!
 //! # A put and a get by hand
 //!
-//! Two nodes replicate every key, and a put must reach both. The example itself plays the shell: it carries
-//! the messages, and a map serves as the disk.
+//! Two nodes replicate every key, and a put must reach both. The example itself plays the shell: it
+//! carries the messages, and a map serves as the disk.
 //!
 //! ```
 //! use dynamo_protocol::config::Config;

@@ -18,15 +18,16 @@ pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 /// actor for each node that has coordinated a put of it, and one for each lost disk.
 pub const MAX_CONTEXT_ACTORS: usize = 256;
 
-/// Requests that a node coordinates or forwards at the same time. Further requests are refused as busy.
+/// Requests that a node coordinates or forwards at the same time. Further requests are refused as
+/// busy.
 pub const MAX_IN_FLIGHT: usize = 16 * 1024;
 
-/// Bytes of values that these requests may hold, including the copies that a get has received. Beyond them
-/// further requests are refused as busy.
+/// Bytes of values that these requests may hold, including the copies that a get has received.
+/// Beyond them further requests are refused as busy.
 pub const MAX_IN_FLIGHT_BYTES: usize = 64 * 1024 * 1024;
 
-/// Client sessions for which a node records the highest put. Beyond the limit it forgets the oldest session
-/// and no longer applies its puts, because it could not tell a new put from a repetition.
+/// Client sessions for which a node records the highest put. Beyond the limit it forgets the oldest
+/// session and no longer applies its puts, because it could not tell a new put from a repetition.
 pub const MAX_SESSIONS: u64 = 64 * 1024;
 
 /// Hints that a fallback offers to their home in one batch.
@@ -48,7 +49,8 @@ pub const MAX_BATCH_BYTES: usize = 128 * 1024;
 /// Roots of Merkle trees in one message.
 pub const MAX_ROOTS: usize = 48;
 
-/// Ranges whose trees are compared after one message of roots. The other ranges wait for the next exchange.
+/// Ranges whose trees are compared after one message of roots. The other ranges wait for the next
+/// exchange.
 pub const MAX_COMPARED_RANGES: usize = 8;
 
 /// Tombstones that a reaper asks about in one batch.
@@ -60,8 +62,8 @@ pub const SETTLE_BATCH: usize = 64;
 /// Records that a node reads in one step while it rebuilds its indexes.
 pub const SWEEP_BATCH: usize = 64;
 
-/// Keys whose new counters a node remembers while it removes its old counters. A put of any further key takes
-/// a fresh epoch each time.
+/// Keys whose new counters a node remembers while it removes its old counters. A put of any further
+/// key takes a fresh epoch each time.
 pub const MAX_RENEWED: usize = 64 * 1024;
 
 /// Steps of an operator's plan.
@@ -71,9 +73,10 @@ pub const MAX_STAGED: usize = 256;
 /// datagram could use up all version numbers, and the cluster could never change again (bug F5).
 pub const MAX_LAYOUT_LEAD: u64 = 1 << 20;
 
-/// Tombstones that a node watches for other reapers at the same time, and removed ones that it remembers.
+/// Tombstones that a node watches for other reapers at the same time, and removed ones that it
+/// remembers.
 pub const MAX_WATCHED: usize = 4096;
 
-/// How often a member may be declared down, and up again, during one change. A forged message could otherwise
-/// exhaust the counter.
+/// How often a member may be declared down, and up again, during one change. A forged message could
+/// otherwise exhaust the counter.
 pub const MAX_DECLARATIONS: u32 = 1 << 20;

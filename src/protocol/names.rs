@@ -1,5 +1,5 @@
-//! Enums whose variants have names in files, on command lines and in reports; and the error messages for
-//! unknown names, with a suggestion.
+//! Enums whose variants have names in files, on command lines and in reports; and the error
+//! messages for unknown names, with a suggestion.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -23,9 +23,10 @@ impl Problem {
     }
 }
 
-/// Declares an enum whose variants have names. The enum gets `ALL`, `NAMES`, `name`, `Display` and `FromStr`,
-/// and serialises as these names. The string after the enum's name says in error messages what the names
-/// stand for. The documentation of a variant is also its help text, so write it as one sentence for users.
+/// Declares an enum whose variants have names. The enum gets `ALL`, `NAMES`, `name`, `Display` and
+/// `FromStr`, and serialises as these names. The string after the enum's name says in error
+/// messages what the names stand for. The documentation of a variant is also its help text, so
+/// write it as one sentence for users.
 #[macro_export]
 macro_rules! named {
     (
@@ -89,8 +90,8 @@ pub fn help(text: &str, known: &[&str]) -> String {
     }
 }
 
-/// The name that `text` is most likely a misspelling of: the nearest one, if it differs in at most a third of
-/// the letters.
+/// The name that `text` is most likely a misspelling of: the nearest one, if it differs in at most
+/// a third of the letters.
 pub fn nearest<'n>(text: &str, names: &[&'n str]) -> Option<&'n str> {
     let text = text.to_lowercase().replace('_', "-");
     let near = names.iter().map(|&name| (edits(&text, name), name));
@@ -108,8 +109,8 @@ pub fn one_of(names: &[&str]) -> String {
     }
 }
 
-/// The optimal string alignment distance: how many letters must be added, removed, replaced or swapped with
-/// their neighbour to turn one word into the other.
+/// The optimal string alignment distance: how many letters must be added, removed, replaced or
+/// swapped with their neighbour to turn one word into the other.
 fn edits(from: &str, to: &str) -> usize {
     let [from, to] = [from, to].map(|word| word.chars().collect::<Vec<char>>());
     // The distance between the first `i` letters of `from` and the first `j` letters of `to`.

@@ -1,5 +1,5 @@
-//! Counts the answers to a quorum request. It counts distinct replicas, never messages: a repeated answer
-//! must not complete a quorum (bug E5).
+//! Counts the answers to a quorum request. It counts distinct replicas, never messages: a repeated
+//! answer must not complete a quorum (bug E5).
 
 use crate::encoding::Extended;
 use crate::ids::NodeId;
@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tally {
     need: Need,
-    /// Sets of replicas that must each give `need` answers: the owners in each live layout. If there are
-    /// none, all answers count together.
+    /// Sets of replicas that must each give `need` answers: the owners in each live layout. If
+    /// there are none, all answers count together.
     quorums: Vec<BTreeSet<NodeId>>,
     silent: BTreeSet<NodeId>,
     yes: BTreeSet<NodeId>,
@@ -91,8 +91,8 @@ impl Tally {
         self
     }
 
-    /// Starts the tally again after a change of the layout, with other replicas and sets. Replicas that have
-    /// accepted still count.
+    /// Starts the tally again after a change of the layout, with other replicas and sets. Replicas
+    /// that have accepted still count.
     pub fn renew(
         &mut self,
         quorums: Vec<BTreeSet<NodeId>>,
@@ -129,7 +129,8 @@ impl Tally {
         [&self.silent, &self.yes, &self.no].iter().any(|nodes| nodes.contains(&node))
     }
 
-    /// Counts an acceptance. A node that was not asked, or that has answered before, does not count.
+    /// Counts an acceptance. A node that was not asked, or that has answered before, does not
+    /// count.
     pub fn accept(&mut self, from: NodeId) {
         if self.silent.remove(&from) {
             self.yes.insert(from);
@@ -177,8 +178,12 @@ impl Tally {
     /// The score for a condition of a request's level.
     pub(crate) fn score_for(&self, demand: &Demand) -> Score {
         let answers = |nodes: &BTreeSet<NodeId>, owner: NodeId| {
-            let stands_in = |node: &NodeId| self.home(*node) == Some(owner);
-            nodes.contains(&owner) || (demand.counts_fallbacks && nodes.iter().any(stands_in))
+            // A node counts for one owner only, even if a change of the layout has made a fallback
+            // an owner.
+            nodes.iter().any(|&node| match self.home(node) {
+                Some(home) => demand.counts_fallbacks && home == owner,
+                None => node == owner,
+            })
         };
         let (owners, need) = (demand.owners.iter().copied(), demand.need);
         let got = owners.clone().filter(|it| answers(&self.yes, *it)).count() as u8;
@@ -228,5 +233,24 @@ impl Tally {
         let is_fallback = |node: &NodeId| self.homes.contains_key(node);
         let (fallbacks, primaries) = self.yes.iter().copied().partition(is_fallback);
         Replicas { primaries, fallbacks }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fallback_that_has_become_an_owner_counts_once_for_a_level() {
+        let [a, home, fallback] = [0, 1, 2].map(NodeId);
+        let asked = [Target { node: a, home: None }, Target { node: fallback, home: Some(home) }];
+        let mut tally = Tally::new(1, asked);
+        tally.accept(a);
+        tally.accept(fallback);
+        let got = |counts_fallbacks| {
+            let owners = [a, home, fallback].into();
+            tally.score_for(&Demand { owners, need: 3, counts_fallbacks }).got
+        };
+        assert_eq!((got(true), got(false)), (2, 1));
     }
 }

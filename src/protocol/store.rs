@@ -1,5 +1,5 @@
-//! The records that a node keeps on its disk, and the trait [`Store`] through which the core reads and writes
-//! them.
+//! The records that a node keeps on its disk, and the trait [`Store`] through which the core reads
+//! and writes them.
 
 use crate::door::{Effects, Input};
 use crate::ids::{ClientId, Key, NodeId};
@@ -12,8 +12,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The name of a record. [`Store::next`] goes through the records in the order of this type, so the order of
-/// the variants is part of the format.
+/// The name of a record. [`Store::next`] goes through the records in the order of this type, so the
+/// order of the variants is part of the format.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RecordKey {
     /// The node and the cluster settings that this disk belongs to.
@@ -27,18 +27,19 @@ pub enum RecordKey {
     /// The last dot that this node has given to a version of the key, so that it can continue the
     /// epoch. Local: it is never sent to another node and is not part of the Merkle trees.
     Counter(Key),
-    /// A hint: an object that this node keeps for `home`, an owner of the key that did not answer (paper
-    /// §4.6). It is separate from this node's own objects.
+    /// A hint: an object that this node keeps for `home`, an owner of the key that did not answer
+    /// (paper §4.6). It is separate from this node's own objects.
     Hint {
         /// The owner that the hint is kept for.
         home: NodeId,
         /// The key.
         key: Key,
     },
-    /// The progress of a refill: some copies of this node do not count for reads yet. Absent if all copies
-    /// count.
+    /// The progress of a refill: some copies of this node do not count for reads yet. Absent if all
+    /// copies count.
     Refill,
-    /// An index entry: the key's object consists of tombstones only, and this node is the key's reaper.
+    /// An index entry: the key's object consists of tombstones only, and this node is the key's
+    /// reaper.
     Tombstone(Key),
     /// A node of the Merkle tree over the objects of a range (paper §4.7).
     Tree {
@@ -80,7 +81,8 @@ pub enum Record {
         versioning: Versioning,
         /// The indexes that are complete on this disk.
         indexes: Indexes,
-        /// Whether the last run of the node buffered clients' data, so that a crash may have lost some of it.
+        /// Whether the last run of the node buffered clients' data, so that a crash may have lost
+        /// some of it.
         buffered: bool,
     },
     /// Of [`RecordKey::Sessions`].
@@ -124,18 +126,20 @@ pub struct Refill {
     pub missing: Missing,
     /// The nodes whose copies this node has merged completely.
     pub merged: BTreeSet<NodeId>,
-    /// Lost disks of other nodes that this node has heard of. A further one makes the refill start again from
-    /// all other owners: the copies merged so far may lack a put that the lost disk had acknowledged.
+    /// Lost disks of other nodes that this node has heard of. A further one makes the refill start
+    /// again from all other owners: the copies merged so far may lack a put that the lost disk had
+    /// acknowledged.
     pub lost: BTreeSet<(NodeId, Incarnation)>,
 }
 
 /// The copies of a refilling node that do not count for reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Missing {
-    /// All copies: the disk is younger than the cluster, or the node has missed a change of the layout.
+    /// All copies: the disk is younger than the cluster, or the node has missed a change of the
+    /// layout.
     All,
-    /// The copies of keys that the node gains by the change under way. If N, R or W change, also the other
-    /// copies, for gets in the next layout.
+    /// The copies of keys that the node gains by the change under way. If N, R or W change, also
+    /// the other copies, for gets in the next layout.
     Gained,
 }
 
@@ -146,8 +150,8 @@ impl Refill {
     }
 }
 
-/// The indexes that a node keeps beside its objects. If the configuration asks for others than the disk has,
-/// the next start builds or removes them.
+/// The indexes that a node keeps beside its objects. If the configuration asks for others than the
+/// disk has, the next start builds or removes them.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -158,21 +162,22 @@ pub struct Indexes {
     pub tombstones: bool,
 }
 
-/// What a crash can do to a write. The safer variant comes first, because the core takes the smaller of two
-/// when it needs the safer one.
+/// What a crash can do to a write. The safer variant comes first, because the core takes the
+/// smaller of two when it needs the safer one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Durability {
     /// A crash cannot undo the write once the effects of the same step have left the node.
     Durable,
-    /// A crash can undo the write, together with all other buffered writes that have not reached the disk.
+    /// A crash can undo the write, together with all other buffered writes that have not reached
+    /// the disk.
     Buffered,
 }
 
 /// A node's disk as the core sees it. Calls are synchronous, and a read sees all earlier writes.
 ///
-/// The shell commits the writes of a batch of inputs before it sends any effect of that batch. A failed
-/// commit or read ends the process like a crash. So each `handle` is atomic at run time, as it is in the
-/// model.
+/// The shell commits the writes of a batch of inputs before it sends any effect of that batch. A
+/// failed commit or read ends the process like a crash. So each `handle` is atomic at run time, as
+/// it is in the model.
 pub trait Store: 'static {
     /// The record with this name.
     fn get(&self, key: &RecordKey) -> Option<Record>;
@@ -186,24 +191,27 @@ pub trait Store: 'static {
     /// Removes a record if it exists.
     fn remove(&mut self, key: &RecordKey, durability: Durability);
 
-    /// Whether the disk has room only for the records that a node needs to keep running. The node then
-    /// accepts no new data.
+    /// Whether the disk has room only for the records that a node needs to keep running. The node
+    /// then accepts no new data.
     fn is_full(&self) -> bool {
         false
     }
 
-    /// Sets the entry of `key` in the Merkle tree of `range`, or removes it. Later reads of the tree's records must show it.
+    /// Sets the entry of `key` in the Merkle tree of `range`, or removes it. Later reads of the
+    /// tree's records must show it.
     fn index(&mut self, range: RangeId, key: &Key, hash: Option<Hash>, durability: Durability) {
         merkle::update(self, range, key, hash, durability);
     }
 
-    /// The most keys in a leaf of a Merkle tree. All nodes of a cluster must agree on it; only a model takes fewer.
+    /// The most keys in a leaf of a Merkle tree. All nodes of a cluster must agree on it; only a
+    /// model takes fewer.
     #[doc(hidden)]
     fn leaf_keys(&self) -> usize {
         merkle::LEAF_MAX
     }
 
-    /// The hash of the Merkle tree of `range`. An exchange asks for all ranges at once, so a store may keep them.
+    /// The hash of the Merkle tree of `range`. An exchange asks for all ranges at once, so a store
+    /// may keep them.
     fn root(&self, range: RangeId) -> Hash {
         merkle::root(self, range)
     }
@@ -220,7 +228,8 @@ pub trait Store: 'static {
         false
     }
 
-    /// The names of up to `most` records after `name`. A store may know them without reading the records. For shells.
+    /// The names of up to `most` records after `name`. A store may know them without reading the
+    /// records. For shells.
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {
         let after =
             core::iter::successors(self.next(Some(name)), |(name, _)| self.next(Some(name)));
@@ -249,8 +258,8 @@ pub fn records<S: Store + ?Sized>(store: &S) -> impl Iterator<Item = (RecordKey,
     core::iter::successors(store.next(None), |(key, _)| store.next(Some(key)))
 }
 
-/// A digest of the disk of a node that is down: blake3 over the canonical encoding of its records in order.
-/// For a running node, [`crate::node::Node::digest`] covers disk and memory.
+/// A digest of the disk of a node that is down: blake3 over the canonical encoding of its records
+/// in order. For a running node, [`crate::node::Node::digest`] covers disk and memory.
 pub fn digest<S: Store + ?Sized>(store: &S) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     feed_records(&mut hasher, store);
@@ -261,8 +270,8 @@ pub(crate) fn feed_records<S: Store + ?Sized>(hasher: &mut blake3::Hasher, store
     records(store).for_each(|record| feed(hasher, &record));
 }
 
-/// Feeds the length and the canonical encoding of `value`. Without the length two different sequences of
-/// records could feed the same bytes.
+/// Feeds the length and the canonical encoding of `value`. Without the length two different
+/// sequences of records could feed the same bytes.
 pub(crate) fn feed<T: Serialize>(hasher: &mut blake3::Hasher, value: &T) {
     let mut bytes = Vec::new();
     crate::encoding::append(value, &mut bytes);

@@ -46,7 +46,8 @@ pub(crate) struct Connection<'a> {
     pub(crate) version: usize,
     pub(crate) is_logged_in: bool,
     pub(crate) has_quit: bool,
-    /// Whether the client believes that it is in a transaction. Its commands must not be applied one by one.
+    /// Whether the client believes that it is in a transaction. Its commands must not be applied
+    /// one by one.
     is_after_multi: bool,
     line: Line,
     store: Option<Store<'a>>,
@@ -140,8 +141,8 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Drops the commands of a transaction, and refuses it at `EXEC`. After an earlier error, many clients would never send
-    /// `EXEC`, and the connection would stay in the transaction.
+    /// Drops the commands of a transaction, and refuses it at `EXEC`. After an earlier error, many
+    /// clients would never send `EXEC`, and the connection would stay in the transaction.
     fn after_multi(&mut self, name: &str) -> Outcome {
         self.is_after_multi = !matches!(name, "exec" | "discard");
         match name {

@@ -1,7 +1,8 @@
-//! A gateway that speaks RESP 2 and 3, the protocol of Redis, and is an ordinary client of a cluster (`docs/clients.md`).
+//! A gateway that speaks RESP 2 and 3, the protocol of Redis, and is an ordinary client of a
+//! cluster (`docs/clients.md`).
 //!
-//! It is a process of its own, so its connections outlive any node and cannot use up a node's files or memory. Each connection
-//! has a thread and one batch of commands under way.
+//! It is a process of its own, so its connections outlive any node and cannot use up a node's files
+//! or memory. Each connection has a thread and one batch of commands under way.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -38,7 +39,8 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use wire::{Command, Reply};
 
-/// Bytes that are read from a connection at once. Only commands that have arrived whole can overlap.
+/// Bytes that are read from a connection at once. Only commands that have arrived whole can
+/// overlap.
 const BUFFER_BYTES: usize = 32 << 10;
 
 /// The settings of a gateway.

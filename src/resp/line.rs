@@ -1,9 +1,11 @@
-//! A connection with a deadline. A timeout for each read would let a client that sends a byte now and then stay for ever.
+//! A connection with a deadline. A timeout for each read would let a client that sends a byte now
+//! and then stay for ever.
 //!
-//! **The end of a connection.** A client that gives up closes its connection. A client such as `nc -N` closes only its sending
-//! half, and waits for the replies. TCP shows both alike, but they differ in time: the first client has waited for a reply,
-//! and the second closes right after its last command. So the end counts as giving up unless the gateway sees it before a
-//! reply is [`SLOW`]. A closed socket also answers the next reply with a reset, which always counts.
+//! **The end of a connection.** A client that gives up closes its connection. A client such as
+//! `nc -N` closes only its sending half, and waits for the replies. TCP shows both alike, but they
+//! differ in time: the first client has waited for a reply, and the second closes right after its
+//! last command. So the end counts as giving up unless the gateway sees it before a reply is
+//! [`SLOW`]. A closed socket also answers the next reply with a reset, which always counts.
 
 use crate::pauses::Pauses;
 use crate::writes::SLOW;
@@ -25,8 +27,8 @@ impl<T: Read + Write> Stream for T {}
 /// How long a reply may block before the client's further commands are taken.
 const BLOCKED: Duration = Duration::from_millis(5);
 
-/// Bytes of commands that are taken ahead, mostly while a reply waits. Many clients send a whole pipeline before they read, and both
-/// ends would wait for each other.
+/// Bytes of commands that are taken ahead, mostly while a reply waits. Many clients send a whole
+/// pipeline before they read, and both ends would wait for each other.
 const MAX_BACKLOG: usize = 64 << 20;
 
 /// The state of the client's end of a connection.
@@ -91,7 +93,8 @@ impl Line {
         self.0.waits_since.set(Instant::now());
     }
 
-    /// The reply is ready. If it is slow, looks for the end now: during the next command it would seem early.
+    /// The reply is ready. If it is slow, looks for the end now: during the next command it would
+    /// seem early.
     pub(crate) fn end_wait(&self) {
         if self.is_slow() {
             self.peer();
@@ -107,7 +110,8 @@ impl Line {
         self.read_ahead().map_or(Peer::GaveUp, |()| self.0.peer.get())
     }
 
-    /// Takes what has arrived into the backlog. The end of the connection shows only behind all commands.
+    /// Takes what has arrived into the backlog. The end of the connection shows only behind all
+    /// commands.
     fn read_ahead(&self) -> Result<()> {
         let Shared { socket, backlog, peer, pauses, .. } = &*self.0;
         let (mut backlog, mut buffer) = (backlog.borrow_mut(), [0; 8192]);

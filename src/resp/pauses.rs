@@ -1,4 +1,5 @@
-//! Notices that the gateway's process was paused. Then a command may have waited in its socket for longer than its client has.
+//! Notices that the gateway's process was paused. Then a command may have waited in its socket for
+//! longer than its client has.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

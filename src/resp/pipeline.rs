@@ -1,12 +1,13 @@
-//! Runs the commands of a pipeline in batches. The commands of a batch have distinct keys and overlap. Commands on the
-//! same key run in their order.
+//! Runs the commands of a pipeline in batches. The commands of a batch have distinct keys and
+//! overlap. Commands on the same key run in their order.
 
 use crate::commands::Outcome;
 use crate::store::{Access, Action, Store};
 use crate::wire::Reply;
 use std::collections::HashMap;
 
-/// The most commands in a batch. Each put of a batch needs a session, and a node remembers 65,536 of those.
+/// The most commands in a batch. Each put of a batch needs a session, and a node remembers 65,536
+/// of those.
 const MAX_WIDTH: usize = 128;
 
 /// The width of a connection's first batch, before the size of its values is known.
@@ -62,8 +63,8 @@ impl Store<'_> {
         outcomes
     }
 
-    /// The replies for the keys of one command. Stops after the first batch with an error. "Maybe applied" goes before
-    /// other errors, which say "not applied".
+    /// The replies for the keys of one command. Stops after the first batch with an error. "Maybe
+    /// applied" goes before other errors, which say "not applied".
     pub(crate) fn each(&mut self, mut keys: &[&[u8]], action: Action<'_>) -> Outcome<Vec<Reply>> {
         let (mut replies, mut bytes) = (Vec::new(), 0);
         while !keys.is_empty() {

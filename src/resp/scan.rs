@@ -1,4 +1,5 @@
-//! `SCAN`. A cursor of Redis is a number and ours is a key, so the gateway remembers the key of each number.
+//! `SCAN`. A cursor of Redis is a number and ours is a key, so the gateway remembers the key of
+//! each number.
 
 use crate::commands::{Outcome, is, usage};
 use crate::store::shown;
@@ -62,8 +63,8 @@ fn number<T: FromStr>(word: &[u8]) -> Outcome<T> {
     str::from_utf8(word).ok().and_then(|it| it.parse().ok()).ok_or_else(|| usage("scan"))
 }
 
-/// Whether `text` fits a pattern of Redis: `*`, `?`, `[a-z]`, `[^a]` and `\`. Only the last star is tried again, so the time is
-/// at most the product of the lengths.
+/// Whether `text` fits a pattern of Redis: `*`, `?`, `[a-z]`, `[^a]` and `\`. Only the last star is
+/// tried again, so the time is at most the product of the lengths.
 pub(crate) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
     let mut retry = None;
     while let [byte, rest @ ..] = text {

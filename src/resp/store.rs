@@ -1,13 +1,15 @@
 //! Gets and puts for clients that know neither contexts nor siblings.
 //!
-//! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only what that has read. Without
-//! one, `SET` replaces what is there. Of siblings, `GET` shows the one with the highest request id. `SET` reads first, and
-//! takes an id above those that it finds: so a `GET` after a `SET` shows its value, whichever connection of a pool has sent it.
-//! It also takes an id above that of each put in doubt, which may yet turn up as a sibling.
+//! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only
+//! what that has read. Without one, `SET` replaces what is there. Of siblings, `GET` shows the one
+//! with the highest request id. `SET` reads first, and takes an id above those that it finds: so a
+//! `GET` after a `SET` shows its value, whichever connection of a pool has sent it. It also takes
+//! an id above that of each put in doubt, which may yet turn up as a sibling.
 //!
-//! A slow `SET` can read a write that its client has made after giving up. So the gateway looks at the connection between
-//! the read and the put. If the connection is still open, the client had not given up during the read. If it is half closed
-//! (`line.rs`), the client probably still waits, but may have gone on: the put leaves unless a later write has overtaken it.
+//! A slow `SET` can read a write that its client has made after giving up. So the gateway looks at
+//! the connection between the read and the put. If the connection is still open, the client had not
+//! given up during the read. If it is half closed (`line.rs`), the client probably still waits, but
+//! may have gone on: the put leaves unless a later write has overtaken it.
 
 use crate::Gateway;
 use crate::commands::Outcome;
@@ -168,8 +170,8 @@ impl Store<'_> {
         (reply, Some(Write { place, put, doubt: None }))
     }
 
-    /// Sends the puts, and turns the outcome of each that fails into an error. A put that may be applied is repeated with
-    /// the same context: at worst its value is there twice.
+    /// Sends the puts, and turns the outcome of each that fails into an error. A put that may be
+    /// applied is repeated with the same context: at worst its value is there twice.
     fn write_all(
         &mut self,
         writing: &Writing<'_>,
@@ -180,7 +182,8 @@ impl Store<'_> {
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
-            // Even the first version of a key would hide a later write, or replace it under last-writer-wins.
+            // Even the first version of a key would hide a later write, or replace it under
+            // last-writer-wins.
             let peer = self.line.peer();
             let is_abandoned = |write: &mut Write| match peer {
                 Peer::Open => false,

@@ -1,5 +1,6 @@
-//! Commands and replies as bytes. `redis-protocol` writes the replies. It does not read the commands: its decoder recurses
-//! without a limit, so nested arrays from a stranger would overflow the stack.
+//! Commands and replies as bytes. `redis-protocol` writes the replies. It does not read the
+//! commands: its decoder recurses without a limit, so nested arrays from a stranger would overflow
+//! the stack.
 
 use redis_protocol::resp2::types::{OwnedFrame as Two, Resp2Frame as _};
 use redis_protocol::resp3::types::{OwnedFrame as Three, Resp3Frame as _};

@@ -1,9 +1,10 @@
 //! The writes that a gateway's connections share with each other.
 //!
-//! A client can give up on a slow write without closing its connection, and write the key again on another connection.
-//! So a write waits until earlier slow writes of its key have ended. Each of those is then stored, and the later write
-//! reads and replaces it; or it is in doubt, and the later write takes a higher id.
-//! A write does not wait for a fast one, but marks it as *overtaken*.
+//! A client can give up on a slow write without closing its connection, and write the key again on
+//! another connection. So a write waits until earlier slow writes of its key have ended. Each of
+//! those is then stored, and the later write reads and replaces it; or it is in doubt, and the
+//! later write takes a higher id. A write does not wait for a fast one, but marks it as
+//! *overtaken*.
 
 use dynamo_client::Key;
 use dynamo_protocol::ids::RequestId;
@@ -11,7 +12,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// A write is slow from this age on. If writes also waited for younger ones, a hot key would take one at a time.
+/// A write is slow from this age on. If writes also waited for younger ones, a hot key would take
+/// one at a time.
 pub(crate) const SLOW: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
@@ -38,7 +40,8 @@ pub(crate) struct Writing<'a> {
     writes: &'a Writes,
     keys: Vec<&'a Key>,
     batch: Arc<Batch>,
-    /// Batches that were slow when this one began. They are all older, so no two batches wait for each other.
+    /// Batches that were slow when this one began. They are all older, so no two batches wait for
+    /// each other.
     earlier: Vec<Arc<Batch>>,
 }
 

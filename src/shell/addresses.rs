@@ -1,18 +1,22 @@
-//! Which address belongs to which node, and whether a message really comes from the node that it names.
+//! Which address belongs to which node, and whether a message really comes from the node that it
+//! names.
 //!
-//! A cluster without secrets has only this check (`wire/seal/mod.rs` has the other). A message counts as a member's if
-//! it comes from an address that a known layout gives this member. While a change moves a member to a new
-//! address, both addresses count, and messages to the member go to both.
+//! A cluster without secrets has only this check (`wire/seal/mod.rs` has the other). A message
+//! counts as a member's if it comes from an address that a known layout gives this member. While a
+//! change moves a member to a new address, both addresses count, and messages to the member go to
+//! both.
 //!
-//! A member's host name may lead to another address than the layout has. Then both count. Messages go to the one at which the member
-//! was last heard, and until then to both: an operator may have moved it, and left the name behind.
+//! A member's host name may lead to another address than the layout has. Then both count. Messages
+//! go to the one at which the member was last heard, and until then to both: an operator may have
+//! moved it, and left the name behind.
 //!
-//! A node that is no member may write from any address; the answer goes back there. The core ignores such
-//! messages, except that it sends the current layout to a node that was removed without knowing it.
+//! A node that is no member may write from any address; the answer goes back there. The core
+//! ignores such messages, except that it sends the current layout to a node that was removed
+//! without knowing it.
 //!
-//! A node that is not a member itself accepts gossip from any address, because it does not know the members
-//! yet. But it accepts a layout only from a founder named in its configuration, or from an address that this
-//! very layout lists for the sender.
+//! A node that is not a member itself accepts gossip from any address, because it does not know the
+//! members yet. But it accepts a layout only from a founder named in its configuration, or from an
+//! address that this very layout lists for the sender.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership};
@@ -30,7 +34,8 @@ pub(crate) struct AddressBook {
     me: NodeId,
     /// The founders, from the configuration.
     seeds: BTreeMap<NodeId, SocketAddr>,
-    /// The members of the current and of the next layout. A member has two addresses while it moves.
+    /// The members of the current and of the next layout. A member has two addresses while it
+    /// moves.
     members: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
     /// The same as the layouts have them, without the addresses of host names.
     listed: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
@@ -45,7 +50,8 @@ pub(crate) struct AddressBook {
 #[derive(Clone, Copy, Debug)]
 struct Resolved {
     address: SocketAddr,
-    /// Whether the node was last heard at this address; `None` if it was not heard since the name leads here.
+    /// Whether the node was last heard at this address; `None` if it was not heard since the name
+    /// leads here.
     is_used: Option<bool>,
 }
 
@@ -94,7 +100,8 @@ impl AddressBook {
         }
     }
 
-    /// The members that were last heard at the address of their host name, unless the layouts have just that address.
+    /// The members that were last heard at the address of their host name, unless the layouts have
+    /// just that address.
     pub(crate) fn moved(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
         let used = self.resolved.iter().filter(|(_, it)| it.is_used == Some(true));
         used.map(|(node, it)| (*node, it.address)).filter(|(node, address)| {
@@ -143,8 +150,8 @@ impl AddressBook {
         members.chain(&self.seeds).map(|(node, at)| (*at, *node)).collect()
     }
 
-    /// Whether to pass a message to the core that claims to be from `node`. Remembers the address of a
-    /// non-member, so that it can be answered.
+    /// Whether to pass a message to the core that claims to be from `node`. Remembers the address
+    /// of a non-member, so that it can be answered.
     pub(crate) fn believes(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> bool {
         let known = self.members.get(&node);
         if known.is_some_and(|known| known.contains(&address)) {

@@ -1,12 +1,13 @@
-//! Named counters of events: datagrams, commits, refused messages, and the core's notes. `dynamo status` and
-//! the end of a node's log show them.
+//! Named counters of events: datagrams, commits, refused messages, and the core's notes.
+//! `dynamo status` and the end of a node's log show them.
 
 use crate::wire::codec::Refused;
 use dynamo_protocol::door::{Ignored, Note};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The counters of a node, beside those of [`Refused`] and of injected faults. `tests/health.rs` names one that is missing.
+/// The counters of a node, beside those of [`Refused`] and of injected faults. `tests/health.rs`
+/// names one that is missing.
 const OF_A_NODE: &str = "\
     acknowledgements commits deferred dropped-copies exchanged fallback-puts fallback-reads flushes forwarded-puts \
     fresh-epoch ignored-bad-command ignored-bad-start ignored-disk-full ignored-duplicate ignored-foreign-object \
@@ -22,7 +23,8 @@ const OF_A_NODE: &str = "\
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 impl Counters {
-    /// Every counter of a node, at 0. Prometheus misses the first event of a series that does not begin at 0.
+    /// Every counter of a node, at 0. Prometheus misses the first event of a series that does not
+    /// begin at 0.
     pub fn zeros() -> Counters {
         let refusals = Refused::ALL.iter().map(|why| why.name());
         Counters(OF_A_NODE.split(' ').chain(refusals).map(|name| (name, 0)).collect())

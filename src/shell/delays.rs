@@ -1,5 +1,5 @@
-//! How long the core's timers run. The core names a [`Delay`]; this file turns it into a duration, with
-//! backoff and jitter.
+//! How long the core's timers run. The core names a [`Delay`]; this file turns it into a duration,
+//! with backoff and jitter.
 
 use super::timers::Timers;
 use dynamo_protocol::door::{Delay, Timer};
@@ -17,25 +17,27 @@ pub const MAX_HANDOFF: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Lengths {
-    /// How long a coordinator waits for the nodes that it asked. A node that forwarded a put waits 2.5 times
-    /// as long. The default is less than half of a client's timeout, so that a sloppy quorum can ask
-    /// fallbacks and still answer in time.
+    /// How long a coordinator waits for the nodes that it asked. A node that forwarded a put waits
+    /// 2.5 times as long. The default is less than half of a client's timeout, so that a sloppy
+    /// quorum can ask fallbacks and still answer in time.
     pub request_timeout_ms: u64,
     /// How long read repair waits for the replicas that the answer did not need.
     pub straggler_timeout_ms: u64,
-    /// How long until hints are offered to a home that answers. While it does not answer, the time doubles,
-    /// up to [`MAX_HANDOFF`].
+    /// How long until hints are offered to a home that answers. While it does not answer, the time
+    /// doubles, up to [`MAX_HANDOFF`].
     pub handoff_ms: u64,
     /// How often a suspected node is pinged.
     pub retry_ms: u64,
-    /// The average time between two comparisons of copies with the same node. Each time is drawn between 50 %
-    /// and 150 % of it.
+    /// The average time between two comparisons of copies with the same node. Each time is drawn
+    /// between 50 % and 150 % of it.
     pub exchange_ms: u64,
-    /// How long a node waits between the rounds that remove a tombstone. No message may live longer.
+    /// How long a node waits between the rounds that remove a tombstone. No message may live
+    /// longer.
     pub reap_ms: u64,
     /// How often a node gossips while the membership does not change (paper §4.8).
     pub gossip_ms: u64,
-    /// How long a node waits between two batches of the work that a change of the layout leaves behind.
+    /// How long a node waits between two batches of the work that a change of the layout leaves
+    /// behind.
     pub settle_ms: u64,
 }
 
@@ -98,8 +100,8 @@ impl Delays {
             Timer::Request(id) if node.is_forwarded(id) => {
                 ms(self.lengths.request_timeout_ms) * 5 / 2
             }
-            // Ask for the next page soon if one is lost: reads wait for a refilling node, and a page takes
-            // many datagrams.
+            // Ask for the next page soon if one is lost: reads wait for a refilling node, and a
+            // page takes many datagrams.
             Timer::Exchange(_) if node.is_refilling() => ms(self.lengths.exchange_ms) / 8,
             _ => self.usual(timer, delay, chance()),
         }

@@ -1,4 +1,5 @@
-//! One iteration of a node's event loop, written once for the UDP node, the simulator, replays and disk tests.
+//! One iteration of a node's event loop, written once for the UDP node, the simulator, replays and
+//! disk tests.
 //!
 //! A [`Driver`] supplies a clock, a network and a commit. The provided methods fix the order:
 //!
@@ -6,8 +7,8 @@
 //! begin, inputs, timers | send what rests on no write | commit | release | send the rest
 //! ```
 //!
-//! A datagram that leaves before its commit acknowledges a write that a crash can lose. Do not override the
-//! methods that fix this order.
+//! A datagram that leaves before its commit acknowledges a write that a crash can lose. Do not
+//! override the methods that fix this order.
 
 use crate::node::{Now, Shell};
 use crate::wire::codec::Datagram;
@@ -47,7 +48,8 @@ pub trait Driver {
         true
     }
 
-    /// Runs a whole iteration. `receive` passes the inputs to the shell; then the timers fire that are due.
+    /// Runs a whole iteration. `receive` passes the inputs to the shell; then the timers fire that
+    /// are due.
     fn iterate(
         &mut self,
         receive: impl FnOnce(&mut Self) -> Result<(), Self::Error>,
@@ -60,7 +62,8 @@ pub trait Driver {
         })
     }
 
-    /// Runs an iteration in which nothing happens by itself: for an operator's command, or the step of a trace.
+    /// Runs an iteration in which nothing happens by itself: for an operator's command, or the step
+    /// of a trace.
     fn iterate_without_timers(
         &mut self,
         receive: impl FnOnce(&mut Self) -> Result<(), Self::Error>,

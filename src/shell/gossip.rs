@@ -1,8 +1,8 @@
 //! Decides when a node gossips, and with which peer (paper §4.8: each second with a random one).
 //!
-//! The core asks for gossip with every member. One clock ticks for all of them, and each tick picks one peer
-//! at random. With the adaptive pace, the interval halves at each tick while the membership changes, down to
-//! [`FASTEST`], and doubles again afterwards.
+//! The core asks for gossip with every member. One clock ticks for all of them, and each tick picks
+//! one peer at random. With the adaptive pace, the interval halves at each tick while the
+//! membership changes, down to [`FASTEST`], and doubles again afterwards.
 
 use dynamo_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
@@ -68,8 +68,8 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
         }
     }
 
-    /// Returns the peer to gossip with if the clock ticks now. `draw` picks a number below its argument.
-    /// `is_changing` says whether a change of the layout is in progress.
+    /// Returns the peer to gossip with if the clock ticks now. `draw` picks a number below its
+    /// argument. `is_changing` says whether a change of the layout is in progress.
     pub fn tick(
         &mut self,
         now: T,
@@ -86,8 +86,8 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
             };
         }
         self.is_stirred = false;
-        // Count from now and not from the missed tick, so that a node that was paused does not gossip many
-        // times in a row.
+        // Count from now and not from the missed tick, so that a node that was paused does not
+        // gossip many times in a row.
         self.next = now + self.interval;
         Some(self.candidates.remove(draw(self.candidates.len())))
     }
@@ -103,7 +103,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// The times between ticks in ms. `changing` says for each tick whether a change is in progress.
+    /// The times between ticks in ms. `changing` says for each tick whether a change is in
+    /// progress.
     fn waits(clock: &mut GossipClock<Duration>, start: Duration, changing: &[bool]) -> Vec<u128> {
         let mut now = start;
         let wait = |&is_changing: &bool| {

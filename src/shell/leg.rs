@@ -1,4 +1,5 @@
-//! Sorts messages by the four legs of the WARS model (PBS), so that each leg can have a latency of its own.
+//! Sorts messages by the four legs of the WARS model (PBS), so that each leg can have a latency of
+//! its own.
 
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 

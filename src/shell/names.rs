@@ -4,8 +4,8 @@ use dynamo_protocol::membership::Membership;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-/// `text` with each id that is a word of its own replaced by the member's name. The core quotes names in its
-/// sentences, so a node called "n1" is not taken for the id n1.
+/// `text` with each id that is a word of its own replaced by the member's name. The core quotes
+/// names in its sentences, so a node called "n1" is not taken for the id n1.
 pub(crate) fn named(text: &str, known: Option<&Arc<Membership>>) -> String {
     let name = |word: &str| {
         let id = word.trim_end_matches([',', ';']);

@@ -1,4 +1,5 @@
-//! Text files as people and programs save them: with a byte order mark, in UTF-16, and sometimes much too large.
+//! Text files as people and programs save them: with a byte order mark, in UTF-16, and sometimes
+//! much too large.
 
 use anyhow::{Context as _, Result, ensure};
 use std::fs::File;

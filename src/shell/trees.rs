@@ -1,7 +1,7 @@
 //! A store whose Merkle trees are in memory, so that a put does not write them.
 //!
-//! After a restart there are none. The store then says that its disk has no trees, and the core builds them anew from the
-//! objects, as it does when anti-entropy is switched on.
+//! After a restart there are none. The store then says that its disk has no trees, and the core
+//! builds them anew from the objects, as it does when anti-entropy is switched on.
 
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::Key;
@@ -15,8 +15,8 @@ use std::ops::{Deref, DerefMut};
 pub struct WithTrees<S> {
     store: S,
     trees: Trees,
-    /// The first node of all trees, until it changes. Each search for hints that finds none ends there, and a leaving node
-    /// searches after each input.
+    /// The first node of all trees, until it changes. Each search for hints that finds none ends
+    /// there, and a leaving node searches after each input.
     first: OnceCell<Option<(RangeId, Path, TreeNode)>>,
     /// Whether the core has built trees, or knows that there are none.
     is_told: bool,

@@ -69,7 +69,8 @@ pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {
     Ok(Prepared::new(setup)?.run(seed))
 }
 
-/// Simulates one run of nodes that make these decisions, and compares each step with the proved model.
+/// Simulates one run of nodes that make these decisions, and compares each step with the proved
+/// model.
 #[doc(hidden)]
 pub fn run_with_policy(setup: &Setup, seed: u64, policy: Policy) -> Result<(Outcome, Refinement)> {
     let (outcome, steps) = Prepared::new(setup)?.with_policy(policy).run_refining(seed, u64::MAX);

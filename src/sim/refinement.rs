@@ -1,8 +1,8 @@
 //! Checks that simulated nodes follow the proved model (`models/proofs/refinement/`).
 //!
-//! The check needs a node's memory before and after each step, which the shell does not show. So the
-//! disk notes each input, and a second core, the *shadow*, handles it again. The check therefore
-//! cannot change a run.
+//! The check needs a node's memory before and after each step, which the shell does not show. So
+//! the disk notes each input, and a second core, the *shadow*, handles it again. The check
+//! therefore cannot change a run.
 
 use super::disk::Disk;
 use super::queue::Time;

@@ -87,7 +87,8 @@ pub fn sweep(
     Ok((outcome, is_complete))
 }
 
-/// Like [`sweep`], and compares steps of the nodes with the proved model. The [`Outcome`] is the same.
+/// Like [`sweep`], and compares steps of the nodes with the proved model. The [`Outcome`] is the
+/// same.
 pub fn sweep_refining(
     setup: &Setup,
     seeds: Seeds,

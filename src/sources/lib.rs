@@ -1,8 +1,10 @@
-//! Hashes sources, for build scripts. Checkpoints and journals name the code that wrote them by such a hash.
+//! Hashes sources, for build scripts. Checkpoints and journals name the code that wrote them by
+//! such a hash.
 //!
-//! Each crate hashes its own folder and passes the result to the build scripts of the crates that depend on it. So no script
-//! looks into another crate's folder, and a published package has the same hash as a clone. To take part, a crate `dynamo-NAME`
-//! has `links = "dynamo-NAME"` in its manifest and calls [`announce`] in its build script.
+//! Each crate hashes its own folder and passes the result to the build scripts of the crates that
+//! depend on it. So no script looks into another crate's folder, and a published package has the
+//! same hash as a clone. To take part, a crate `dynamo-NAME` has `links = "dynamo-NAME"` in its
+//! manifest and calls [`announce`] in its build script.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -11,7 +13,8 @@ use xxhash_rust::xxh3::Xxh3;
 /// The endings of source files.
 const ENDINGS: [&str; 2] = ["rs", "ivy"];
 
-/// Passes the hash of the crate that is being built to its dependents, which read it with [`announced`].
+/// Passes the hash of the crate that is being built to its dependents, which read it with
+/// [`announced`].
 pub fn announce() -> io::Result<()> {
     println!("cargo::metadata=sources={}", own()?);
     Ok(())
@@ -23,7 +26,8 @@ pub fn announced(name: &str) -> io::Result<String> {
         .map_err(|_| io::Error::other(format!("dynamo-{name} announces no hash of its sources")))
 }
 
-/// The hash of the crate that is being built. Cargo runs the build script again when one of its files changes.
+/// The hash of the crate that is being built. Cargo runs the build script again when one of its
+/// files changes.
 pub fn own() -> io::Result<String> {
     let files = sources(Path::new("."))?;
     for file in &files {
@@ -42,7 +46,8 @@ pub fn hash(parts: &[impl AsRef<[u8]>]) -> String {
     format!("{:032x}", hasher.digest128())
 }
 
-/// The source files of the crate in `root`, sorted, without tests and nested crates. It is an error if `lib.rs` is not among them.
+/// The source files of the crate in `root`, sorted, without tests and nested crates. It is an error
+/// if `lib.rs` is not among them.
 fn sources(root: &Path) -> io::Result<Vec<PathBuf>> {
     let (mut folders, mut files) = (vec![root.to_owned()], Vec::new());
     while let Some(folder) = folders.pop() {

@@ -11,8 +11,8 @@ use maud::{Markup, html};
 /// The delays of the curve, unless the reader chooses others.
 pub(crate) const DELAYS: &str = "lnkd-disk";
 
-/// The whole page: the form and the answers. The form keeps what the reader typed, so only the part `#answers` is
-/// replaced when a field changes.
+/// The whole page: the form and the answers. The form keeps what the reader typed, so only the part
+/// `#answers` is replaced when a field changes.
 pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
     let asked = query.cluster().and_then(|cluster| Ok((cluster, faults(query)?)));
     let shown = match &asked {

@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 #[doc(hidden)]
 pub struct Hosts(pub(super) Vec<String>);
 
-/// The port of the first worker of a host, if the file names none. Further workers there take the next ones.
+/// The port of the first worker of a host, if the file names none. Further workers there take the
+/// next ones.
 const FIRST_PORT: usize = 7500;
 
 /// How long a worker waits for the others to start.

@@ -1,8 +1,8 @@
 //! Searches of any [`stateright::Model`].
 //!
-//! One pass over the model's states checks `always` and `sometimes`, 64 properties at a time. Each `eventually` takes a pass
-//! of its own, in which a run ends as soon as the condition holds (`model/space.rs`). A cycle or a dead end that is left
-//! refutes the property.
+//! One pass over the model's states checks `always` and `sometimes`, 64 properties at a time. Each
+//! `eventually` takes a pass of its own, in which a run ends as soon as the condition holds
+//! (`model/space.rs`). A cycle or a dead end that is left refutes the property.
 
 mod report;
 mod space;

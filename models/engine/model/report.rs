@@ -10,8 +10,8 @@ use std::hash::Hash;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Report<State, Action> {
-    /// The counts of the search for `always` and `sometimes`. `unique` is Stateright's `unique_state_count`, and
-    /// `generated` its `state_count`.
+    /// The counts of the search for `always` and `sometimes`. `unique` is Stateright's
+    /// `unique_state_count`, and `generated` its `state_count`.
     pub progress: Progress,
     /// Why that search stopped early, if it did.
     pub stopped: Option<Stopped>,
@@ -33,7 +33,8 @@ pub struct Finding<State, Action> {
     pub verdict: Verdict,
     /// The counterexample of an `always` or an `eventually`, or the example of a `sometimes`.
     pub path: Option<Path<State, Action>>,
-    /// For a counterexample of `eventually` that repeats for ever: the number of actions before its cycle.
+    /// For a counterexample of `eventually` that repeats for ever: the number of actions before its
+    /// cycle.
     pub cycle_start: Option<usize>,
 }
 

@@ -105,7 +105,8 @@ where
         Path::from_actions(self.model, self.initial[*index].clone(), actions)
     }
 
-    /// The number of the model's actions before the cycle, if a counterexample of `eventually` ends in one.
+    /// The number of the model's actions before the cycle, if a counterexample of `eventually` ends
+    /// in one.
     pub(super) fn cycle_start(&self, trace: &[Step<M::Action>]) -> Option<usize> {
         self.until?;
         let mut nodes = vec![Node::Root];

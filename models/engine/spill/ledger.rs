@@ -42,7 +42,8 @@ pub(super) enum Phase {
 pub(super) struct Layer {
     /// The number of states in the layer, over all workers.
     pub(super) states: u64,
-    /// Each worker has this many chunks, some of them empty. Chunk `c` is segment `c / size` of worker `c % size`.
+    /// Each worker has this many chunks, some of them empty. Chunk `c` is segment `c / size` of
+    /// worker `c % size`.
     pub(super) rounds: usize,
     pub(super) paths: SegmentList,
     /// The counts before the first of its states is expanded.

@@ -1,8 +1,10 @@
-//! The breadth-first search on disk, by a team of workers: threads of one process, or processes on many machines. It finds
-//! the same counts, verdicts and counterexamples as the search in memory, whatever the number of workers.
+//! The breadth-first search on disk, by a team of workers: threads of one process, or processes on
+//! many machines. It finds the same counts, verdicts and counterexamples as the search in memory,
+//! whatever the number of workers.
 //!
-//! No whole state is stored or sent. A state is its *path*, the indexes of the actions that first led to it, and the
-//! states of a level are in the order of their paths (`paths.rs`). A level takes three phases:
+//! No whole state is stored or sent. A state is its *path*, the indexes of the actions that first
+//! led to it, and the states of a level are in the order of their paths (`paths.rs`). A level takes
+//! three phases:
 //!
 //! 1. The workers share the level's chunks. Each rebuilds the states of a chunk and evaluates their
 //!    properties. It sends each successor's fingerprint to the worker that owns it, with a *ticket*

@@ -1,7 +1,8 @@
-//! Delayed duplicate detection. Fingerprints are divided into buckets, and each bucket has an owner. The owner collects
-//! the queries of a whole level. Then it takes a bucket at a time: the queries go into a hash table, and the bucket's
-//! segment of every run streams past it. So the disk is read in sequence, and nothing is sorted (Korf, "Best-first frontier
-//! search with delayed duplicate detection", AAAI 2004). A *run* is the fingerprints that one level has added.
+//! Delayed duplicate detection. Fingerprints are divided into buckets, and each bucket has an
+//! owner. The owner collects the queries of a whole level. Then it takes a bucket at a time: the
+//! queries go into a hash table, and the bucket's segment of every run streams past it. So the disk
+//! is read in sequence, and nothing is sorted (Korf, "Best-first frontier search with delayed
+//! duplicate detection", AAAI 2004). A *run* is the fingerprints that one level has added.
 
 use super::paths::{CHUNK, MOST_ACTIONS};
 use super::segments::{SegmentList, Writer};

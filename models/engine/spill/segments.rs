@@ -1,5 +1,6 @@
-//! A list of byte strings, the *segments*, which is written once and read in any order. It stays in memory while it is
-//! small, and is a file otherwise. Each segment has a checksum: a changed byte must not become a wrong verdict.
+//! A list of byte strings, the *segments*, which is written once and read in any order. It stays in
+//! memory while it is small, and is a file otherwise. Each segment has a checksum: a changed byte
+//! must not become a wrong verdict.
 
 use super::SpillError;
 use super::folder::{Folder, io};

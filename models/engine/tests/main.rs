@@ -1,5 +1,6 @@
-//! The engine on Stateright models that are not Dynamo. Random graphs have several initial states, ignored actions and a
-//! boundary. Their verdicts are compared with the definitions, and their counts with Stateright's checker.
+//! The engine on Stateright models that are not Dynamo. Random graphs have several initial states,
+//! ignored actions and a boundary. Their verdicts are compared with the definitions, and their
+//! counts with Stateright's checker.
 
 use dynamo_engine::{
     self as engine, Checkpoint, Limits, PropertyKind, Report, Search, Spill, Stopped, Verdict,
@@ -71,8 +72,8 @@ impl Graph {
         Graph { initial: vec![0], edges, marked: [last].into(), ..Graph::default() }
     }
 
-    /// The states after exactly 0, 1, 2, … steps through unmarked states within the boundary. The last layer is not empty
-    /// only if such a run has a cycle.
+    /// The states after exactly 0, 1, 2, … steps through unmarked states within the boundary. The
+    /// last layer is not empty only if such a run has a cycle.
     fn layers(&self) -> Vec<BTreeSet<usize>> {
         let first = self.initial.iter().copied().filter(|state| self.within_boundary(state));
         let next = |layer: &BTreeSet<usize>| {
@@ -170,7 +171,8 @@ fn eventually_is_refuted_by_a_cycle_or_a_dead_end_and_not_by_the_boundary() {
 
 #[test]
 fn weak_fairness_forces_only_an_action_that_stays_possible() {
-    // Action 0 goes back and forth between two states. Action 1 leads to the mark, from both or from one of them.
+    // Action 0 goes back and forth between two states. Action 1 leads to the mark, from both or
+    // from one of them.
     let graph = |exit| Graph {
         edges: vec![vec![Some(1), Some(2)], vec![Some(0), exit], vec![]],
         ..Graph::chain(2)
@@ -264,7 +266,8 @@ fn an_interruption_ends_all_passes() {
     assert_eq!((calls, verdict(&report, "gets marked"), report.holds()), (1, None, false));
 }
 
-/// Answers each number with the next one, up to 3. Its state is the largest number that it has received.
+/// Answers each number with the next one, up to 3. Its state is the largest number that it has
+/// received.
 struct Player;
 
 impl Actor for Player {

@@ -164,7 +164,8 @@ impl<'a> Script<'a> {
         }
     }
 
-    /// The present version of a symbol. A derived relation is expanded, so that it follows the state.
+    /// The present version of a symbol. A derived relation is expanded, so that it follows the
+    /// state.
     fn apply(&self, id: usize, arguments: &[String]) -> String {
         let (symbol, version) = (&self.model.symbols[id], self.versions[id]);
         match (&symbol.definition, arguments) {

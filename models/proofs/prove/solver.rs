@@ -55,7 +55,8 @@ impl Solver {
         let milliseconds = limit.as_millis().clamp(1, u32::MAX.into());
         let said = match self {
             Solver::Z3 => self.run(&["-in", &format!("-t:{milliseconds}")], script),
-            // Without the search for finite models, cvc5 neither refutes nor proves some obligations.
+            // Without the search for finite models, cvc5 neither refutes nor proves some
+            // obligations.
             Solver::Cvc5 => {
                 let limit = format!("--tlimit-per={milliseconds}");
                 self.run(&["--lang=smt2", "--finite-model-find", "--e-matching", &limit], script)
@@ -77,7 +78,8 @@ impl Solver {
         command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().map_err(|why| SolverError::Missing(self.name(), why))?;
         let stdin = child.stdin.take();
-        // The solver may write before it has read everything. If it stops reading, its output says why.
+        // The solver may write before it has read everything. If it stops reading, its output says
+        // why.
         let output = std::thread::scope(|scope| {
             scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
             child.wait_with_output()

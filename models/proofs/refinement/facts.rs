@@ -325,8 +325,8 @@ impl Facts<'_> {
         }
     }
 
-    /// The message names a copy by its hash. If the node has no such copy, its receiver learns nothing
-    /// from the message, and its sender claims what no action makes true.
+    /// The message names a copy by its hash. If the node has no such copy, its receiver learns
+    /// nothing from the message, and its sender claims what no action makes true.
     fn handed_off(&mut self, from: NodeId, hash: Hash) {
         let is_it = |copy: &Element| {
             self.universe.object(*copy).is_some_and(|it| Hash::of_object(self.key, it) == hash)

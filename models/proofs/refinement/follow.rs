@@ -149,7 +149,8 @@ impl Follower<'_> {
         }
     }
 
-    /// A new version: a stored sibling that a put of a client explains, and no copy that the node had.
+    /// A new version: a stored sibling that a put of a client explains, and no copy that the node
+    /// had.
     fn write(&mut self) -> Followed {
         let (step, me) = (self.step, self.me);
         let (Input::Client { ambient, .. } | Input::Peer { ambient, .. }) = step.input else {
@@ -227,7 +228,8 @@ impl Follower<'_> {
         Ok(all)
     }
 
-    /// The answer to a get names its copy by the context, and must show exactly that copy's siblings.
+    /// The answer to a get names its copy by the context, and must show exactly that copy's
+    /// siblings.
     fn answer(&mut self, id: RequestId, answer: &Answer) -> Followed {
         let (context, siblings): (&Context, Vec<Written>) = match answer {
             Answer::Found { context, siblings, .. } => (context, siblings.clone()),
@@ -280,7 +282,8 @@ impl Follower<'_> {
             "fetched" => self.state.take("fetch", &[me, b, ANY]),
             "refilling" if claim.value == 0 => {
                 for owner in 0..self.state.universe.owners {
-                    // The record of the refill is gone, and with it the claim that this page was merged.
+                    // The record of the refill is gone, and with it the claim that this page was
+                    // merged.
                     self.state.take("fetch", &[me, owner, ANY]).ok();
                 }
                 self.state.take("refilled", &[me])

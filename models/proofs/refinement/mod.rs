@@ -50,7 +50,8 @@ pub struct Step<'a> {
     pub writes: &'a [(RecordKey, Option<Record>)],
     /// The records whose last write a crash can undo.
     pub buffered: &'a [RecordKey],
-    /// Keys to check besides those that the step names. A refill concerns keys that it does not name.
+    /// Keys to check besides those that the step names. A refill concerns keys that it does not
+    /// name.
     pub keys: &'a [Key],
 }
 
@@ -83,6 +84,8 @@ pub enum Outside {
     Import,
     /// A request has a consistency level of its own.
     Levels,
+    /// Tombstones or hints expire.
+    Expiry,
 }
 
 impl Outside {
@@ -107,6 +110,7 @@ impl fmt::Display for Outside {
             Outside::UnnoticedBackup => "backups that are restored unnoticed",
             Outside::Import => "imported objects",
             Outside::Levels => "consistency levels of single requests",
+            Outside::Expiry => "expiry",
         })
     }
 }

@@ -135,7 +135,8 @@ impl State {
         Ok(())
     }
 
-    /// Replaces each [`ANY`] so that the most guards are true, and counts them up to the first false one.
+    /// Replaces each [`ANY`] so that the most guards are true, and counts them up to the first
+    /// false one.
     fn best_parameters(&self, action: &Action, mut given: Vec<Element>) -> (usize, Vec<Element>) {
         let Some(open) = given.iter().position(|&element| element == ANY) else {
             let guards = action.guards.iter().take_while(|guard| {

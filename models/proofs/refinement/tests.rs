@@ -19,7 +19,8 @@ fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
     let absent =
         BTreeSet::from_iter(read_by_guards().into_iter().filter(|it| !it.1).map(|it| it.0));
     let fixed = ["coordinator", "owner", "reads", "sees", "sibling", "stands_for"];
-    // `Follower::compare` keeps these equal to the node's. `Follower::fetch_again` decides `requested`.
+    // `Follower::compare` keeps these equal to the node's. `Follower::fetch_again` decides
+    // `requested`.
     let own = ["admitted", "asked", "dot_of", "refill", "refilling", "requested", "stored"];
     assert_eq!(absent, BTreeSet::from_iter(fixed.into_iter().chain(own)));
 }

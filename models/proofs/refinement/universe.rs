@@ -150,7 +150,8 @@ impl Universe {
         self.copies.get(copy).object.as_ref()
     }
 
-    /// A dot under which two copies hold different writes. The model has no values: a dot is its write.
+    /// A dot under which two copies hold different writes. The model has no values: a dot is its
+    /// write.
     pub(super) fn ambiguous_dot(&self) -> Option<Dot> {
         let objects = self.copies.0.iter().filter_map(|copy| copy.object.as_ref());
         let mut writes = Vec::from_iter(objects.flat_map(|it| it.dots().zip(it.siblings())));

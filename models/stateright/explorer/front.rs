@@ -32,13 +32,13 @@ pub(super) trait Corrections: Sync {
     /// Corrects the response to `/.status`.
     fn status(&self, status: &mut Value);
 
-    /// Corrects the view of one state. `path` is the index of an initial state, then the index of each action. `None`
-    /// if the path leads to no state.
+    /// Corrects the view of one state. `path` is the index of an initial state, then the index of
+    /// each action. `None` if the path leads to no state.
     fn state(&self, path: &[usize], view: &mut Value) -> Option<()>;
 }
 
-/// Runs Stateright's server for `model` on a port of its own, and relays the requests of `listener` to it. Returns
-/// only if it fails.
+/// Runs Stateright's server for `model` on a port of its own, and relays the requests of `listener`
+/// to it. Returns only if it fails.
 pub(super) fn serve<M>(
     model: M,
     listener: TcpListener,

@@ -1,7 +1,7 @@
 //! Runs Stateright's Explorer, which shows states and steps in a web browser.
 //!
-//! [`Explorer`] opens it with the verdicts of a check. [`serve`] opens it for a bare model, which Stateright then
-//! searches on demand.
+//! [`Explorer`] opens it with the verdicts of a check. [`serve`] opens it for a bare model, which
+//! Stateright then searches on demand.
 //!
 //! | file | what it does |
 //! |---|---|
@@ -147,8 +147,8 @@ pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
     Box::new(model)
 }
 
-/// Serves the Explorer at `address` and returns only if it fails. The Explorer checks nothing until its user
-/// asks it to run to completion.
+/// Serves the Explorer at `address` and returns only if it fails. The Explorer checks nothing until
+/// its user asks it to run to completion.
 #[doc(hidden)]
 pub fn serve<M: Explorable>(model: M, address: SocketAddr) -> ExplorerError {
     match listen(address) {
@@ -186,8 +186,9 @@ fn hide_the_dummy(answer: &mut Value) {
     }
 }
 
-/// The path of the page that shows the state after `actions`, such as `/#/steps/0/3/1`. The first number is the
-/// initial state. Each further number is the index of an action among the possible ones.
+/// The path of the page that shows the state after `actions`, such as `/#/steps/0/3/1`. The first
+/// number is the initial state. Each further number is the index of an action among the possible
+/// ones.
 #[doc(hidden)]
 pub fn explorer_path<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> String {
     match actions {
@@ -196,7 +197,8 @@ pub fn explorer_path<M: Explorable>(model: &M, actions: &[<M as Model>::Action])
     }
 }
 
-/// The index of each action among the possible ones. The list ends before an action that is not possible.
+/// The index of each action among the possible ones. The list ends before an action that is not
+/// possible.
 fn indexes<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> Vec<usize> {
     let mut state = model.initial();
     let index = |action| {

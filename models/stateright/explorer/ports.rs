@@ -12,8 +12,8 @@ pub fn listen(address: SocketAddr) -> Result<TcpListener, ExplorerError> {
     TcpListener::bind(address).map_err(|error| ExplorerError::Address { address, error })
 }
 
-/// Finds a free address to serve at: `address` itself, or a free port of it if its port is 0. Another process may
-/// take the port before the caller does; [`listen`] keeps it.
+/// Finds a free address to serve at: `address` itself, or a free port of it if its port is 0.
+/// Another process may take the port before the caller does; [`listen`] keeps it.
 #[doc(hidden)]
 pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
     listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })
@@ -22,8 +22,8 @@ pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
 /// A reserved port for Stateright's server, which accepts no listener and does not report the port
 /// that it binds.
 ///
-/// An open connection keeps the port in use, so the system does not hand it out as a free one. A listener that asks
-/// for the port by its number still gets it (`SO_REUSEADDR`).
+/// An open connection keeps the port in use, so the system does not hand it out as a free one. A
+/// listener that asks for the port by its number still gets it (`SO_REUSEADDR`).
 pub(super) struct Reserved {
     pub(super) address: SocketAddr,
     _connection: [TcpStream; 2],

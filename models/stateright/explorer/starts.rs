@@ -1,5 +1,5 @@
-//! The model that Stateright's server gets. It has one initial state for the scenario, and one for each run that the
-//! page links to.
+//! The model that Stateright's server gets. It has one initial state for the scenario, and one for
+//! each run that the page links to.
 //!
 //! The runs of one scenario can belong to different models: `linearizable` needs the history in the
 //! state, and a counterexample may need another placement of the keys. The initial state also

@@ -1,7 +1,8 @@
-//! Opens Stateright's Explorer with the verdicts of a check, and with a link to the run behind each of them.
+//! Opens Stateright's Explorer with the verdicts of a check, and with a link to the run behind each
+//! of them.
 //!
-//! Stateright's own search does not run here. It cannot decide `converges` or availability, and it reports that a
-//! property holds as soon as it stops.
+//! Stateright's own search does not run here. It cannot decide `converges` or availability, and it
+//! reports that a property holds as soon as it stops.
 
 use super::front::{self, Corrections};
 use super::starts::{Purpose, Start, Starts};
@@ -14,8 +15,8 @@ use crate::world::ClusterModel;
 use serde_json::{Value, json};
 use std::net::TcpListener;
 
-/// Stateright's Explorer for a checked scenario. It opens at the shortest counterexample, or at the initial state if
-/// nothing is refuted.
+/// Stateright's Explorer for a checked scenario. It opens at the shortest counterexample, or at the
+/// initial state if nothing is refuted.
 ///
 /// ```no_run
 /// use dynamo_models::check::Check;
@@ -47,8 +48,8 @@ struct Line {
 }
 
 impl<M: Encodes> Explorer<M> {
-    /// Lists the verdicts of `report`. `encode` makes the model whose states the page shows: `ActorCluster::new`, or
-    /// `|cluster| cluster`.
+    /// Lists the verdicts of `report`. `encode` makes the model whose states the page shows:
+    /// `ActorCluster::new`, or `|cluster| cluster`.
     ///
     /// # Errors
     /// If a counterexample is not a run of that model.
@@ -75,7 +76,8 @@ impl<M: Encodes> Explorer<M> {
         Ok(explorer)
     }
 
-    /// Lists a mechanism as a `sometimes` property. `found` is the result of the search for a run that reaches it.
+    /// Lists a mechanism as a `sometimes` property. `found` is the result of the search for a run
+    /// that reaches it.
     ///
     /// # Errors
     /// If the run is not one of the model.

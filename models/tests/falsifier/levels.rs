@@ -70,7 +70,8 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
         {
             let mut scripts = scripts(answer.question, &zones).into_iter();
             let found = scripts.all(|steps| holds(&answer, scenario(&cluster, &steps, "")));
-            // `available-writes` asks for less than the answer: that some zone goes on while one is down.
+            // `available-writes` asks for less than the answer: that some zone goes on while one is
+            // down.
             let is_weaker =
                 matches!(answer.question, Question::UsualWritesWhenCut | Question::Available(_));
             assert!(answer.holds() == found || (is_weaker && found), "{answer:?}\n{cluster}");

@@ -97,8 +97,8 @@ impl Copy {
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
 
-    /// Checks only `refines` with one mistake, in up to `states` states of each scenario. Returns the
-    /// first deviation, if any.
+    /// Checks only `refines` with one mistake, in up to `states` states of each scenario. Returns
+    /// the first deviation, if any.
     pub(crate) fn refine(&self, mistake: usize, states: u64) -> Option<String> {
         let mut refiner = Command::new(self.0.join("target/release/examples/refiner"));
         run(refiner.arg(states.to_string()), mistake)

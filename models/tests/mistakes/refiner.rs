@@ -1,6 +1,6 @@
-//! Checks only `refines`, in each scenario of the default suite that the proved model describes and in
-//! those of `scenarios/`, the smallest first. Fails at the first deviation. The argument limits the
-//! states of one scenario.
+//! Checks only `refines`, in each scenario of the default suite that the proved model describes and
+//! in those of `scenarios/`, the smallest first. Fails at the first deviation. The argument limits
+//! the states of one scenario.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.

@@ -200,3 +200,22 @@ fn lines_are_counted_the_same_with_windows_line_ends() {
     let text = edited("r = 2", "r = 4").replace('\n', "\r\n");
     assert!(refused(&text).starts_with("x.toml:10: r is 4 but n is 3"));
 }
+
+#[test]
+fn wrong_levels_and_faults_of_zones_are_refused() {
+    for (step, faults, said) in [
+        ("put k w=4", "", "more replicas than there are"),
+        ("put k r=all", "", "has no use for `r=all`"),
+        ("get k r=one r=all", "", "has no use for `r=all`"),
+        ("get k r=0", "", "the level is 0"),
+        ("get k", "zone-cuts = 1", "needs two zones"),
+        ("get k", "zone-loss = 'east'", "needs zones"),
+    ] {
+        let text = format!(
+            "format = 1\ntitle = 'x'\ncluster = {{ n = 3, r = 2, w = 2 }}\n\
+             client = [{{ steps = ['{step}'] }}]\nfaults = {{ {faults} }}"
+        );
+        let error = dynamo_models::scenario::Scenario::parse(&text, "x").unwrap_err().to_string();
+        assert!(error.contains(said), "{step} {faults}: {error}");
+    }
+}

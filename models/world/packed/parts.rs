@@ -36,7 +36,8 @@ pub(super) struct HostPart {
     pub(super) interests: u128,
     /// The nodes whose outlines affect this host's actions, as a bit set.
     pub(super) looks_at: u8,
-    /// The timers that fire only if there is work, each with its hash and the peer that the work depends on.
+    /// The timers that fire only if there is work, each with its hash and the peer that the work
+    /// depends on.
     pub(super) chores: Vec<(Timer, u128, NodeId)>,
     pub(super) host: Hashed<Host>,
 }
@@ -121,7 +122,8 @@ pub(super) struct Pool<T> {
 }
 
 impl<T> Pool<T> {
-    /// The number of the value with this hash. Equal hashes of 128 bits count as equal values, as in a fingerprint.
+    /// The number of the value with this hash. Equal hashes of 128 bits count as equal values, as
+    /// in a fingerprint.
     pub(super) fn number(&self, hash: u128, make: impl FnOnce() -> T) -> u32 {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = numbers.entry(hash as u64, |it| it.0 == hash, |it| it.0 as u64);

@@ -103,8 +103,8 @@ impl Watch {
     }
 }
 
-/// The parts that `is_dead` reads to decide about a message: none, the hosts of sender and receiver, or the outline of a
-/// request's coordinator and the host of the receiver.
+/// The parts that `is_dead` reads to decide about a message: none, the hosts of sender and
+/// receiver, or the outline of a request's coordinator and the host of the receiver.
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
     match coordinator_of(envelope) {
@@ -117,8 +117,8 @@ pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     }
 }
 
-/// The only host that an action reads and changes; n0 if there is none. Expiry reads all hosts, so neither its
-/// actions nor its steps are cached.
+/// The only host that an action reads and changes; n0 if there is none. Expiry reads all hosts, so
+/// neither its actions nor its steps are cached.
 pub(super) fn seat(action: &Action) -> NodeId {
     match action {
         Action::Deliver(envelope)

@@ -4,8 +4,8 @@ use dynamo_protocol::level::{Count, Level};
 
 #[derive(clap::Args)]
 pub(super) struct ReadLevel {
-    /// Replicas that the read waits for: a number, one, quorum, all, each-quorum, or local-quorum in
-    /// the zone of --node [default: R of the cluster]
+    /// Replicas that the read waits for: a number, one, quorum, all, each-quorum, or local-quorum
+    /// in the zone of --node [default: R of the cluster]
     #[arg(long, value_name = "LEVEL")]
     r: Option<Count>,
     /// How many of them must be owners of the key, instead of fallbacks
@@ -15,8 +15,8 @@ pub(super) struct ReadLevel {
 
 #[derive(clap::Args)]
 pub(super) struct WriteLevel {
-    /// Replicas that the write waits for: a number, one, quorum, all, each-quorum, or local-quorum in
-    /// the zone of --node [default: W of the cluster]
+    /// Replicas that the write waits for: a number, one, quorum, all, each-quorum, or local-quorum
+    /// in the zone of --node [default: W of the cluster]
     #[arg(long, value_name = "LEVEL")]
     w: Option<Count>,
     /// How many of them must be owners of the key, instead of fallbacks
@@ -25,8 +25,8 @@ pub(super) struct WriteLevel {
 }
 
 impl WriteLevel {
-    /// The level of the read of `--replace`. A write that stays in its zone reads there, too, so that it
-    /// succeeds while the other zones are cut off. Other writes read at the cluster's R.
+    /// The level of the read of `--replace`. A write that stays in its zone reads there, too, so
+    /// that it succeeds while the other zones are cut off. Other writes read at the cluster's R.
     pub(super) fn of_replace(&self) -> Level {
         level(self.w.filter(|count| *count == Count::LocalQuorum), None)
     }

@@ -25,8 +25,8 @@ fn percent(share: f64) -> String {
     format!("{:.2} %", 100.0 * share)
 }
 
-/// The guarantees of a cluster with the settings of `file` and the N, R and W of `now`, and the command that
-/// explains them.
+/// The guarantees of a cluster with the settings of `file` and the N, R and W of `now`, and the
+/// command that explains them.
 fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) -> String {
     let flags = match now == Replication::of(founding) {
         true => String::new(),

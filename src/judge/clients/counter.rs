@@ -1,7 +1,7 @@
 //! Checks the reads of a counter against the sums that its adds allow.
 //!
-//! A read must count each add that was acknowledged before its call. It may count each other add that was called before
-//! its answer, unless that add was refused.
+//! A read must count each add that was acknowledged before its call. It may count each other add
+//! that was called before its answer, unless that add was refused.
 
 use super::Name;
 use crate::Property;

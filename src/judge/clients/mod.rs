@@ -82,7 +82,8 @@ pub enum Store {
     /// A put replaces the versions that its client had read. Concurrent puts become siblings, and a
     /// get returns them all.
     ///
-    /// A key is a set if the context of each write and delete is its own name: it adds or removes that element.
+    /// A key is a set if the context of each write and delete is its own name: it adds or removes
+    /// that element.
     Siblings,
     /// A put replaces the single value.
     Register,

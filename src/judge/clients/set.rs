@@ -156,7 +156,8 @@ impl Set {
     }
 }
 
-/// Checks that some write of the element explains the read, and is not replaced by a write that the read must see.
+/// Checks that some write of the element explains the read, and is not replaced by a write that the
+/// read must see.
 fn check(
     name: &Name,
     element: &Element,

@@ -16,7 +16,8 @@ const NOTHING: &str = "nothing";
 /// A key keeps at least this many of its latest writes.
 const LATEST: usize = 8;
 
-/// A key with more writes than this forgets replaced ones even if a read that is still open could return them.
+/// A key with more writes than this forgets replaced ones even if a read that is still open could
+/// return them.
 const MOST: usize = 4096;
 
 #[derive(Debug)]
@@ -86,8 +87,8 @@ impl Writes {
         writes
     }
 
-    /// Records that a client which had read `read` calls a write, and returns the write's number. A write of
-    /// a register also replaces all writes that were acknowledged before its call.
+    /// Records that a client which had read `read` calls a write, and returns the write's number. A
+    /// write of a register also replaces all writes that were acknowledged before its call.
     pub(super) fn call(
         &mut self,
         name: Name,

@@ -1,5 +1,6 @@
-//! The judge of clients' histories gives the same verdicts as the plain definitions, which look at the whole
-//! history. The histories come from a random store that is sometimes late and sometimes forgets.
+//! The judge of clients' histories gives the same verdicts as the plain definitions, which look at
+//! the whole history. The histories come from a random store that is sometimes late and sometimes
+//! forgets.
 
 use dynamo_judge::clients::{Event, EventKind, Judge, Name, Operation, Store, Verdict};
 use dynamo_judge::long::{History, Write};
@@ -170,7 +171,8 @@ impl World {
         EventKind::Returned(returned.into_iter().map(name).collect(), context)
     }
 
-    /// The definitions: what is returned must not be replaced, and must cover what was there before.
+    /// The definitions: what is returned must not be replaced, and must cover what was there
+    /// before.
     fn judge(&mut self, client: usize, open: &Open, returned: &[Write]) {
         let covers = |write: Write| &self.covers[write as usize];
         let is_replaced = |old: &Write| {

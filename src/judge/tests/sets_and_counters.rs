@@ -1,4 +1,5 @@
-//! The checker of sets and counters agrees with plain definitions, which try every order and every choice of writes.
+//! The checker of sets and counters agrees with plain definitions, which try every order and every
+//! choice of writes.
 
 use dynamo_judge::Property;
 use dynamo_judge::clients::{Event, EventKind, Judge, Name, Operation, Store, Verdict};
@@ -34,7 +35,8 @@ struct Call {
     answered: usize,
 }
 
-/// A history of four clients, and its operations that may have taken effect. Most reads return a recent state.
+/// A history of four clients, and its operations that may have taken effect. Most reads return a
+/// recent state.
 fn history(store: Store, steps: &[(usize, u8)]) -> (Vec<Event>, Vec<Call>) {
     let (mut events, mut calls, mut states) = (vec![], vec![], vec![0]);
     let mut open: [Option<(Call, bool)>; 4] = [None; 4];
@@ -113,8 +115,8 @@ fn is_linearizable(
             })
 }
 
-/// Whether each read is linearizable with the writes if no other read is there. Elements count one at a time, and adds
-/// to a counter that overlap the read count in any combination.
+/// Whether each read is linearizable with the writes if no other read is there. Elements count one
+/// at a time, and adds to a counter that overlap the read count in any combination.
 fn is_regular(store: Store, calls: &[Call]) -> bool {
     let explains = |read: &Call, value: i64, mask: i64| {
         let writes = calls.iter().filter_map(|call| match call.action {

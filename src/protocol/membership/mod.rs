@@ -1,35 +1,38 @@
-//! The members of the cluster, and how a change of the layout proceeds (paper §4.8, §4.9). Layouts are
-//! versioned and identified by a hash of their content.
+//! The members of the cluster, and how a change of the layout proceeds (paper §4.8, §4.9). Layouts
+//! are versioned and identified by a hash of their content.
 //!
-//! A change replaces one layout by the next in three stages. A node enters the next stage only when it knows
-//! that *every* node that the change waits for is in the present stage and has done its part:
+//! A change replaces one layout by the next in three stages. A node enters the next stage only when
+//! it knows that *every* node that the change waits for is in the present stage and has done its
+//! part:
 //!
-//! - **proposed**: no data has moved. If two operators commit different plans at the same time, the one with
-//!   the larger hash wins. The steps of the other plan stay staged on their node.
-//! - **moving**: puts need a quorum in both layouts, and gets read the old one. New owners fetch their keys
-//!   from all old owners.
+//! - **proposed**: no data has moved. If two operators commit different plans at the same time, the
+//!   one with the larger hash wins. The steps of the other plan stay staged on their node.
+//! - **moving**: puts need a quorum in both layouts, and gets read the old one. New owners fetch
+//!   their keys from all old owners.
 //! - **reading**: gets read the new layout, and puts still need a quorum in both.
 //!
-//! Then the new layout is the current one, and the old owners remove the copies that they no longer own.
+//! Then the new layout is the current one, and the old owners remove the copies that they no longer
+//! own.
 //!
-//! No acknowledged put is lost during a change. A node that acts on both layouts refuses requests under the
-//! old one alone, and only such a node serves its copies to new owners. So a put that W old owners have
-//! acknowledged is on their disks before new owners fetch from them. New owners fetch from all old owners
-//! except at most W-1, so at least one of them holds the put (bugs E1, E2). A change of N, R or W
-//! has further rules, which `ring/replication.rs` lists.
+//! No acknowledged put is lost during a change. A node that acts on both layouts refuses requests
+//! under the old one alone, and only such a node serves its copies to new owners. So a put that W
+//! old owners have acknowledged is on their disks before new owners fetch from them. New owners
+//! fetch from all old owners except at most W-1, so at least one of them holds the put (bugs E1,
+//! E2). A change of N, R or W has further rules, which `ring/replication.rs` lists.
 //!
-//! A change waits for all members of both layouts, except those that an operator has declared down. Once all
-//! of them are in a proposed change, no change with a larger hash can appear, because the node that would
-//! propose it is among them. So two different changes never move data at the same time. There is one
-//! exception: operators on two sides of a partition may declare each other's live nodes down. Then both
-//! changes may begin to move data, but neither can end.
+//! A change waits for all members of both layouts, except those that an operator has declared down.
+//! Once all of them are in a proposed change, no change with a larger hash can appear, because the
+//! node that would propose it is among them. So two different changes never move data at the same
+//! time. There is one exception: operators on two sides of a partition may declare each other's
+//! live nodes down. Then both changes may begin to move data, but neither can end.
 //!
-//! A proposed change is withdrawn by another change that leads back to the present layout. It replaces every
-//! other proposed change, and waits for all present members, including those declared down. Once all of them
-//! are in it, no node can begin to move data for the old proposal: a member that had begun would not be in
-//! the withdrawal, and a node that was to join is not a member, so members do not listen to it. The
-//! withdrawal has a second round, in which all members confirm again, because a node that has lost its disk
-//! in between may have heard of the old proposal again and begun to move data.
+//! A proposed change is withdrawn by another change that leads back to the present layout. It
+//! replaces every other proposed change, and waits for all present members, including those
+//! declared down. Once all of them are in it, no node can begin to move data for the old proposal:
+//! a member that had begun would not be in the withdrawal, and a node that was to join is not a
+//! member, so members do not listen to it. The withdrawal has a second round, in which all members
+//! confirm again, because a node that has lost its disk in between may have heard of the old
+//! proposal again and begun to move data.
 
 mod plan;
 
@@ -89,14 +92,14 @@ struct Known {
     cluster: LayoutHash,
     version: u64,
     current: Layout,
-    /// Members that the last change ended without, because they were declared down. They may hold outdated
-    /// copies. A withdrawal leaves this set as it is.
+    /// Members that the last change ended without, because they were declared down. They may hold
+    /// outdated copies. A withdrawal leaves this set as it is.
     absent: BTreeSet<NodeId>,
     change: Option<Change>,
 }
 
-/// The layouts that a node acts on. Every message between nodes names the sender's view, and a node serves a
-/// [`crate::message::SameLayout`] message only under its own.
+/// The layouts that a node acts on. Every message between nodes names the sender's view, and a node
+/// serves a [`crate::message::SameLayout`] message only under its own.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -175,15 +178,16 @@ impl Membership {
         // Leave out addresses: they change, and a node that joins later knows only the new ones.
         let members = layout.members().iter();
         let members: Vec<_> = members.map(|m| (m.id, &m.name, m.weight, &m.zone)).collect();
-        // The order in which the members were named decides on the owners, so they are part of the hash.
+        // The order in which the members were named decides on the owners, so they are part of the
+        // hash.
         let owners = (layout.n(), layout.strategy(), layout.owners());
         let cluster = LayoutHash::of(&(members, owners, settings));
         let absent = BTreeSet::new();
         Known { cluster, version: 0, current: layout, absent, change: None }.into()
     }
 
-    /// The identity of the cluster: a hash of its founding members, owners and shared settings, without
-    /// addresses.
+    /// The identity of the cluster: a hash of its founding members, owners and shared settings,
+    /// without addresses.
     pub fn cluster(&self) -> LayoutHash {
         self.known.cluster
     }
@@ -225,9 +229,10 @@ impl Membership {
         View { version: self.known.version, phase, layout }
     }
 
-    /// The newer of two memberships, or the merge of both if they have the same version. One of another
-    /// cluster is ignored. The merge is commutative and idempotent. It is associative for all memberships
-    /// that can meet in a run: two different changes never get beyond `Proposed` (see the head of this file).
+    /// The newer of two memberships, or the merge of both if they have the same version. One of
+    /// another cluster is ignored. The merge is commutative and idempotent. It is associative for
+    /// all memberships that can meet in a run: two different changes never get beyond `Proposed`
+    /// (see the head of this file).
     #[must_use]
     pub fn merge(&self, other: &Membership) -> Membership {
         if self.known.cluster != other.known.cluster || other.known.version < self.known.version {
@@ -264,22 +269,22 @@ impl Membership {
         self.known.change.as_ref().is_some_and(|change| change.layout == self.known.current)
     }
 
-    /// The members that the change under way does not wait for, because an operator has declared them down.
-    /// Empty during a withdrawal, which waits for every present member.
+    /// The members that the change under way does not wait for, because an operator has declared
+    /// them down. Empty during a withdrawal, which waits for every present member.
     pub fn down(&self) -> BTreeSet<NodeId> {
         let change = self.known.change.as_ref().filter(|_| !self.is_withdrawal());
         change.map(Change::down).unwrap_or_default()
     }
 
-    /// This membership one stage further. At the end of the change, the members declared down are recorded as
-    /// absent.
+    /// This membership one stage further. At the end of the change, the members declared down are
+    /// recorded as absent.
     #[must_use]
     pub fn advance(&self) -> Membership {
         self.advance_without(&self.down())
     }
 
-    /// This membership one stage further. At the end of the change, the members in `down` are recorded as
-    /// absent.
+    /// This membership one stage further. At the end of the change, the members in `down` are
+    /// recorded as absent.
     #[must_use]
     pub fn advance_without(&self, down: &BTreeSet<NodeId>) -> Membership {
         let Some(change) = &self.known.change else { return self.clone() };
@@ -342,8 +347,8 @@ impl Membership {
         self.known.current.has(node) || next.is_some_and(|layout| layout.has(node))
     }
 
-    /// The members that the change under way waits for if those in `down` are left out; empty if there is no
-    /// change.
+    /// The members that the change under way waits for if those in `down` are left out; empty if
+    /// there is no change.
     pub fn awaited(&self, down: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         if self.known.change.is_none() {
             return BTreeSet::new();
@@ -351,9 +356,9 @@ impl Membership {
         self.members().map(|member| member.id).filter(|id| !down.contains(id)).collect()
     }
 
-    /// Whether more than half of the present members are not declared down. This keeps two changes from
-    /// moving data at the same time, unless live nodes are declared down on both sides of a partition. Then
-    /// neither change can end.
+    /// Whether more than half of the present members are not declared down. This keeps two changes
+    /// from moving data at the same time, unless live nodes are declared down on both sides of a
+    /// partition. Then neither change can end.
     pub fn has_majority(&self) -> bool {
         let down = self.down();
         let is_down = |member: &&Member| down.contains(&member.id);
@@ -361,8 +366,8 @@ impl Membership {
             < self.known.current.members().len()
     }
 
-    /// Whether this can be a membership of the cluster that `config` describes. A node checks it before it
-    /// merges one from a peer, because a peer may be broken or hostile.
+    /// Whether this can be a membership of the cluster that `config` describes. A node checks it
+    /// before it merges one from a peer, because a peer may be broken or hostile.
     pub fn fits(&self, config: &Config) -> bool {
         let Some(founding) = config.founding() else { return false };
         let strategy = founding.current().strategy();

@@ -1,5 +1,5 @@
-//! The steps of an operator's plan, the commands that an operator gives to a node, and why a command is
-//! refused.
+//! The steps of an operator's plan, the commands that an operator gives to a node, and why a
+//! command is refused.
 
 use super::LayoutHash;
 use crate::ids::NodeId;
@@ -7,7 +7,8 @@ use crate::ring::{Layout, LayoutError, Member, Replication};
 use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
-/// One step of a plan. After `Replace` the new node owns everything that the old one did, which leaves.
+/// One step of a plan. After `Replace` the new node owns everything that the old one did, which
+/// leaves.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Step {
     /// Adds a member.
@@ -53,8 +54,8 @@ pub enum Command {
     Stage(Step),
     /// Drops the staged plan.
     Clear,
-    /// Proposes the layout of the staged plan. The hash must be that of the layout which the operator has
-    /// seen.
+    /// Proposes the layout of the staged plan. The hash must be that of the layout which the
+    /// operator has seen.
     Commit(LayoutHash),
     /// Declares a member down, so that the change under way does not wait for it.
     Down(NodeId),
@@ -80,8 +81,8 @@ pub enum CommandError {
     /// The change under way does not wait for this node.
     #[error("the change under way does not wait for {0}")]
     NotAwaited(NodeId),
-    /// A node that is only to join cannot be declared down before data moves. It may come back with old
-    /// copies.
+    /// A node that is only to join cannot be declared down before data moves. It may come back with
+    /// old copies.
     #[error("{0} is only to join, and no data moves yet; withdraw the change instead")]
     Newcomer(NodeId),
     /// This node was not declared down.
@@ -98,12 +99,12 @@ pub enum CommandError {
     /// The change cannot be withdrawn, because it already moves data.
     #[error("data moves already; let the change come to its end, then plan the way back")]
     TooLateToAbort,
-    /// A withdrawal waits for every present member: a node that is down may be the one that has begun to move
-    /// data.
+    /// A withdrawal waits for every present member: a node that is down may be the one that has
+    /// begun to move data.
     #[error("the change is being withdrawn; that waits for every present member")]
     Withdrawn,
-    /// Without the nodes declared down an acknowledged write could be lost, or two changes could move data at
-    /// the same time.
+    /// Without the nodes declared down an acknowledged write could be lost, or two changes could
+    /// move data at the same time.
     #[error(
         "without {0} too few owners of some key are left to hand it over or to take it; bring a node back"
     )]

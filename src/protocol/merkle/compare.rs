@@ -9,33 +9,34 @@ use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Differing children that one comparison follows. The limit keeps an exchange between very different trees
-/// from taking the whole network.
+/// Differing children that one comparison follows. The limit keeps an exchange between very
+/// different trees from taking the whole network.
 pub const MAX_DESCEND: usize = 4;
 
 /// Keys that one comparison sends, and keys that it asks for.
 pub const MAX_KEYS: usize = 64;
 
-/// What to send to the peer after a comparison. Each list is cut at its limit; the next exchange finds the
-/// rest.
+/// What to send to the peer after a comparison. Each list is cut at its limit; the next exchange
+/// finds the rest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// Paths at which to send this node's tree node, so that the peer compares it: at most [`MAX_DESCEND`].
+    /// Paths at which to send this node's tree node, so that the peer compares it: at most
+    /// [`MAX_DESCEND`].
     pub descend: Vec<Path>,
-    /// Keys whose objects to send, because the peer lacks them or holds something else. The peer merges them,
-    /// and sends its copy back if it holds more. At most [`MAX_KEYS`], leaf by leaf in the order of paths,
-    /// and by key within a leaf.
+    /// Keys whose objects to send, because the peer lacks them or holds something else. The peer
+    /// merges them, and sends its copy back if it holds more. At most [`MAX_KEYS`], leaf by leaf in
+    /// the order of paths, and by key within a leaf.
     pub mine: Vec<Key>,
     /// Keys whose objects to ask for, because this node lacks them: at most [`MAX_KEYS`].
     pub theirs: Vec<Key>,
 }
 
-/// Compares the peer's tree node at `path` with this node's own (paper §4.7). Whatever the limits cut off,
-/// each whole exchange leaves fewer differences than before.
+/// Compares the peer's tree node at `path` with this node's own (paper §4.7). Whatever the limits
+/// cut off, each whole exchange leaves fewer differences than before.
 ///
-/// If the peer's node is a leaf, its keys are known, and the comparison ends here. If both nodes are
-/// branches, their differing children come next. If only the peer's node is a branch, this node sends its
-/// leaf, and the peer ends the comparison.
+/// If the peer's node is a leaf, its keys are known, and the comparison ends here. If both nodes
+/// are branches, their differing children come next. If only the peer's node is a branch, this node
+/// sends its leaf, and the peer ends the comparison.
 pub fn compare<S: Store + ?Sized>(
     store: &S,
     range: RangeId,

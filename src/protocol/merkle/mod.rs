@@ -1,19 +1,21 @@
-//! Merkle trees: two replicas of a range use them to find the keys in which they differ (paper §4.7).
+//! Merkle trees: two replicas of a range use them to find the keys in which they differ (paper
+//! §4.7).
 //!
-//! A node keeps one tree for each range that it owns. The tree maps the range's keys to hashes of their
-//! objects. It is a radix tree of fan-out 16 over [`Path`]s: a subtree of at most [`LEAF_MAX`] keys is one
-//! leaf, a larger one is a branch. So the shape depends only on the keys and hashes, never on the order of
-//! updates, and replicas that agree have equal trees, record by record.
+//! A node keeps one tree for each range that it owns. The tree maps the range's keys to hashes of
+//! their objects. It is a radix tree of fan-out 16 over [`Path`]s: a subtree of at most
+//! [`LEAF_MAX`] keys is one leaf, a larger one is a branch. So the shape depends only on the keys
+//! and hashes, never on the order of updates, and replicas that agree have equal trees, record by
+//! record.
 //!
-//! The tree's nodes are records of the node's [`Store`](crate::store::Store), and are committed together with the
-//! object that they describe. A tree that missed a write would say for ever that the replicas are equal, and
-//! the difference would never be repaired. A store may keep them in memory instead ([`Trees`]), if it says after a restart
-//! that it has none.
+//! The tree's nodes are records of the node's [`Store`](crate::store::Store), and are committed
+//! together with the object that they describe. A tree that missed a write would say for ever that
+//! the replicas are equal, and the difference would never be repaired. A store may keep them in
+//! memory instead ([`Trees`]), if it says after a restart that it has none.
 //!
-//! An exchange is a sequence of messages "this is my node at this path". The receiver calls [`compare`],
-//! which needs nothing but the message and the store. So neither side keeps state between messages, and a
-//! lost message only ends the exchange early. To find one differing key takes one message for each level of
-//! the tree.
+//! An exchange is a sequence of messages "this is my node at this path". The receiver calls
+//! [`compare`], which needs nothing but the message and the store. So neither side keeps state
+//! between messages, and a lost message only ends the exchange early. To find one differing key
+//! takes one message for each level of the tree.
 
 mod compare;
 mod leaf;
@@ -39,13 +41,13 @@ use serde::{Deserialize, Serialize};
 /// Keys that a leaf may hold. A subtree with more keys is a branch.
 pub const LEAF_MAX: usize = 16;
 
-/// 128 bits of blake3 over a canonical encoding. Two different contents have the same hash by accident with a
-/// probability of 2^-128; an attacker needs about 2^64 steps to find two.
+/// 128 bits of blake3 over a canonical encoding. Two different contents have the same hash by
+/// accident with a probability of 2^-128; an attacker needs about 2^64 steps to find two.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hash(pub [u8; 16]);
 
-/// What is hashed. The variant is part of the encoding, so the hash of an object never equals that of a tree
-/// node.
+/// What is hashed. The variant is part of the encoding, so the hash of an object never equals that
+/// of a tree node.
 #[derive(Serialize)]
 pub(crate) enum Subject<'a> {
     Object(&'a Key, &'a Object),
@@ -60,8 +62,8 @@ impl Hash {
     /// The hash of a subtree without keys.
     pub const EMPTY: Hash = Hash([0; 16]);
 
-    /// The hash of a whole copy of `key`: values and version stamps. A hash of the stamps alone would hide
-    /// two different values under one stamp.
+    /// The hash of a whole copy of `key`: values and version stamps. A hash of the stamps alone
+    /// would hide two different values under one stamp.
     pub fn of_object(key: &Key, object: &Object) -> Hash {
         Hash::of(&Subject::Object(key, object))
     }
@@ -83,7 +85,8 @@ impl Hash {
 pub enum TreeNode {
     /// A subtree of few keys: the keys with the hashes of their objects.
     Leaf(BTreeMap<Key, Hash>),
-    /// A subtree of many keys: its children by the next nibble of their paths. Empty children are left out.
+    /// A subtree of many keys: its children by the next nibble of their paths. Empty children are
+    /// left out.
     Branch(BTreeMap<u8, Child>),
 }
 
@@ -120,9 +123,9 @@ impl TreeNode {
         self.count() == 0
     }
 
-    /// Whether a well-formed tree can have this node at `path`. If not, the peer that has sent it is broken.
-    /// The function does not check whether the keys are in the tree's range, because only the caller knows
-    /// the ring.
+    /// Whether a well-formed tree can have this node at `path`. If not, the peer that has sent it
+    /// is broken. The function does not check whether the keys are in the tree's range, because
+    /// only the caller knows the ring.
     pub fn is_sound_at(&self, path: &Path) -> bool {
         self.is_sound_with(LEAF_MAX, path)
     }
@@ -146,8 +149,8 @@ impl TreeNode {
     }
 }
 
-/// Whether `count` keys at `path` form a leaf. At the maximal depth they always do, because no further nibble
-/// could tell them apart.
+/// Whether `count` keys at `path` form a leaf. At the maximal depth they always do, because no
+/// further nibble could tell them apart.
 fn is_leaf(count: u64, leaf_keys: usize, path: &Path) -> bool {
     count <= leaf_keys as u64 || path.depth() == MAX_DEPTH
 }

@@ -11,20 +11,21 @@ pub const MAX_DEPTH: u8 = 32;
 const BITS: u32 = u128::BITS;
 const NIBBLE_BITS: u32 = 4;
 
-/// The path from the root of a Merkle tree to a subtree: at most [`MAX_DEPTH`] nibbles, each of which selects
-/// one of 16 children. A path of full length belongs to a key.
+/// The path from the root of a Merkle tree to a subtree: at most [`MAX_DEPTH`] nibbles, each of
+/// which selects one of 16 children. A path of full length belongs to a key.
 ///
-/// The path of a key is the beginning of its blake3 hash. Its [position](crate::ring::Position) on the ring
-/// is unsuitable: all keys of a range have similar positions, so the tree would be a long chain. The position
-/// is also an MD5, for which a client can make keys with equal hashes, and no tree could separate these.
+/// The path of a key is the beginning of its blake3 hash. Its [position](crate::ring::Position) on
+/// the ring is unsuitable: all keys of a range have similar positions, so the tree would be a long
+/// chain. The position is also an MD5, for which a client can make keys with equal hashes, and no
+/// tree could separate these.
 ///
 /// Paths are ordered lexicographically, each before its extensions. So the records of a subtree are
 /// contiguous in the store.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "(u8, u128)", try_from = "(u8, u128)")]
 pub struct Path {
-    /// The nibbles from the top bit on, followed by zeros. This field must stay before `len`: the derived
-    /// order is lexicographic only because it compares the nibbles first.
+    /// The nibbles from the top bit on, followed by zeros. This field must stay before `len`: the
+    /// derived order is lexicographic only because it compares the nibbles first.
     bits: u128,
     len: u8,
 }
@@ -43,7 +44,8 @@ impl Path {
         Path { bits: u128::from_be_bytes(*head), len: MAX_DEPTH }
     }
 
-    /// The path of these nibbles; `None` if there are more than [`MAX_DEPTH`], or if one of them is above 15.
+    /// The path of these nibbles; `None` if there are more than [`MAX_DEPTH`], or if one of them is
+    /// above 15.
     pub fn from_nibbles(nibbles: &[u8]) -> Option<Path> {
         nibbles.iter().try_fold(Path::ROOT, |path, nibble| path.child(*nibble))
     }
@@ -79,16 +81,16 @@ impl Path {
         Path { bits: self.bits & !behind, len }
     }
 
-    /// The next nibble on the way to `target`, and the path with it. `target` must be an extension of this
-    /// path.
+    /// The next nibble on the way to `target`, and the path with it. `target` must be an extension
+    /// of this path.
     pub(super) fn toward(&self, target: &Path) -> Option<(u8, Path)> {
         let next = target.head(self.len + 1);
         next.nibbles().nth(self.len.into()).map(|nibble| (nibble, next))
     }
 }
 
-/// The encoding of a path: its length, and its nibbles as one number. A short path has a small number and
-/// takes few bytes.
+/// The encoding of a path: its length, and its nibbles as one number. A short path has a small
+/// number and takes few bytes.
 impl From<Path> for (u8, u128) {
     fn from(path: Path) -> (u8, u128) {
         let unused = BITS - NIBBLE_BITS * u32::from(path.len);
@@ -105,7 +107,8 @@ impl TryFrom<(u8, u128)> for Path {
         }
         let unused = BITS - NIBBLE_BITS * u32::from(len);
         let path = Path { bits: number.checked_shl(unused).unwrap_or(0), len };
-        // Reject numbers with more nibbles than `len`: otherwise one path would have several encodings.
+        // Reject numbers with more nibbles than `len`: otherwise one path would have several
+        // encodings.
         let fits = <(u8, u128)>::from(path) == (len, number);
         fits.then_some(path).ok_or("a path with more nibbles than it says")
     }

@@ -19,10 +19,11 @@ struct Editor<'s, S: ?Sized> {
     durability: Durability,
 }
 
-/// Sets the entry of `key` to `hash`, or removes it. Writes nothing if nothing changes. An empty tree has no
-/// record.
+/// Sets the entry of `key` to `hash`, or removes it. Writes nothing if nothing changes. An empty
+/// tree has no record.
 ///
-/// Reads and writes one record for each level, and up to 16 more where a leaf splits or leaves unite.
+/// Reads and writes one record for each level, and up to 16 more where a leaf splits or leaves
+/// unite.
 pub fn update<S: Store + ?Sized>(
     store: &mut S,
     range: RangeId,
@@ -37,8 +38,8 @@ pub fn update<S: Store + ?Sized>(
     }
 }
 
-/// The tree's node at `path`. If `path` is below a leaf, this is the part of that leaf under `path`. If there
-/// is nothing, it is an empty leaf. Reads one record for each level.
+/// The tree's node at `path`. If `path` is below a leaf, this is the part of that leaf under
+/// `path`. If there is nothing, it is an empty leaf. Reads one record for each level.
 pub fn node<S: Store + ?Sized>(store: &S, range: RangeId, path: &Path) -> TreeNode {
     if let Some(node) = read(store, range, *path) {
         return node;
@@ -68,9 +69,9 @@ pub fn roots<S: Store + ?Sized>(store: &S) -> impl Iterator<Item = (RangeId, Has
     trees.map(|(range, node)| (range, node.hash()))
 }
 
-/// The keys of the first leaf after the path `after`. Also returns the path of the last of these keys, with
-/// which to ask for the next leaf. Repeated calls from [`Path::ROOT`] on return every key that stays in the
-/// tree exactly once, however the tree changes between them.
+/// The keys of the first leaf after the path `after`. Also returns the path of the last of these
+/// keys, with which to ask for the next leaf. Repeated calls from [`Path::ROOT`] on return every
+/// key that stays in the tree exactly once, however the tree changes between them.
 pub fn leaf_after<S: Store + ?Sized>(
     store: &S,
     range: RangeId,
@@ -82,8 +83,8 @@ pub fn leaf_after<S: Store + ?Sized>(
             return page(items);
         }
     }
-    // In the order of records a branch comes right before its first child, so going on in that order finds
-    // the next leaf.
+    // In the order of records a branch comes right before its first child, so going on in that
+    // order finds the next leaf.
     let next = |path: &Path| next(store, range, *path).filter(|(found, ..)| *found == range);
     let mut nodes = core::iter::successors(next(after), |(_, path, _)| next(path));
     nodes.find_map(|(_, _, node)| match node {
@@ -97,8 +98,8 @@ fn page(items: BTreeMap<Key, Hash>) -> Option<(Path, BTreeMap<Key, Hash>)> {
 }
 
 impl<S: Store + ?Sized> Editor<'_, S> {
-    /// The node at `path` after `change`, or `None` if nothing changes. Writes the records below it but not
-    /// the node itself, because it may become part of a leaf above.
+    /// The node at `path` after `change`, or `None` if nothing changes. Writes the records below it
+    /// but not the node itself, because it may become part of a leaf above.
     fn changed(&mut self, path: Path, change: &Change<'_>) -> Option<TreeNode> {
         let mut children = match read(self.store, self.range, path).unwrap_or(TreeNode::EMPTY) {
             TreeNode::Leaf(mut items) => {

@@ -17,7 +17,8 @@ pub struct Request {
     pub key: Key,
     /// The get or put.
     pub operation: Operation,
-    /// The kind of quorum, or a consistency level; `None` means that of the cluster's configuration.
+    /// The kind of quorum, or a consistency level; `None` means that of the cluster's
+    /// configuration.
     pub quorum: Option<Quorum>,
 }
 
@@ -35,8 +36,8 @@ pub enum Operation {
     },
 }
 
-/// The answer to a client. A put that is answered neither `Stored` nor `Refused` is *maybe applied*, for
-/// ever: it may still take effect later (bug C2).
+/// The answer to a client. A put that is answered neither `Stored` nor `Refused` is *maybe
+/// applied*, for ever: it may still take effect later (bug C2).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Answer {
     /// At least W replicas hold the put.
@@ -71,13 +72,15 @@ pub enum Answer {
     },
     /// No answer came in time, so the result is unknown. The client must go on in a new session.
     TimedOut,
-    /// The request was *not* applied and never will be. The client may repeat it under a new sequence number.
+    /// The request was *not* applied and never will be. The client may repeat it under a new
+    /// sequence number.
     Refused(Refusal),
-    /// The node does not serve this session. Either it has forgotten the session, and with it whether the put
-    /// was applied, or the session's id lies in the node's future. The client must go on in a session with
-    /// the id right after `after`, whatever its own clock says.
+    /// The node does not serve this session. Either it has forgotten the session, and with it
+    /// whether the put was applied, or the session's id lies in the node's future. The client must
+    /// go on in a session with the id right after `after`, whatever its own clock says.
     OtherSession {
-        /// The last session that the node has forgotten, or the latest session that its clock allows.
+        /// The last session that the node has forgotten, or the latest session that its clock
+        /// allows.
         after: ClientId,
     },
 }
@@ -125,9 +128,10 @@ pub enum Refusal {
     /// The coordinator's disk is full.
     #[error("the node's disk is full; make room on it, or add nodes")]
     DiskFull,
-    /// The request's level asks for more replicas than the key has, in the cluster or in the node's zone.
+    /// The request's level asks for more owners than the key has, or than are up, in the cluster or
+    /// in the node's zone.
     #[error(
-        "the key has too few replicas for this level, in the cluster or in the node's zone; ask for fewer"
+        "the key has too few replicas for this level, or too few owners that are up; ask for fewer"
     )]
     LevelTooHigh,
     /// The node's version has no consistency levels. The client finds that out; no node sends this.

@@ -2,6 +2,7 @@
 
 use super::{Answer, AnyLayout, Message, Operation, Replicas, Request, SameLayout};
 use crate::ids::{Key, NodeId};
+use crate::level::Quorum;
 use crate::merkle::Hash;
 use core::fmt;
 
@@ -19,7 +20,9 @@ impl fmt::Display for Request {
                     None => f.write_str(" blind"),
                 }
             }
-        }
+        }?;
+        let level = self.quorum.and_then(Quorum::level).unwrap_or_default();
+        f.write_str(&level.words(self.operation != Operation::Get))
     }
 }
 

@@ -1,7 +1,8 @@
 //! The messages between nodes; those between clients and nodes are in `client.rs`.
 //!
-//! To add a message between nodes, add a variant to [`SameLayout`] or [`AnyLayout`]. The compiler then asks
-//! for its `Subject`, its text in `display.rs`, and the mechanism in `node/mod.rs` that handles it.
+//! To add a message between nodes, add a variant to [`SameLayout`] or [`AnyLayout`]. The compiler
+//! then asks for its `Subject`, its text in `display.rs`, and the mechanism in `node/mod.rs` that
+//! handles it.
 
 mod client;
 mod display;
@@ -18,12 +19,13 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// A message between nodes. The variant says whether the receiver must act on the same layouts as the sender.
+/// A message between nodes. The variant says whether the receiver must act on the same layouts as
+/// the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// Served only by a node that acts on the same layouts as the sender. Two nodes with different layouts
-    /// disagree on who owns a key, so an answer between them could complete a quorum that does not exist (bug
-    /// E6).
+    /// Served only by a node that acts on the same layouts as the sender. Two nodes with different
+    /// layouts disagree on who owns a key, so an answer between them could complete a quorum that
+    /// does not exist (bug E6).
     SameLayout(SameLayout),
     /// Served whatever layouts the two nodes act on.
     AnyLayout(AnyLayout),
@@ -40,15 +42,15 @@ pub enum SameLayout {
         key: Key,
         /// The object to merge.
         object: Object,
-        /// The owner that the receiver stands in for, if the receiver is a fallback. It keeps the object as a
-        /// hint.
+        /// The owner that the receiver stands in for, if the receiver is a fallback. It keeps the
+        /// object as a hint.
         home: Option<NodeId>,
         /// Whether the object must be on disk before the receiver answers.
         durability: Durability,
     },
-    /// A blocking get: merge this object into your copy, and send me that copy once it is durable. The
-    /// coordinator counts only copies that include the object. So a late answer to the get's first question
-    /// cannot be mistaken for a confirmation.
+    /// A blocking get: merge this object into your copy, and send me that copy once it is durable.
+    /// The coordinator counts only copies that include the object. So a late answer to the get's
+    /// first question cannot be mistaken for a confirmation.
     Confirm {
         /// The client's request.
         id: RequestId,
@@ -68,16 +70,16 @@ pub enum SameLayout {
         /// The owner that the receiver stands in for, if it is a fallback.
         home: Option<NodeId>,
     },
-    /// Hinted handoff (paper §4.6): merge this hint, which I have kept for you, and answer when it is
-    /// durable.
+    /// Hinted handoff (paper §4.6): merge this hint, which I have kept for you, and answer when it
+    /// is durable.
     Handoff {
         /// The key.
         key: Key,
         /// The object to merge.
         object: Object,
     },
-    /// Anti-entropy (paper §4.7): the roots of my Merkle trees over the ranges that both of us own. A range
-    /// between `from` and `to` that `roots` does not name is empty here.
+    /// Anti-entropy (paper §4.7): the roots of my Merkle trees over the ranges that both of us own.
+    /// A range between `from` and `to` that `roots` does not name is empty here.
     Roots {
         /// The first range that this message covers.
         from: RangeId,
@@ -137,8 +139,8 @@ pub enum SameLayout {
         /// The tombstones that this answer is about. The answer for all others is no.
         tombstones: Vec<(Key, Hash)>,
     },
-    /// Every node has said yes three times: remove these tombstones, if you still hold nothing else of their
-    /// keys.
+    /// Every node has said yes three times: remove these tombstones, if you still hold nothing else
+    /// of their keys.
     Reap {
         /// Keys, and the hashes of their objects.
         tombstones: Vec<(Key, Hash)>,
@@ -179,8 +181,8 @@ pub enum AnyLayout {
         /// The client's request.
         id: RequestId,
     },
-    /// Read repair (paper §5), and the last step of a `Swap`: merge this object into your copy. There is no
-    /// answer.
+    /// Read repair (paper §5), and the last step of a `Swap`: merge this object into your copy.
+    /// There is no answer.
     Repair {
         /// The key.
         key: Key,
@@ -191,8 +193,8 @@ pub enum AnyLayout {
     HandedOff {
         /// The key.
         key: Key,
-        /// The hash of the object that was merged. The fallback releases the hint only if the hint still has
-        /// this hash: otherwise it has grown since (bug D2).
+        /// The hash of the object that was merged. The fallback releases the hint only if the hint
+        /// still has this hash: otherwise it has grown since (bug D2).
         hash: Hash,
     },
     /// Gossip (paper §4.8): a hash of what I know of the cluster's layouts.
@@ -225,8 +227,8 @@ pub enum AnyLayout {
     },
 }
 
-/// The name of one attempt to refill. When the node hears of another lost disk, it starts a new attempt and
-/// drops pages of the old one.
+/// The name of one attempt to refill. When the node hears of another lost disk, it starts a new
+/// attempt and drops pages of the old one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RefillId {
     /// The incarnation of the refilling node.
@@ -235,7 +237,8 @@ pub struct RefillId {
     pub losses: u32,
 }
 
-/// The round of a reaper's question. Between two rounds the reaper waits for longer than any message lives.
+/// The round of a reaper's question. Between two rounds the reaper waits for longer than any
+/// message lives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Round {
     /// Voters start to watch the keys.
@@ -263,8 +266,8 @@ impl From<AnyLayout> for Message {
 #[derive(Clone, Copy, Default)]
 struct Subject<'a> {
     request: Option<RequestId>,
-    /// Whether the message answers a question. It has no effect after the asking node has finished the
-    /// request.
+    /// Whether the message answers a question. It has no effect after the asking node has finished
+    /// the request.
     is_answer: bool,
     /// The message's own key; for a page, the last key before it and the last key of it.
     keys: [Option<&'a Key>; 3],

@@ -31,7 +31,8 @@ pub(super) fn begin(base: &mut Base, peer: NodeId) {
     base.send(peer, SameLayout::Roots { from, to: RangeId(u32::MAX), roots });
 }
 
-/// The roots of the trees over these ranges that this node shares with `peer`. Empty trees have none.
+/// The roots of the trees over these ranges that this node shares with `peer`. Empty trees have
+/// none.
 fn shared_roots(
     base: &Base,
     peer: NodeId,
@@ -57,7 +58,8 @@ fn stores(base: &Base, node: NodeId, range: RangeId) -> bool {
     owns(&base.rings.current) || (base.rings.cut_alike && owns(base.rings.target()))
 }
 
-/// Compares the peer's roots with this node's. Where they differ, sends the top of this node's tree.
+/// Compares the peer's roots with this node's. Where they differ, sends the top of this node's
+/// tree.
 pub(super) fn compare_roots(
     base: &mut Base,
     from: NodeId,

@@ -1,5 +1,6 @@
-//! Hinted handoff (paper §4.6): a fallback offers its hints to their home, and releases each only when the
-//! home has durably merged it. So the number of copies never falls on the way (bugs D1 to D3).
+//! Hinted handoff (paper §4.6): a fallback offers its hints to their home, and releases each only
+//! when the home has durably merged it. So the number of copies never falls on the way (bugs D1 to
+//! D3).
 
 use super::base::{Base, Place};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -72,8 +73,8 @@ fn release(base: &mut Base, home: NodeId, key: &Key) {
         true => Durability::Durable,
         false => base.usual_durability(),
     };
-    // The key's counter stays: after the next outage the same actor goes on, so contexts do not grow with
-    // the number of outages.
+    // The key's counter stays: after the next outage the same actor goes on, so contexts do not
+    // grow with the number of outages.
     base.store.remove(&RecordKey::Hint { home, key: key.clone() }, durability);
     base.note(Note::ReleasedHint(home));
     if base.config.settings().handoff && base.hints_of(home).next().is_none() {

@@ -1,5 +1,5 @@
-//! One node of the cluster. [`Node::handle`] is its interface; this file passes each input to the mechanism that
-//! deals with it.
+//! One node of the cluster. [`Node::handle`] is its interface; this file passes each input to the
+//! mechanism that deals with it.
 //!
 //! | mechanism | what it does |
 //! |---|---|
@@ -12,9 +12,9 @@
 //! | `reap.rs` | removes tombstones |
 //! | `change/` | gossips about layouts, obeys operators, settles what a change leaves behind |
 //!
-//! Each keeps its own part of the volatile state and calls only the layer below, `base/`: configuration,
-//! layouts, copies, targets. What concerns several mechanisms at once is here, in `start.rs` and in
-//! `layouts.rs`.
+//! Each keeps its own part of the volatile state and calls only the layer below, `base/`:
+//! configuration, layouts, copies, targets. What concerns several mechanisms at once is here, in
+//! `start.rs` and in `layouts.rs`.
 
 mod base;
 mod change;
@@ -52,8 +52,8 @@ use requests::{Coordinator, Requests, sessions};
 
 /// A node: a deterministic state machine over its store.
 ///
-/// A `Node<S>` dereferences to a [`Node`] over any store, which has the methods. So the protocol is compiled once, and
-/// not for each kind of store.
+/// A `Node<S>` dereferences to a [`Node`] over any store, which has the methods. So the protocol is
+/// compiled once, and not for each kind of store.
 #[derive(Clone, Debug)]
 pub struct Node<S: ?Sized = dyn Store> {
     requests: Requests,

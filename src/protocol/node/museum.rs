@@ -40,8 +40,8 @@ pub(super) fn stand_in_for_silent(base: &mut Base, tally: &mut Tally, key: &Key,
     }
 }
 
-/// The sets of owners of which each must give a put its quorum (bugs E1, E3 and E6). `owners` are those in each
-/// live layout.
+/// The sets of owners of which each must give a put its quorum (bugs E1, E3 and E6). `owners` are
+/// those in each live layout.
 pub(super) fn put_quorums(
     policy: &Policy,
     owners: Vec<BTreeSet<NodeId>>,
@@ -93,8 +93,8 @@ pub(super) fn give_up_sent_copies(base: &mut Base, objects: &[(Key, Object)]) {
     }
 }
 
-/// Lets a member that finds its disk empty go on as if nothing were missing (bug F7), or found a cluster of
-/// its own (bug E11). Says whether it did.
+/// Lets a member that finds its disk empty go on as if nothing were missing (bug F7), or found a
+/// cluster of its own (bug E11). Says whether it did.
 pub(super) fn ignores_lost_disk(base: &mut Base) -> bool {
     if base.policy().has(Wrong::EmptyDiskFoundsCluster)
         && let Some(founding) = base.config.founding()

@@ -20,7 +20,8 @@ impl Node {
         self.base.id
     }
 
-    /// False before [`Input::Start`](crate::door::Input::Start), and once the node has refused its disk.
+    /// False before [`Input::Start`](crate::door::Input::Start), and once the node has refused its
+    /// disk.
     #[doc(hidden)]
     pub fn is_started(&self) -> bool {
         self.base.incarnation.is_some()
@@ -85,8 +86,8 @@ impl Node {
         bytes
     }
 
-    /// A digest of all that this node is and holds, configuration excluded: blake3 over the canonical encoding
-    /// of its volatile state and its records in order. Traces compare it.
+    /// A digest of all that this node is and holds, configuration excluded: blake3 over the
+    /// canonical encoding of its volatile state and its records in order. Traces compare it.
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
         feed(&mut hasher, &self.volatile());
@@ -144,7 +145,8 @@ impl Node {
 }
 
 impl<S: ?Sized> Node<S> {
-    /// All that a crash loses. Comparisons, hashes and digests use it, so a new field cannot be forgotten.
+    /// All that a crash loses. Comparisons, hashes and digests use it, so a new field cannot be
+    /// forgotten.
     pub(super) fn volatile(&self) -> impl Serialize + Eq + Hash + '_ {
         let Node { base, requests, refiller, reaper, change, check } = self;
         (base.volatile(), requests, refiller, reaper, change, Tail(check))

@@ -1,22 +1,25 @@
 //! The removal of tombstones.
 //!
-//! A deleted value comes back if anything older than its tombstone is left when the tombstone goes: on a disk
-//! that was down, in a hint, in a message, in an open get (bugs B1 to B12). So the key's first owner,
-//! its *reaper*, asks **every node of the cluster** three times whether it holds anything else of the key.
+//! A deleted value comes back if anything older than its tombstone is left when the tombstone goes:
+//! on a disk that was down, in a hint, in a message, in an open get (bugs B1 to B12). So the key's
+//! first owner, its *reaper*, asks **every node of the cluster** three times whether it holds
+//! anything else of the key.
 //!
-//! - Between the answers and the next question lies a delay that no message outlives. So whatever a node had
-//!   sent before its first yes has arrived by the second question.
-//! - A node says yes again only if nothing else of the key has passed through it since its first yes. It
-//!   *watches* the key for that.
-//! - A repeated first question makes a node restart its watch, and forget what has passed. No first question
-//!   is under way any more when the second is asked. That is why there is a third round.
+//! - Between the answers and the next question lies a delay that no message outlives. So whatever a
+//!   node had sent before its first yes has arrived by the second question.
+//! - A node says yes again only if nothing else of the key has passed through it since its first
+//!   yes. It *watches* the key for that.
+//! - A repeated first question makes a node restart its watch, and forget what has passed. No first
+//!   question is under way any more when the second is asked. That is why there is a third round.
 //!
-//! After the third answers nothing older exists anywhere, and nothing older can be made. One node that is down
-//! keeps the tombstones of the whole cluster. The key's counter is removed with the tombstone, so the next put
-//! takes a fresh epoch, and not even a late copy of the tombstone can cover it (bug B1).
+//! After the third answers nothing older exists anywhere, and nothing older can be made. One node
+//! that is down keeps the tombstones of the whole cluster. The key's counter is removed with the
+//! tombstone, so the next put takes a fresh epoch, and not even a late copy of the tombstone can
+//! cover it (bug B1).
 //!
-//! The owners do not remove a tombstone at the same moment. An exchange in between would bring it back, and that could
-//! happen after every round, for ever. So an owner remembers the tombstones that it has removed, and refuses them.
+//! The owners do not remove a tombstone at the same moment. An exchange in between would bring it
+//! back, and that could happen after every round, for ever. So an owner remembers the tombstones
+//! that it has removed, and refuses them.
 
 use super::base::{Base, Place};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -168,8 +171,8 @@ impl Reaping<'_> {
         }
     }
 
-    /// Whether a repair brings back a tombstone that this node has removed. Its reaper then tells the sender again to
-    /// remove it, because the first message may be lost.
+    /// Whether a repair brings back a tombstone that this node has removed. Its reaper then tells
+    /// the sender again to remove it, because the first message may be lost.
     pub(super) fn refuses(&mut self, from: NodeId, key: &Key, object: &Object) -> bool {
         let hash = Hash::of_object(key, object);
         let is_back = self.reaper.removed.get(key) == Some(&hash)

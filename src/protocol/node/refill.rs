@@ -1,14 +1,15 @@
-//! Refilling: a node whose disk was lost, or that a change of the layout gives new keys, fetches the copies of
-//! all other owners page by page. It takes writes at once, but its copies count for reads only when it has
-//! merged everybody's.
+//! Refilling: a node whose disk was lost, or that a change of the layout gives new keys, fetches
+//! the copies of all other owners page by page. It takes writes at once, but its copies count for
+//! reads only when it has merged everybody's.
 //!
-//! N-W+1 other owners would be enough for the puts that were answered before the disk was lost. But if the
-//! lost disk had accepted a put that was still under way, the put's coordinator may be the only node that
-//! still has it.
+//! N-W+1 other owners would be enough for the puts that were answered before the disk was lost. But
+//! if the lost disk had accepted a put that was still under way, the put's coordinator may be the
+//! only node that still has it.
 //!
-//! If the coordinator loses its disk as well, after the answer, the page of a third node may be older than the
-//! put. So a page says whether its sender's disk was lost. A node that hears of such a loss for the first time
-//! fetches from all others again. A node that has finished refilling has what the others had after its loss.
+//! If the coordinator loses its disk as well, after the answer, the page of a third node may be
+//! older than the put. So a page says whether its sender's disk was lost. A node that hears of such
+//! a loss for the first time fetches from all others again. A node that has finished refilling has
+//! what the others had after its loss.
 
 use super::base::{Base, Place, Rings};
 use super::museum;
@@ -57,8 +58,8 @@ fn record(base: &mut Base, refill: Refill, durability: Durability) {
 }
 
 impl Refiller {
-    /// Starts fetching the keys that this node owns now and did not own in `before`. If N, R or W change, it
-    /// fetches all its keys.
+    /// Starts fetching the keys that this node owns now and did not own in `before`. If N, R or W
+    /// change, it fetches all its keys.
     pub(super) fn layout_changed(&mut self, base: &mut Base, before: &Rings) {
         if let Some(missing) = missing_after(base, before) {
             record(base, Refill::of(missing), Durability::Durable);

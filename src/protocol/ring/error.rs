@@ -4,8 +4,8 @@ use super::Replication;
 use crate::ids::NodeId;
 use alloc::string::String;
 
-/// Members of a layout. The paper's clusters have "a couple of hundred" nodes (§6.6). A layout of this many
-/// members fits into one frame, whatever their names are (`tests/codec.rs`).
+/// Members of a layout. The paper's clusters have "a couple of hundred" nodes (§6.6). A layout of
+/// this many members fits into one frame, whatever their names are (`tests/codec.rs`).
 pub const MAX_MEMBERS: usize = 1024;
 
 /// Tokens of one node, T times its weight (strategies 1 and 2).
@@ -14,10 +14,11 @@ pub const MAX_TOKENS_PER_NODE: u32 = 4096;
 /// Q, the number of equal partitions (strategies 2 and 3).
 pub const MAX_PARTITIONS: u32 = 65_536;
 
-/// Tokens (or partitions) of the whole ring times members. This is the total length of all preference lists,
-/// and the number of steps that a [`Ring`](super::Ring) takes to compute. A ring keeps twelve bytes for each
-/// of the first N places of each list: 768 MiB if every member stores every key. The limit allows 100 nodes
-/// of 4096 tokens each, 1000 nodes of 64, and any permitted number of partitions.
+/// Tokens (or partitions) of the whole ring times members. This is the total length of all
+/// preference lists, and the number of steps that a [`Ring`](super::Ring) takes to compute. A ring
+/// keeps twelve bytes for each of the first N places of each list: 768 MiB if every member stores
+/// every key. The limit allows 100 nodes of 4096 tokens each, 1000 nodes of 64, and any permitted
+/// number of partitions.
 pub const MAX_PREFERENCE_PLACES: u64 = 1 << 26;
 const _: () = assert!(MAX_MEMBERS as u64 * MAX_PARTITIONS as u64 <= MAX_PREFERENCE_PLACES);
 

@@ -10,22 +10,23 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The members and owners that all nodes agree on (paper §4.8). Every node with the same layout computes the
-/// same [`Ring`](super::Ring). Decoding a layout runs the checks of [`Layout::new`], so a peer cannot send an
-/// impossible one.
+/// The members and owners that all nodes agree on (paper §4.8). Every node with the same layout
+/// computes the same [`Ring`](super::Ring). Decoding a layout runs the checks of [`Layout::new`],
+/// so a peer cannot send an impossible one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "Unchecked")]
 pub struct Layout {
     strategy: Strategy,
-    /// N alone, until N, R or W change for the first time. Earlier versions cannot decode the longer form.
+    /// N alone, until N, R or W change for the first time. Earlier versions cannot decode the
+    /// longer form.
     n: Extended<Replication>,
     members: Vec<Member>,
     owners: Vec<NodeId>,
 }
 
 impl Layout {
-    /// The layout of `members` with `n` replicas of each key (paper §4.3). The order of the members matters
-    /// only under strategy 3, where they join one after the other.
+    /// The layout of `members` with `n` replicas of each key (paper §4.3). The order of the members
+    /// matters only under strategy 3, where they join one after the other.
     pub fn new(strategy: Strategy, n: u8, members: Vec<Member>) -> Result<Layout, LayoutError> {
         let mut sorted = members.clone();
         sorted.sort();
@@ -37,15 +38,15 @@ impl Layout {
         Ok(Layout { strategy, n: Extended::Byte(n), members: sorted, owners })
     }
 
-    /// The layout after `joiner` has joined (paper §4.9). The first owner of a key stays the same or becomes
-    /// `joiner`.
+    /// The layout after `joiner` has joined (paper §4.9). The first owner of a key stays the same
+    /// or becomes `joiner`.
     pub fn join(&self, joiner: Member) -> Result<Layout, LayoutError> {
         let members = self.members.iter().chain([&joiner]).cloned().collect();
         self.with(members, |_| owners::join(&self.owners, &self.members, &joiner))
     }
 
-    /// The layout after `leaver` has left (paper §4.9). The first owner of a key changes only if it was
-    /// `leaver`.
+    /// The layout after `leaver` has left (paper §4.9). The first owner of a key changes only if it
+    /// was `leaver`.
     pub fn leave(&self, leaver: NodeId) -> Result<Layout, LayoutError> {
         let (leavers, members): (Vec<Member>, Vec<Member>) =
             self.members.iter().cloned().partition(|member| member.id == leaver);
@@ -62,7 +63,8 @@ impl Layout {
         self.with(members, |_| self.owners.iter().map(in_place).collect())
     }
 
-    /// The layout with another weight for `node`, which gains or loses partitions or tokens accordingly.
+    /// The layout with another weight for `node`, which gains or loses partitions or tokens
+    /// accordingly.
     pub fn reweigh(&self, node: NodeId, weight: u32) -> Result<Layout, LayoutError> {
         let members = self.with_member(node, |member| member.weight = weight)?;
         self.with(members, |members| owners::reweigh(&self.owners, members, node))
@@ -130,7 +132,8 @@ impl Layout {
         }
     }
 
-    /// N, R and W; `None` if they have never changed, so that those of the cluster's settings apply.
+    /// N, R and W; `None` if they have never changed, so that those of the cluster's settings
+    /// apply.
     pub fn replication(&self) -> Option<Replication> {
         match self.n {
             Extended::Byte(_) => None,
@@ -143,8 +146,8 @@ impl Layout {
         &self.members
     }
 
-    /// Under strategy 3, the first owner of each partition. Otherwise empty, because the tokens determine the
-    /// owners.
+    /// Under strategy 3, the first owner of each partition. Otherwise empty, because the tokens
+    /// determine the owners.
     pub fn owners(&self) -> &[NodeId] {
         &self.owners
     }

@@ -1,10 +1,10 @@
 //! The ring: which nodes store which key (paper §4.2, §4.3 and §6.2).
 //!
-//! A [`Layout`] names the members and one of the paper's three partitioning strategies. A [`Ring`] is
-//! computed from it and answers questions. A key belongs to the first token *strictly greater* than its
-//! position, wrapping around. So a key on a token belongs to the next token, and a token owns the range
-//! `[previous token, token)`. Equal partitions follow the same rule, with exclusive ends. Any other rule
-//! gives a boundary two owners, or none.
+//! A [`Layout`] names the members and one of the paper's three partitioning strategies. A [`Ring`]
+//! is computed from it and answers questions. A key belongs to the first token *strictly greater*
+//! than its position, wrapping around. So a key on a token belongs to the next token, and a token
+//! owns the range `[previous token, token)`. Equal partitions follow the same rule, with exclusive
+//! ends. Any other rule gives a boundary two owners, or none.
 
 mod error;
 mod layout;
@@ -32,13 +32,13 @@ use position::EqualPartitions;
 use preference::{Lists, Nodes};
 use serde::{Deserialize, Serialize};
 
-/// A range of the ring whose keys all have the same preference list. The number is valid within one layout
-/// only; under strategies 2 and 3 it is the partition's number.
+/// A range of the ring whose keys all have the same preference list. The number is valid within one
+/// layout only; under strategies 2 and 3 it is the partition's number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RangeId(pub u32);
 
-/// The owners of every key, computed once for a layout. So every node can determine the preference list of
-/// any key (paper §4.3).
+/// The owners of every key, computed once for a layout. So every node can determine the preference
+/// list of any key (paper §4.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     ranges: Ranges,
@@ -55,8 +55,9 @@ enum Ranges {
 }
 
 impl Ring {
-    /// The ring of `layout`. Takes time in proportion to tokens (or partitions) times members, which
-    /// [`MAX_PREFERENCE_PLACES`] limits, and memory in proportion to tokens (or partitions) times N.
+    /// The ring of `layout`. Takes time in proportion to tokens (or partitions) times members,
+    /// which [`MAX_PREFERENCE_PLACES`] limits, and memory in proportion to tokens (or partitions)
+    /// times N.
     pub fn new(layout: &Layout) -> Ring {
         let nodes = nodes_of(layout);
         let (ranges, lists) = match layout.strategy() {
@@ -142,8 +143,8 @@ impl Ring {
         RangeId(self.ranges.holding(Position::of(&key.0)) as u32)
     }
 
-    /// All ranges from [`RangeId`] 0 on, each with its number of positions and its preference list. A range
-    /// of all 2^128 positions counts as [`u128::MAX`].
+    /// All ranges from [`RangeId`] 0 on, each with its number of positions and its preference list.
+    /// A range of all 2^128 positions counts as [`u128::MAX`].
     pub fn ranges(&self) -> impl Iterator<Item = (u128, PreferenceList<'_>)> {
         (0..self.lists.len()).map(|range| (self.ranges.size(range), self.lists.get(range)))
     }
@@ -158,14 +159,15 @@ impl Ring {
         (0..self.lists.len()).map(|range| self.ranges.start(range))
     }
 
-    /// The number of positions of which each member is the first owner (paper §6.2). All 2^128 positions
-    /// count as [`u128::MAX`].
+    /// The number of positions of which each member is the first owner (paper §6.2). All 2^128
+    /// positions count as [`u128::MAX`].
     pub fn ownership(&self) -> BTreeMap<NodeId, u128> {
         self.positions_of(|list| &list.primaries()[..1])
     }
 
-    /// The number of positions of which each member is one of the N owners (paper §6.2). This is its share of
-    /// the requests, if all keys are requested equally often. All 2^128 positions count as [`u128::MAX`].
+    /// The number of positions of which each member is one of the N owners (paper §6.2). This is
+    /// its share of the requests, if all keys are requested equally often. All 2^128 positions
+    /// count as [`u128::MAX`].
     pub fn load(&self) -> BTreeMap<NodeId, u128> {
         self.positions_of(PreferenceList::primaries)
     }
@@ -197,7 +199,8 @@ impl Ranges {
 
     fn size(&self, range: usize) -> u128 {
         match self.end(range).0.wrapping_sub(self.start(range).0) {
-            // All tokens are equal: the first range covers the whole ring, and the others are empty.
+            // All tokens are equal: the first range covers the whole ring, and the others are
+            // empty.
             0 if range == 0 => u128::MAX,
             size => size,
         }
@@ -233,7 +236,8 @@ fn between_tokens(tokens: Vec<(Position, u16)>, nodes: Nodes) -> (Ranges, Lists)
     (Ranges::Tokens(positions), Lists::of_walks(owners, nodes))
 }
 
-/// Strategy 2: equal partitions. Each has the preference list that strategy 1 gives to its last position.
+/// Strategy 2: equal partitions. Each has the preference list that strategy 1 gives to its last
+/// position.
 fn over_partitions(
     tokens: Vec<(Position, u16)>,
     partitions: EqualPartitions,

@@ -1,13 +1,14 @@
-//! Strategy 3: the table of each partition's first owner, and how it changes when members join, leave or get
-//! another weight (paper §6.2).
+//! Strategy 3: the table of each partition's first owner, and how it changes when members join,
+//! leave or get another weight (paper §6.2).
 //!
-//! The number of partitions of each member follows Webster's method of apportionment. A member of weight w
-//! claims its c-th further partition with (c + 1/2) / w, and the Q lowest claims are served. The first
-//! partition of each member comes before all others. Such methods never need to move a partition between two
-//! members that stay (Balinski and Young, *Fair Representation*, 1982). With equal weights each member owns
-//! Q/S partitions, rounded up or down. With unequal weights, moving one partition never makes two members
-//! more equal. But a large member among many small ones can be more than one partition away from its exact
-//! share, and no method of this kind avoids that.
+//! The number of partitions of each member follows Webster's method of apportionment. A member of
+//! weight w claims its c-th further partition with (c + 1/2) / w, and the Q lowest claims are
+//! served. The first partition of each member comes before all others. Such methods never need to
+//! move a partition between two members that stay (Balinski and Young, *Fair Representation*,
+//! 1982). With equal weights each member owns Q/S partitions, rounded up or down. With unequal
+//! weights, moving one partition never makes two members more equal. But a large member among many
+//! small ones can be more than one partition away from its exact share, and no method of this kind
+//! avoids that.
 
 use super::Position;
 use super::strategy::Member;
@@ -74,8 +75,8 @@ pub(super) fn join(owners: &[NodeId], members: &[Member], joiner: &Member) -> Ve
     after
 }
 
-/// Gives partitions to `joiner`, one at a time, from the member that has the most for its weight, until
-/// another one would be unfair. Returns what `joiner` owns then.
+/// Gives partitions to `joiner`, one at a time, from the member that has the most for its weight,
+/// until another one would be unfair. Returns what `joiner` owns then.
 fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) -> Holding {
     let partitions = owners.iter().filter(|owner| **owner == joiner.id).count() as u64;
     let mut own = Holding { node: joiner.id, weight: joiner.weight, partitions };
@@ -88,7 +89,8 @@ fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) 
         own.partitions += 1;
         *to_give.entry(giver.node).or_default() += 1;
     }
-    // Sort only the partitions of members that give some away: with many members these are few of all.
+    // Sort only the partitions of members that give some away: with many members these are few of
+    // all.
     let from_givers: Vec<usize> =
         (0..owners.len()).filter(|p| to_give.contains_key(&owners[*p])).collect();
     for partition in in_token_order(joiner, from_givers) {
@@ -100,8 +102,8 @@ fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) 
     own
 }
 
-/// The table after `leaver` has left. Each of its partitions goes to the member that has the fewest for its
-/// weight. No other partition moves.
+/// The table after `leaver` has left. Each of its partitions goes to the member that has the fewest
+/// for its weight. No other partition moves.
 pub(super) fn leave(owners: &[NodeId], members: &[Member], leaver: &Member) -> Vec<NodeId> {
     let mut holdings = holdings(owners, members);
     let mut owners = owners.to_vec();
@@ -116,8 +118,8 @@ pub(super) fn leave(owners: &[NodeId], members: &[Member], leaver: &Member) -> V
     owners
 }
 
-/// The table after `node` has got another weight; `members` already contain it. The node takes or gives one
-/// partition at a time, as if it joined or left with the difference in weight.
+/// The table after `node` has got another weight; `members` already contain it. The node takes or
+/// gives one partition at a time, as if it joined or left with the difference in weight.
 pub(super) fn reweigh(owners: &[NodeId], members: &[Member], node: NodeId) -> Vec<NodeId> {
     let Some(member) = members.iter().find(|member| member.id == node) else {
         return owners.to_vec();
@@ -139,8 +141,8 @@ pub(super) fn reweigh(owners: &[NodeId], members: &[Member], node: NodeId) -> Ve
     owners
 }
 
-/// Sorts partitions by hashes of the node's name. The paper chooses partitions at random; this order is as
-/// good, and the same on every machine.
+/// Sorts partitions by hashes of the node's name. The paper chooses partitions at random; this
+/// order is as good, and the same on every machine.
 fn in_token_order(node: &Member, partitions: impl IntoIterator<Item = usize>) -> Vec<usize> {
     let mut order: Vec<usize> = partitions.into_iter().collect();
     order.sort_by_cached_key(|partition| Position::of_token(&node.name, *partition as u32));
@@ -160,14 +162,15 @@ fn holdings(owners: &[NodeId], members: &[Member]) -> Vec<Holding> {
     members.iter().map(holding).collect()
 }
 
-/// The member that has the most partitions for its weight. Of equal members it is the one with the smallest
-/// id, so that every node computes the same table.
+/// The member that has the most partitions for its weight. Of equal members it is the one with the
+/// smallest id, so that every node computes the same table.
 fn most_loaded(holdings: &mut [Holding]) -> Option<&mut Holding> {
     let owning = holdings.iter_mut().filter(|holding| holding.partitions > 0);
     owning.min_by(|a, b| b.last_claim().compare(a.last_claim()).then(a.node.cmp(&b.node)))
 }
 
-/// The member that has the fewest partitions for its weight; of equal members, the one with the smallest id.
+/// The member that has the fewest partitions for its weight; of equal members, the one with the
+/// smallest id.
 fn least_loaded(holdings: &mut [Holding]) -> Option<&mut Holding> {
     let by_claim = |a: &&mut Holding, b: &&mut Holding| {
         a.next_claim().compare(b.next_claim()).then(a.node.cmp(&b.node))

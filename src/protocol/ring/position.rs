@@ -14,8 +14,8 @@ impl Position {
         Position(u128::from_be_bytes(Md5::digest(bytes).into()))
     }
 
-    /// The `index`-th token of the node with this name: the MD5 of the text `name:index`. Different pairs
-    /// give different texts, even if a name contains a colon, because an index does not.
+    /// The `index`-th token of the node with this name: the MD5 of the text `name:index`. Different
+    /// pairs give different texts, even if a name contains a colon, because an index does not.
     pub(super) fn of_token(name: &str, index: u32) -> Position {
         Position::of(alloc::format!("{name}:{index}").as_bytes())
     }
@@ -29,8 +29,9 @@ impl fmt::Display for Position {
 
 /// The ring divided into Q equal partitions (paper §6.2, strategies 2 and 3).
 ///
-/// Partition `i` begins at `i * 2^128 / Q`, rounded up, and ends just before partition `i + 1` begins. So a
-/// position on a boundary belongs to the later partition, as a position on a token belongs to the next token.
+/// Partition `i` begins at `i * 2^128 / Q`, rounded up, and ends just before partition `i + 1`
+/// begins. So a position on a boundary belongs to the later partition, as a position on a token
+/// belongs to the next token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EqualPartitions(pub(super) u32);
 

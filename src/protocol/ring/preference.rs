@@ -5,9 +5,9 @@ use crate::ids::NodeId;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// The preference list of a key: all nodes, each machine once, in the order in which they are asked to store
-/// the key (paper §4.3). It is a place on the ring. The first N nodes are stored with that place. The
-/// fallbacks are computed on demand, by walking on along the ring.
+/// The preference list of a key: all nodes, each machine once, in the order in which they are asked
+/// to store the key (paper §4.3). It is a place on the ring. The first N nodes are stored with that
+/// place. The fallbacks are computed on demand, by walking on along the ring.
 #[derive(Clone, Copy)]
 pub struct PreferenceList<'ring> {
     lists: &'ring Lists,
@@ -36,8 +36,8 @@ impl<'ring> PreferenceList<'ring> {
         &self.lists.primaries[self.place * n..][..n]
     }
 
-    /// The nodes after the owners, which stand in for unreachable owners in this order (paper §4.6). To go
-    /// through all of them takes at most one step for each place of the ring.
+    /// The nodes after the owners, which stand in for unreachable owners in this order (paper
+    /// §4.6). To go through all of them takes at most one step for each place of the ring.
     pub fn fallbacks(self) -> impl Iterator<Item = NodeId> + 'ring {
         let Lists { nodes, ring, .. } = self.lists;
         let primaries = self.primaries();
@@ -61,15 +61,15 @@ impl<'ring> PreferenceList<'ring> {
         self.primaries().contains(&node)
     }
 
-    /// The first N healthy nodes, which form a sloppy quorum (paper §4.6). There are fewer if fewer nodes are
-    /// healthy.
+    /// The first N healthy nodes, which form a sloppy quorum (paper §4.6). There are fewer if fewer
+    /// nodes are healthy.
     pub fn healthy(self, is_up: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
         self.all().filter(|node| is_up(*node)).take(self.primaries().len()).collect()
     }
 
-    /// Pairs of a fallback and the unreachable owner that it keeps hints for (paper §4.6). The k-th healthy
-    /// fallback stands in for the k-th owner that is down. If there are too few fallbacks, the last owners
-    /// have none.
+    /// Pairs of a fallback and the unreachable owner that it keeps hints for (paper §4.6). The k-th
+    /// healthy fallback stands in for the k-th owner that is down. If there are too few fallbacks,
+    /// the last owners have none.
     pub fn stand_ins(self, is_up: impl Fn(NodeId) -> bool) -> Vec<(NodeId, NodeId)> {
         let down = self.primaries().iter().copied().filter(|node| !is_up(*node));
         let fallbacks = self.fallbacks().filter(|node| is_up(*node));
@@ -93,9 +93,9 @@ impl Nodes {
         0..self.ids.len() as u16
     }
 
-    /// The first N nodes of a walk, spread over as many zones as possible (paper §4.6). A round takes
-    /// the next node of each zone. After one round, unless placement is even, the other nodes follow in
-    /// the order of the walk.
+    /// The first N nodes of a walk, spread over as many zones as possible (paper §4.6). A round
+    /// takes the next node of each zone. After one round, unless placement is even, the other nodes
+    /// follow in the order of the walk.
     fn first(&self, walk: &[u16]) -> impl Iterator<Item = NodeId> {
         let (mut first, mut taken) = (Vec::new(), IndexSet::default());
         for _ in 0..if self.is_even { self.n } else { 1 } {
@@ -117,18 +117,20 @@ pub(super) struct Lists {
     pub(super) nodes: Nodes,
     /// The member at each place of the ring, in the order of the walk.
     ring: Vec<u16>,
-    /// The owners for the walk that begins at each place: N nodes for each place, one after the other.
+    /// The owners for the walk that begins at each place: N nodes for each place, one after the
+    /// other.
     primaries: Vec<NodeId>,
     /// The place at which the walk of each range begins.
     pub(super) begins: Vec<u32>,
 }
 
 impl Lists {
-    /// The lists of the walks that begin at each place of a ring. `ring` names the member at each place.
+    /// The lists of the walks that begin at each place of a ring. `ring` names the member at each
+    /// place.
     pub(super) fn of_walks(ring: Vec<u16>, nodes: Nodes) -> Lists {
-        // The walk from one place is the walk from the next place with this place's node moved to the front.
-        // So the loops go backwards: the first round brings all nodes into order, the second one yields the
-        // walks. A node without a place on the ring stays at the end.
+        // The walk from one place is the walk from the next place with this place's node moved to
+        // the front. So the loops go backwards: the first round brings all nodes into order, the
+        // second one yields the walks. A node without a place on the ring stays at the end.
         let mut walk: Vec<u16> = nodes.indexes().collect();
         ring.iter().rev().for_each(|node| move_to_front(&mut walk, *node));
         let mut primaries = alloc::vec![NodeId(0); ring.len() * nodes.n];

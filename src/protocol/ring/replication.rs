@@ -2,14 +2,14 @@
 //!
 //! Such a change has the stages of any other ([`crate::membership`]), and four more rules:
 //!
-//! - Each layout has its own quorums. A put needs the old W of the old owners and the new W of the new
-//!   owners. A get needs the R of the layout that it reads.
-//! - Every owner in the next layout fetches its keys, even those that it owned before. An old put is only on W
-//!   old owners, and the new R may miss them all (`node/refill.rs`).
-//! - A get that restarts under another layout counts no copy that was served under the earlier one. That copy
-//!   may be from before its owner had fetched (`node/mod.rs`).
-//! - Fewer than R owners of a key may be declared down. They stay in the old layout, where R of them could
-//!   answer a get by themselves (`node/base/rings.rs`).
+//! - Each layout has its own quorums. A put needs the old W of the old owners and the new W of the
+//!   new owners. A get needs the R of the layout that it reads.
+//! - Every owner in the next layout fetches its keys, even those that it owned before. An old put
+//!   is only on W old owners, and the new R may miss them all (`node/refill.rs`).
+//! - A get that restarts under another layout counts no copy that was served under the earlier one.
+//!   That copy may be from before its owner had fetched (`node/mod.rs`).
+//! - Fewer than R owners of a key may be declared down. They stay in the old layout, where R of
+//!   them could answer a get by themselves (`node/base/rings.rs`).
 
 use super::LayoutError;
 use crate::settings::Settings;

@@ -1,4 +1,5 @@
-//! The three partitioning strategies (paper §6.2), the members, and the checks of a layout's parameters.
+//! The three partitioning strategies (paper §6.2), the members, and the checks of a layout's
+//! parameters.
 
 use super::Position;
 use super::error::{
@@ -14,24 +15,24 @@ use serde::{Deserialize, Serialize};
 /// How the ring is divided into ranges, and which members own them (paper §6.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Strategy {
-    /// Strategy 1: random tokens with a range between each two of them. A token owns the range that it ends:
-    /// `[previous token, token)`.
+    /// Strategy 1: random tokens with a range between each two of them. A token owns the range that
+    /// it ends: `[previous token, token)`.
     RandomTokens {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
     },
-    /// Strategy 2: the tokens of strategy 1 over equal partitions. The owners of a partition are the nodes
-    /// whose tokens come first from its end on, as in strategy 1 for its last position. A token exactly on
-    /// the end counts.
+    /// Strategy 2: the tokens of strategy 1 over equal partitions. The owners of a partition are
+    /// the nodes whose tokens come first from its end on, as in strategy 1 for its last position. A
+    /// token exactly on the end counts.
     RandomTokensEqualPartitions {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
         /// Q: the number of partitions. It should be much larger than S*T.
         partitions: u32,
     },
-    /// Strategy 3: equal partitions, each with an explicit first owner. With equal weights each node is the
-    /// first owner of Q/S partitions. The further owners of a partition are the first owners of the
-    /// partitions after it.
+    /// Strategy 3: equal partitions, each with an explicit first owner. With equal weights each
+    /// node is the first owner of Q/S partitions. The further owners of a partition are the first
+    /// owners of the partitions after it.
     EqualPartitions {
         /// Q: the number of partitions. It should be much larger than S.
         partitions: u32,
@@ -77,15 +78,16 @@ pub struct Member {
     pub name: String,
     /// The capacity in units of the operator's choice, at least 1.
     pub weight: u32,
-    /// The part of the infrastructure that fails as a whole: a rack or a data centre (paper §4.6). A member
-    /// without a zone counts as a zone of its own.
+    /// The part of the infrastructure that fails as a whole: a rack or a data centre (paper §4.6).
+    /// A member without a zone counts as a zone of its own.
     pub zone: Option<String>,
-    /// The address at which the shell reaches the node; may be empty. Ownership does not depend on it.
+    /// The address at which the shell reaches the node; may be empty. Ownership does not depend on
+    /// it.
     pub address: String,
 }
 
-/// The tokens of all members in ring order, each with the member's index. Of two equal tokens, the one with
-/// the smaller index comes first. It owns the range, and the range of the other is empty.
+/// The tokens of all members in ring order, each with the member's index. Of two equal tokens, the
+/// one with the smaller index comes first. It owns the range, and the range of the other is empty.
 pub(super) fn random_tokens(members: &[Member], tokens: u32) -> Vec<(Position, u16)> {
     let mut ring = Vec::new();
     for (index, member) in (0..).zip(members) {

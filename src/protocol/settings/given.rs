@@ -63,8 +63,8 @@ impl Choice<'_> {
         }
     }
 
-    /// Reads a number of replicas, which is at most `most`. For the error message, `of` names the setting
-    /// with the value `most`.
+    /// Reads a number of replicas, which is at most `most`. For the error message, `of` names the
+    /// setting with the value `most`.
     pub(super) fn replicas(&self, most: u32, of: &str, why: &str) -> Result<u8, Problem> {
         let key = self.key;
         match self.value {

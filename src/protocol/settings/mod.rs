@@ -1,9 +1,10 @@
-//! The settings of a cluster. Every configuration file has them in its table `[cluster]`, and every command
-//! line has them as flags.
+//! The settings of a cluster. Every configuration file has them in its table `[cluster]`, and every
+//! command line has them as flags.
 //!
-//! [`SETTINGS`] describes each setting once: its key, its values, its help text, how to read it and how to
-//! print it. Parsers, printers, help texts and error messages use this table. To add a setting, add a field
-//! to [`Settings`] with its default in [`Settings::new`], and an entry to [`SETTINGS`].
+//! [`SETTINGS`] describes each setting once: its key, its values, its help text, how to read it and
+//! how to print it. Parsers, printers, help texts and error messages use this table. To add a
+//! setting, add a field to [`Settings`] with its default in [`Settings::new`], and an entry to
+//! [`SETTINGS`].
 
 mod given;
 mod promises;
@@ -124,8 +125,8 @@ impl Settings {
         }
     }
 
-    /// Reads the settings from a table that must contain N, R and W. `nodes` is the number of nodes, if it is
-    /// known.
+    /// Reads the settings from a table that must contain N, R and W. `nodes` is the number of
+    /// nodes, if it is known.
     pub fn read(
         nodes: Option<u32>,
         given: impl Fn(&str) -> Option<Given>,
@@ -158,7 +159,8 @@ impl Settings {
         self.with(nodes, |_| None).map(drop)
     }
 
-    /// Every setting that applies, with its value. For instance, `tokens` does not apply under strategy 3.
+    /// Every setting that applies, with its value. For instance, `tokens` does not apply under
+    /// strategy 3.
     pub fn entries(&self) -> impl Iterator<Item = (&'static Setting, Given)> + '_ {
         SETTINGS.iter().filter_map(|setting| Some((setting, (setting.get)(self)?)))
     }
@@ -168,8 +170,8 @@ impl Settings {
         Layout::new(self.strategy, self.n, members)
     }
 
-    /// The smallest cluster in which all these settings have an effect: N nodes, and one fallback if quorums
-    /// are sloppy.
+    /// The smallest cluster in which all these settings have an effect: N nodes, and one fallback
+    /// if quorums are sloppy.
     pub fn least_nodes(&self) -> u8 {
         self.n.saturating_add(self.quorum.is_sloppy().into())
     }

@@ -1,5 +1,5 @@
-//! What a cluster guarantees with given settings, in sentences for users. `reports/theorems.md` has the
-//! evidence, and a test compares the sentences with it.
+//! What a cluster guarantees with given settings, in sentences for users. `reports/theorems.md` has
+//! the evidence, and a test compares the sentences with it.
 
 use super::{DurabilityMode, Quorum, ReadRepair, Settings};
 use crate::versions::Versioning;
@@ -7,8 +7,8 @@ use alloc::format;
 use alloc::string::String;
 
 impl Settings {
-    /// What a cluster of `nodes` nodes guarantees with these settings, and what it does not: one or two
-    /// sentences about writes, and one about reads.
+    /// What a cluster of `nodes` nodes guarantees with these settings, and what it does not: one or
+    /// two sentences about writes, and one about reads.
     pub fn promises(&self, nodes: u32) -> String {
         let lost = match self.versioning {
             Versioning::Dotted => "",
@@ -18,7 +18,8 @@ impl Settings {
         };
         let replaced = match self.versioning {
             Versioning::Dotted => "",
-            // A node that does not own the key forwards the put, and the owner stamps it when it arrives.
+            // A node that does not own the key forwards the put, and the owner stamps it when it
+            // arrives.
             _ if nodes > self.n.into() => {
                 "A put that has timed out can arrive later and replace a newer write. "
             }
@@ -35,8 +36,8 @@ impl Settings {
         let is_durable = match self.durability {
             DurabilityMode::Durable => true,
             DurabilityMode::Buffered => false,
-            // Only one replica writes durably, and the put surely waits for that one only if it waits for
-            // all.
+            // Only one replica writes durably, and the put surely waits for that one only if it
+            // waits for all.
             DurabilityMode::OneDurable => self.w == self.n,
         };
         let (one, many) = match is_durable {

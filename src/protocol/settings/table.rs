@@ -21,8 +21,8 @@ pub struct Setting {
     pub(super) set: fn(&mut Settings, &Choice<'_>) -> Result<(), Problem>,
 }
 
-/// All settings, in the order in which they are read and printed. A setting must come after those that its
-/// check looks at.
+/// All settings, in the order in which they are read and printed. A setting must come after those
+/// that its check looks at.
 pub const SETTINGS: &[Setting] = &[
     Setting {
         key: "n",
@@ -147,8 +147,9 @@ pub const SETTINGS: &[Setting] = &[
         get: |it| Some(switch(it.reap)),
         set: |it, to| {
             it.reap = to.is_on()?;
-            // After a tombstone was reaped, a late copy of it must not cover a new put. The fresh epoch of a dotted
-            // version prevents that, and so does a later stamp. A vector clock would begin at 1 again (bug B1).
+            // After a tombstone was reaped, a late copy of it must not cover a new put. The fresh
+            // epoch of a dotted version prevents that, and so does a later stamp. A vector clock
+            // would begin at 1 again (bug B1).
             if it.reap && !matches!(it.versioning, Versioning::Dotted | Versioning::LastWriterWins)
             {
                 let name = it.versioning.name();
@@ -235,8 +236,9 @@ const PLACEMENTS: &[(&str, &str)] = &[
     ("even", "They are spread evenly over the zones."),
 ];
 
-/// The keys of the table `[cluster]`: `nodes`, the settings, then `weights`, `zones` and the cluster's `name`. Three of the
-/// extra keys describe the nodes, as `[[nodes]]` does in the file of a single node.
+/// The keys of the table `[cluster]`: `nodes`, the settings, then `weights`, `zones` and the
+/// cluster's `name`. Three of the extra keys describe the nodes, as `[[nodes]]` does in the file of
+/// a single node.
 pub const CLUSTER_KEYS: &[&str] = &{
     let mut keys = ["nodes"; SETTINGS.len() + 4];
     let mut index = 0;

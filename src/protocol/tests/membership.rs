@@ -1,4 +1,5 @@
-//! Memberships: how a change of the layout goes through its stages, and how two nodes merge what they know.
+//! Memberships: how a change of the layout goes through its stages, and how two nodes merge what
+//! they know.
 
 use crate::ring_support::{layouts, layouts_of, member, members, shares, webster_is_fair};
 use dynamo_protocol::ids::NodeId;
@@ -21,13 +22,13 @@ fn plans(current: &Layout) -> Vec<Layout> {
     (0..3).map(|i| current.join(member(10 * next + i, 1, None)).unwrap()).collect()
 }
 
-/// A membership that a node can have in a run. `version` changes have ended before. The plan with the largest
-/// hash won each time, so these versions are the same on every node.
+/// A membership that a node can have in a run. `version` changes have ended before. The plan with
+/// the largest hash won each time, so these versions are the same on every node.
 #[derive(Clone, Debug)]
 struct Way {
     version: usize,
-    /// The plan that is proposed. Once the change has left its first stage, it is always the one with the
-    /// largest hash.
+    /// The plan that is proposed. Once the change has left its first stage, it is always the one
+    /// with the largest hash.
     proposed: Option<usize>,
     /// Whether the proposal is being withdrawn.
     withdrawn: bool,
@@ -239,8 +240,8 @@ fn a_change_waits_for_all_members_of_both_layouts_but_those_declared_down() {
     assert!(one.declare_down(NodeId(3)).has_majority(), "it has no say yet");
 }
 
-/// A member that was declared down may come back without the copies that it should hold, so it is recorded as
-/// absent. A member that has left is not.
+/// A member that was declared down may come back without the copies that it should hold, so it is
+/// recorded as absent. A member that has left is not.
 #[test]
 fn absent_is_who_was_declared_down_and_stays() {
     let next = layout(3).leave(NodeId(0)).unwrap();
@@ -267,7 +268,8 @@ fn of_two_proposals_the_larger_hash_stays_and_the_farther_stage_wins_over_it() {
     assert_eq!(moving.merge(&large), moving);
 }
 
-/// A node that has begun to move data has not agreed to the withdrawal, and all others must follow it.
+/// A node that has begun to move data has not agreed to the withdrawal, and all others must follow
+/// it.
 #[test]
 fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
     let founding = Membership::founding(layout(3), &());
@@ -281,8 +283,8 @@ fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
         assert_eq!(moving.merge(&withdrawn), moving);
         assert_eq!(withdrawn.merge(&moving), moving);
     }
-    // A node that moves data cannot have confirmed the withdrawal in both rounds, so the change that moves
-    // still wins.
+    // A node that moves data cannot have confirmed the withdrawal in both rounds, so the change
+    // that moves still wins.
     let sealed = withdrawn.advance();
     assert_eq!(sealed.view(), founding.view());
     let moving = founding.propose(plans(founding.current())[0].clone()).advance();

@@ -21,7 +21,8 @@ enum Say {
     No(u64),
 }
 
-/// The second implementation: it keeps all answers in order and evaluates them again for each question.
+/// The second implementation: it keeps all answers in order and evaluates them again for each
+/// question.
 #[derive(Clone)]
 struct Twin {
     asked: u64,
@@ -57,8 +58,8 @@ impl Twin {
     }
 }
 
-/// Compares both implementations, then tries every further answer of every node, up to `depth` answers.
-/// Counts in `seen` how often each standing occurred.
+/// Compares both implementations, then tries every further answer of every node, up to `depth`
+/// answers. Counts in `seen` how often each standing occurred.
 fn compare(tally: &Tally, twin: &Twin, depth: u32, seen: &mut [u32; 3]) {
     assert_eq!(tally.standing(), twin.standing(), "{:?}", twin.said);
     assert_eq!(tally.silent().collect::<Vec<_>>(), twin.who(None));

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 /// T for the statistical laws. The standard deviation of a node's share is then 1/16, or 6 %.
 const TOKENS: u32 = 256;
 
-/// The deviation that the statistical laws allow: more than five standard deviations, so that a correct ring
-/// never fails.
+/// The deviation that the statistical laws allow: more than five standard deviations, so that a
+/// correct ring never fails.
 const TOLERANCE: f64 = 0.4;
 
 fn random_strategies() -> [Partitioning; 2] {
@@ -34,7 +34,8 @@ proptest! {
     #[test]
     fn lists_are_as_defined(layout in layouts(), positions in prop::collection::vec(any::<u128>(), 32)) {
         let ring = Ring::new(&layout);
-        // Also check the position of a token and the one before it, where an error of one would show.
+        // Also check the position of a token and the one before it, where an error of one would
+        // show.
         let tokens = layout.members().iter().map(|m| Position::of(format!("{}:0", m.name).as_bytes()).0);
         let edges = tokens.flat_map(|token| [token, token.wrapping_sub(1)]);
         for position in positions.into_iter().chain(edges).chain([0, u128::MAX]) {
@@ -182,8 +183,9 @@ proptest! {
     fn a_large_and_small_members_stay_within_one_of_their_shares(
         weights in prop::collection::vec(1u32..100, 1..=3), partitions in 3u32..500,
     ) {
-        // With at most three members, Webster's method gives the exact shares, rounded up or down. The
-        // exception is a share below one partition, which is rounded up at the cost of the others.
+        // With at most three members, Webster's method gives the exact shares, rounded up or down.
+        // The exception is a share below one partition, which is rounded up at the cost of the
+        // others.
         let total: u32 = weights.iter().sum();
         prop_assume!(weights.iter().all(|weight| partitions * weight >= total));
         let members: Vec<Member> = (0..).zip(&weights).map(|(id, w)| member(id, *w, None)).collect();

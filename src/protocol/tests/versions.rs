@@ -1,5 +1,5 @@
-//! The laws of versions and merges (paper §4.4), checked for each versioning scheme on objects from random
-//! histories of puts and merges.
+//! The laws of versions and merges (paper §4.4), checked for each versioning scheme on objects from
+//! random histories of puts and merges.
 
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
 use dynamo_protocol::versions::{
@@ -19,8 +19,8 @@ const NODES: usize = 3;
 enum Step {
     /// A client reads the copy of this node.
     Read(usize),
-    /// A client puts through `node`, with the context of one of the reads so far. The first read is the empty
-    /// one, which makes the put blind.
+    /// A client puts through `node`, with the context of one of the reads so far. The first read is
+    /// the empty one, which makes the put blind.
     Put { node: usize, over: Index, clock: u64 },
     /// `to` merges the copy of `from`.
     Merge { from: usize, to: usize },
@@ -152,8 +152,8 @@ fn scheme() -> impl Strategy<Value = Versioning> {
     ]
 }
 
-/// The configuration of the property tests. Failing inputs are printed and not saved to a file: each belongs
-/// in a test of its own.
+/// The configuration of the property tests. Failing inputs are printed and not saved to a file:
+/// each belongs in a test of its own.
 fn cases(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }

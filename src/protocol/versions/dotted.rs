@@ -1,7 +1,8 @@
-//! Dotted version vectors. Each version has a dot, the name of the write that made it, and the object has one
-//! vector of all dots ever seen. A version was replaced exactly if its dot is in the vector and the version
-//! is not among the siblings. So a put removes what its context covers, and nothing else. Source: Preguiça,
-//! Baquero, Almeida, Fonte, Gonçalves, "Dotted Version Vectors" (2010).
+//! Dotted version vectors. Each version has a dot, the name of the write that made it, and the
+//! object has one vector of all dots ever seen. A version was replaced exactly if its dot is in the
+//! vector and the version is not among the siblings. So a put removes what its context covers, and
+//! nothing else. Source: Preguiça, Baquero, Almeida, Fonte, Gonçalves, "Dotted Version Vectors"
+//! (2010).
 
 use super::{Dot, VersionVector, Written};
 use crate::policy::{Policy, Wrong};
@@ -17,8 +18,8 @@ pub struct Dotted {
 }
 
 impl Dotted {
-    /// Whether the siblings are sorted, and the vector contains the dot of each. Otherwise no context could cover
-    /// that sibling, and no put could ever replace it.
+    /// Whether the siblings are sorted, and the vector contains the dot of each. Otherwise no
+    /// context could cover that sibling, and no put could ever replace it.
     pub(super) fn is_sound(&self) -> bool {
         let mut dots = self.siblings.iter().map(|(dot, _)| dot);
         dots.clone().is_sorted_by(|one, next| one < next)
@@ -55,8 +56,8 @@ impl Dotted {
         for (mine, theirs) in [(self, other), (other, self)] {
             for sibling @ &(dot, ref written) in &mine.siblings {
                 match theirs.sibling(dot) {
-                    // Two values under one dot violate `unique-dots`. Every replica must keep the same one,
-                    // or they never agree.
+                    // Two values under one dot violate `unique-dots`. Every replica must keep the
+                    // same one, or they never agree.
                     Some(rival) if rival > written => {}
                     None if theirs.seen.contains(dot) => {}
                     _ => kept.push(sibling),

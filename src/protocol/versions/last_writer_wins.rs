@@ -1,5 +1,5 @@
-//! Last-writer-wins: a key has one version, the one with the highest stamp (paper §6, "timestamp based
-//! reconciliation"). Of concurrent writes all but one are lost.
+//! Last-writer-wins: a key has one version, the one with the highest stamp (paper §6, "timestamp
+//! based reconciliation"). Of concurrent writes all but one are lost.
 
 use super::{Stamp, Written};
 use crate::ids::NodeId;
@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 /// The time of a write. Of two writes with equal times, that of the higher node id wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WriteStamp {
-    /// The coordinator's clock, or one more than the highest stamp that the coordinator or the client had
-    /// seen.
+    /// The coordinator's clock, or one more than the highest stamp that the coordinator or the
+    /// client had seen.
     pub stamp: Stamp,
     /// The coordinator of the write.
     pub node: NodeId,
@@ -25,8 +25,8 @@ impl Register {
         self.0.as_ref().map(|&(stamp, _)| stamp)
     }
 
-    /// The new stamp is higher than the one that the client has read and the one held here. Otherwise a put
-    /// could lose against the version that it replaces (bug H4).
+    /// The new stamp is higher than the one that the client has read and the one held here.
+    /// Otherwise a put could lose against the version that it replaces (bug H4).
     pub(super) fn put(
         &self,
         read: Option<WriteStamp>,

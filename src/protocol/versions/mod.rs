@@ -1,9 +1,10 @@
 //! The versions of a key, and how two copies of a key merge.
 //!
-//! There are three schemes. *Dotted* version vectors, the default, lose nothing. The paper's plain *vector
-//! clock* (§4.4) loses an acknowledged write when two clients write with the same context through the same
-//! coordinator. *Last-writer-wins* keeps only one of several concurrent writes. In all three, a merge is
-//! commutative, associative and idempotent, so replicas agree whatever the order of messages.
+//! There are three schemes. *Dotted* version vectors, the default, lose nothing. The paper's plain
+//! *vector clock* (§4.4) loses an acknowledged write when two clients write with the same context
+//! through the same coordinator. *Last-writer-wins* keeps only one of several concurrent writes. In
+//! all three, a merge is commutative, associative and idempotent, so replicas agree whatever the
+//! order of messages.
 
 mod dotted;
 mod last_writer_wins;
@@ -25,8 +26,8 @@ use alloc::{
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A time on the shell's clock. The core only compares stamps, and makes one that is higher than those it has
-/// seen.
+/// A time on the shell's clock. The core only compares stamps, and makes one that is higher than
+/// those it has seen.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -39,7 +40,8 @@ pub enum Versioning {
     Dotted,
     /// The paper's vector clocks (§4.4): one counter for each node.
     VectorClock {
-        /// The number of pairs that a clock keeps; the oldest pair is dropped first. `None` keeps all.
+        /// The number of pairs that a clock keeps; the oldest pair is dropped first. `None` keeps
+        /// all.
         limit: Option<u8>,
     },
     /// Only the version with the latest stamp is kept.
@@ -55,8 +57,8 @@ pub struct Written {
     pub value: Option<Value>,
 }
 
-/// The copy of one key: all siblings with their version stamps. Replication, repair and handoff always send
-/// the whole object.
+/// The copy of one key: all siblings with their version stamps. Replication, repair and handoff
+/// always send the whole object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Object {
     /// Under [`Versioning::Dotted`].
@@ -67,8 +69,8 @@ pub enum Object {
     Register(Register),
 }
 
-/// The context that a get returns, opaque to clients. A put with it replaces the versions that the client has
-/// read, and nothing else (paper §4.1, §4.4).
+/// The context that a get returns, opaque to clients. A put with it replaces the versions that the
+/// client has read, and nothing else (paper §4.1, §4.4).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Context {
     /// All dots that the copy knew.
@@ -79,7 +81,8 @@ pub enum Context {
     Stamp(Option<WriteStamp>),
 }
 
-/// The stamps that a coordinator gives to a new version. The versioning scheme decides which of them is used.
+/// The stamps that a coordinator gives to a new version. The versioning scheme decides which of
+/// them is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NewVersion {
     /// The dot of the version, under [`Versioning::Dotted`].
@@ -112,8 +115,8 @@ impl Versioning {
         self.empty_object().context()
     }
 
-    /// Whether `object` is of this scheme and well-formed. If not, the peer that has sent it is broken or
-    /// belongs to another cluster.
+    /// Whether `object` is of this scheme and well-formed. If not, the peer that has sent it is
+    /// broken or belongs to another cluster.
     pub fn admits(self, object: &Object) -> bool {
         match (self, object) {
             (Versioning::Dotted, Object::Dotted(object)) => object.is_sound(),
@@ -133,8 +136,8 @@ impl Versioning {
         }
     }
 
-    /// The copy of a key after a put through `coordinator`, which replaces what `context` covers. `copy` and
-    /// `context` must be of this scheme.
+    /// The copy of a key after a put through `coordinator`, which replaces what `context` covers.
+    /// `copy` and `context` must be of this scheme.
     pub fn put(
         self,
         copy: &Object,
@@ -159,7 +162,8 @@ impl Versioning {
 }
 
 impl Object {
-    /// The merge of two copies. If they are of different schemes, the result is this copy unchanged.
+    /// The merge of two copies. If they are of different schemes, the result is this copy
+    /// unchanged.
     #[must_use]
     pub fn merge(&self, other: &Object) -> Object {
         match (self, other) {
@@ -190,8 +194,8 @@ impl Object {
         }
     }
 
-    /// Whether this copy holds the version with `dot`, or a version that has replaced it. Under schemes
-    /// without dots it finds only the version itself, by the request `by`.
+    /// Whether this copy holds the version with `dot`, or a version that has replaced it. Under
+    /// schemes without dots it finds only the version itself, by the request `by`.
     pub fn holds(&self, dot: Dot, by: RequestId) -> bool {
         match self {
             Object::Dotted(object) => object.seen.contains(dot),
@@ -238,8 +242,8 @@ impl Object {
         }
     }
 
-    /// Replaces the values of the siblings in their order, and returns the old ones. Tombstones stay. If `values` are too
-    /// few, the other siblings get empty ones.
+    /// Replaces the values of the siblings in their order, and returns the old ones. Tombstones
+    /// stay. If `values` are too few, the other siblings get empty ones.
     pub fn replace_values(&mut self, values: Vec<Value>) -> Vec<Value> {
         let siblings: Vec<&mut Written> = match self {
             Object::Dotted(object) => object.siblings.iter_mut().map(|(_, it)| it).collect(),
@@ -258,7 +262,8 @@ impl Object {
 }
 
 impl Context {
-    /// The number of actors in the context. An actor counts once more for each gap in its known events.
+    /// The number of actors in the context. An actor counts once more for each gap in its known
+    /// events.
     pub fn actors(&self) -> usize {
         match self {
             Context::Dotted(read) => read.len(),

@@ -1,7 +1,9 @@
-//! The paper's vector clocks (§4.4, Figure 3): one clock for each version, with one counter for each node.
+//! The paper's vector clocks (§4.4, Figure 3): one clock for each version, with one counter for
+//! each node.
 //!
-//! This scheme exists because the paper describes it. It is not safe: two puts with the same context through
-//! one coordinator get the clocks {S:2} and {S:3}, and the second silently replaces the first (bug A1).
+//! This scheme exists because the paper describes it. It is not safe: two puts with the same
+//! context through one coordinator get the clocks {S:2} and {S:3}, and the second silently replaces
+//! the first (bug A1).
 
 use super::{NewVersion, Stamp, Written};
 use crate::ids::NodeId;
@@ -10,8 +12,8 @@ use alloc::{collections::BTreeMap, format, vec::Vec};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A counter for each node, with the time of the node's last update. The time is zero unless clocks are
-/// truncated.
+/// A counter for each node, with the time of the node's last update. The time is zero unless clocks
+/// are truncated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VectorClock(BTreeMap<NodeId, (u64, Stamp)>);
 
@@ -47,9 +49,9 @@ impl VectorClock {
         }
     }
 
-    /// Drops the oldest pairs until `limit` are left. Of pairs with equal times, the smaller node id goes
-    /// first, so that all replicas drop the same one (bug A12). The pair of `newest` goes last, even if its
-    /// clock is behind: without it the new version would look like an old one.
+    /// Drops the oldest pairs until `limit` are left. Of pairs with equal times, the smaller node
+    /// id goes first, so that all replicas drop the same one (bug A12). The pair of `newest` goes
+    /// last, even if its clock is behind: without it the new version would look like an old one.
     fn truncate(&mut self, limit: usize, newest: NodeId, policy: Policy) {
         while self.0.len() > limit {
             let ages = self.0.iter().map(|(&node, &(_, at))| (node == newest, at, node));
@@ -76,8 +78,8 @@ impl Clocked {
         clock
     }
 
-    /// "Sx increases its sequence number" (§4.4): the new counter is one more than the highest that the
-    /// coordinator knows of itself, from the context or from its own copy.
+    /// "Sx increases its sequence number" (§4.4): the new counter is one more than the highest that
+    /// the coordinator knows of itself, from the context or from its own copy.
     pub(super) fn put(
         &self,
         context: &VectorClock,
@@ -111,8 +113,8 @@ impl Clocked {
     }
 }
 
-/// Whether a merge drops `b` because of `a`: the clock of `a` descends from that of `b`. Of two versions with
-/// equal clocks, every replica drops the same one.
+/// Whether a merge drops `b` because of `a`: the clock of `a` descends from that of `b`. Of two
+/// versions with equal clocks, every replica drops the same one.
 fn supersedes(a: &(VectorClock, Written), b: &(VectorClock, Written)) -> bool {
     let (down, up) = (a.0.descends(&b.0), b.0.descends(&a.0));
     down && (!up || (&a.1, &a.0) > (&b.1, &b.0))

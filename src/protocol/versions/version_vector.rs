@@ -12,15 +12,16 @@ use serde::{Deserialize, Serialize};
 )]
 pub struct Incarnation(pub u64);
 
-/// An epoch of one incarnation of a node for one key. When the node may have forgotten a counter, it begins a
-/// new epoch, whose counters start at 1. The shell supplies epochs and never the same one twice.
+/// An epoch of one incarnation of a node for one key. When the node may have forgotten a counter,
+/// it begins a new epoch, whose counters start at 1. The shell supplies epochs and never the same
+/// one twice.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Epoch(pub u64);
 
-/// An actor: one incarnation of a node in one epoch. Its counter for a key starts at 1, and no number is
-/// given twice: otherwise one dot would name two writes (bugs A2 to A6).
+/// An actor: one incarnation of a node in one epoch. Its counter for a key starts at 1, and no
+/// number is given twice: otherwise one dot would name two writes (bugs A2 to A6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Actor {
     /// The coordinator.
@@ -40,17 +41,18 @@ pub struct Dot {
     pub counter: u64,
 }
 
-/// A set of dots of one key: a version vector with exceptions (paper §4.4; Malkhi, Terry, "Concise Version
-/// Vectors in WinFS", 2005).
+/// A set of dots of one key: a version vector with exceptions (paper §4.4; Malkhi, Terry, "Concise
+/// Version Vectors in WinFS", 2005).
 ///
-/// An actor usually has one range that begins with its first event, as in a plain version vector. Gaps arise
-/// when a node makes a new version without holding its earlier ones, for instance a fallback that has
-/// released its hint. The new version must not claim the earlier events: replicas would take their values for
-/// replaced, and drop them (bug A16). A gap closes when copies with the missing events are merged.
+/// An actor usually has one range that begins with its first event, as in a plain version vector.
+/// Gaps arise when a node makes a new version without holding its earlier ones, for instance a
+/// fallback that has released its hint. The new version must not claim the earlier events: replicas
+/// would take their values for replaced, and drop them (bug A16). A gap closes when copies with the
+/// missing events are merged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionVector(
-    /// The first dot of each range and the counter of its last, sorted. Ranges of one actor neither overlap nor
-    /// touch, so equal sets have equal encodings.
+    /// The first dot of each range and the counter of its last, sorted. Ranges of one actor neither
+    /// overlap nor touch, so equal sets have equal encodings.
     Vec<(Dot, u64)>,
 );
 
@@ -121,8 +123,8 @@ impl VersionVector {
         self.0.iter().filter(|&&(first, last)| !other.contains_range(first, last)).count()
     }
 
-    /// Whether the ranges are as [`Self::add`] and [`Self::merge`] make them. Ranges from a broken peer may
-    /// overlap, or be out of order.
+    /// Whether the ranges are as [`Self::add`] and [`Self::merge`] make them. Ranges from a broken
+    /// peer may overlap, or be out of order.
     pub(super) fn is_canonical(&self) -> bool {
         let is_range = |(first, last): &(Dot, u64)| 0 < first.counter && first.counter <= *last;
         let is_apart = |((first, last), (next, _)): (&(Dot, u64), &(Dot, u64))| {

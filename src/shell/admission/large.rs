@@ -1,10 +1,12 @@
 //! Admission by bytes, for requests that move more than one datagram.
 //!
-//! A node works on as many bytes as it has lately served in a quarter of the request timeout. More would only make all
-//! requests late together. Further requests wait in the order of their arrival, and are refused as busy after
-//! [`MAX_WAIT`]. A long put waits with its first pieces, so its value crosses the link only if the node will store it.
+//! A node works on as many bytes as it has lately served in a quarter of the request timeout. More
+//! would only make all requests late together. Further requests wait in the order of their arrival,
+//! and are refused as busy after [`MAX_WAIT`]. A long put waits with its first pieces, so its value
+//! crosses the link only if the node will store it.
 //!
-//! A request counts with the size of its key's object if that is larger than its value: replicas send whole objects.
+//! A request counts with the size of its key's object if that is larger than its value: replicas
+//! send whole objects.
 
 use super::key_hash;
 use crate::recent::RecentBytes;
@@ -15,7 +17,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The longest wait. It must be well below [`MAX_AGE`](crate::wire::transfers::MAX_AGE), when the client gives up its transfer.
+/// The longest wait. It must be well below [`MAX_AGE`](crate::wire::transfers::MAX_AGE), when the
+/// client gives up its transfer.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// Interval between two looks at waiting requests while nothing else happens.
@@ -24,7 +27,8 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 /// This many requests are admitted whatever their size: one arrives while the other is replicated.
 const MIN_REQUESTS: usize = 2;
 
-/// An idle node admits this many bytes for each millisecond of the request timeout. They need half of it at 10 Mbit/s.
+/// An idle node admits this many bytes for each millisecond of the request timeout. They need half
+/// of it at 10 Mbit/s.
 const IDLE_BYTES_PER_MS: usize = 256;
 
 /// The most bytes that are admitted, and the most bytes of values that wait.
@@ -118,7 +122,8 @@ impl LargeRequests {
         None
     }
 
-    /// The next request whose wait is over, and whether it is admitted. A node that `closes` admits none.
+    /// The next request whose wait is over, and whether it is admitted. A node that `closes` admits
+    /// none.
     pub(crate) fn pop(&mut self, now: Duration, closes: bool) -> Option<(Queued, bool)> {
         let &Queued { bytes, since, .. } = self.waiting.front()?;
         let is_admitted = !closes && self.has_room(bytes, now);

@@ -2,13 +2,16 @@
 //!
 //! Ten times a second the node looks at the requests that it has answered, and adjusts two values:
 //!
-//! - the *allowance*: how many requests one address, or one key, may have under way. It halves while most requests miss the
-//!   target latency. So a greedy client or a hot key hears `Busy` at once, and others are served.
-//! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import, batches of hints or of what a change
-//!   leaves behind, comparisons of Merkle trees. It doubles while requests are slower than without such work. It has a bound, so
-//!   that the work ends under any load. The bound is higher for a change of the layout, because no copy is missing then.
+//! - the *allowance*: how many requests one address, or one key, may have under way. It halves
+//!   while most requests miss the target latency. So a greedy client or a hot key hears `Busy` at
+//!   once, and others are served.
+//! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import,
+//!   batches of hints or of what a change leaves behind, comparisons of Merkle trees. It doubles
+//!   while requests are slower than without such work. It has a bound, so that the work ends under
+//!   any load. The bound is higher for a change of the layout, because no copy is missing then.
 //!
-//! Both only refuse, delay and drop, which the model allows at any time. `large.rs` also limits the bytes under way.
+//! Both only refuse, delay and drop, which the model allows at any time. `large.rs` also limits the
+//! bytes under way.
 
 pub(crate) mod large;
 
@@ -29,13 +32,15 @@ pub const MAX_ALLOWANCE: usize = 1024;
 pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(1);
 pub const MAX_PAUSE: Duration = Duration::from_millis(16);
 
-/// During a change the pause may also be so many mean latencies long: on a slow machine a page takes longer, too.
+/// During a change the pause may also be so many mean latencies long: on a slow machine a page
+/// takes longer, too.
 const LATENCIES_A_PAUSE: u32 = 4;
 
 /// Eight requests for a page may wait, and an export gives up after 3 s by default.
 const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
-/// Keys are counted in so many groups, by their hashes. One key in 1,024 shares the fate of a hot one.
+/// Keys are counted in so many groups, by their hashes. One key in 1,024 shares the fate of a hot
+/// one.
 const KEY_GROUPS: u32 = 1024;
 
 /// A client's request that has no answer yet.
@@ -73,8 +78,8 @@ pub(crate) struct Admission {
     usual: Option<Duration>,
     /// Whether the node was not idle in the last window.
     pub(crate) has_clients: bool,
-    /// Whether a change of the layout goes on, with all old owners up. Each put costs more then, so that latency must not
-    /// become the usual one.
+    /// Whether a change of the layout goes on, with all old owners up. Each put costs more then, so
+    /// that latency must not become the usual one.
     pub(crate) is_changing: bool,
     pub(crate) allowance: usize,
     pub(crate) pause: Duration,
@@ -101,7 +106,8 @@ impl Admission {
         }
     }
 
-    /// Counts a request until it ends. Returns whether its address and its key are within the allowance.
+    /// Counts a request until it ends. Returns whether its address and its key are within the
+    /// allowance.
     pub(crate) fn begin(
         &mut self,
         id: RequestId,
@@ -162,7 +168,8 @@ impl Admission {
             true => MIN_ALLOWANCE.max(self.allowance / 2),
             false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
         };
-        // If the bulk work began before the clients did, nothing is known, and the clients go first.
+        // If the bulk work began before the clients did, nothing is known, and the clients go
+        // first.
         let has_bulk = window.has_bulk || self.is_changing;
         let is_disturbed = has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
         let pause = match is_congested || is_disturbed {

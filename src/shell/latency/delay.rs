@@ -21,9 +21,10 @@ const MAX_VALUES: usize = 10_000_000;
 
 /// A distribution of delays in milliseconds, as files write it.
 ///
-/// A normal delay that is negative counts as 0. The rate of an exponential delay is per millisecond; its mean is
-/// 1 / rate. Of a Pareto delay, P(X > x) = (scale / x)^shape for x >= scale. A mixture takes one of its parts by
-/// weight, and an empirical delay one of the measured values, each with the same probability.
+/// A normal delay that is negative counts as 0. The rate of an exponential delay is per
+/// millisecond; its mean is 1 / rate. Of a Pareto delay, P(X > x) = (scale / x)^shape for x >=
+/// scale. A mixture takes one of its parts by weight, and an empirical delay one of the measured
+/// values, each with the same probability.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
 pub enum Delay {
@@ -55,7 +56,8 @@ pub struct Measured {
 }
 
 impl Delay {
-    /// The distribution, ready for draws: with its measured values, and checked. Paths are relative to `folder`.
+    /// The distribution, ready for draws: with its measured values, and checked. Paths are relative
+    /// to `folder`.
     pub fn delay(&self, folder: &Path) -> Result<Delay> {
         let mut delay = self.clone();
         delay.load(folder)?;
@@ -122,9 +124,9 @@ impl Delay {
 
     /// Draws [`LANES`] delays by inversion, from uniform numbers in (0, 1].
     ///
-    /// Each delay uses one number of 52 bits, so an exponential delay never exceeds 36 times its mean. A
-    /// mixture uses some of the bits to choose the part. That costs the rarest part of the named
-    /// distributions 6 bits of resolution.
+    /// Each delay uses one number of 52 bits, so an exponential delay never exceeds 36 times its
+    /// mean. A mixture uses some of the bits to choose the part. That costs the rarest part of the
+    /// named distributions 6 bits of resolution.
     pub fn draw(&self, uniform: &[f64; LANES]) -> [f64; LANES] {
         self.draw_from(&Numbers::new(*uniform))
     }
@@ -135,7 +137,8 @@ impl Delay {
             Delay::Constant(ms) => [*ms; LANES],
             Delay::Uniform { low, high } => each(uniform, |u| low + (high - low) * u),
             Delay::Normal { mean, deviation } => {
-                // The quantile of exactly 1 is infinite, so take the middle of the last step instead.
+                // The quantile of exactly 1 is infinite, so take the middle of the last step
+                // instead.
                 let quantile = |u: f64| normal_quantile(u.min(1.0 - f64::EPSILON / 4.0));
                 each(uniform, |u| (mean + deviation * quantile(u)).max(0.0))
             }
@@ -185,8 +188,8 @@ pub(super) fn within(what: &str, value: f64, least: f64) -> Result<()> {
     Ok(())
 }
 
-/// Applies `change` to each lane. With `array::map` in its place, the compiler does not inline this, and a
-/// trial takes 1.5 times as long.
+/// Applies `change` to each lane. With `array::map` in its place, the compiler does not inline
+/// this, and a trial takes 1.5 times as long.
 #[inline(always)]
 fn each(lanes: &[f64; LANES], change: impl Fn(f64) -> f64) -> [f64; LANES] {
     let mut lanes = *lanes;
@@ -196,8 +199,8 @@ fn each(lanes: &[f64; LANES], change: impl Fn(f64) -> f64) -> [f64; LANES] {
     lanes
 }
 
-/// Uniform numbers in (0, 1]. Their logarithms are computed once, when a distribution first needs them, and
-/// shared by the parts of a mixture.
+/// Uniform numbers in (0, 1]. Their logarithms are computed once, when a distribution first needs
+/// them, and shared by the parts of a mixture.
 struct Numbers {
     uniform: [f64; LANES],
     logarithms: OnceCell<[f64; LANES]>,
@@ -213,7 +216,8 @@ impl Numbers {
     }
 }
 
-/// Draws from every part and keeps the delays of the chosen one. This is faster than a branch for each lane.
+/// Draws from every part and keeps the delays of the chosen one. This is faster than a branch for
+/// each lane.
 fn mixture(parts: &[Part], uniform: &[f64; LANES]) -> [f64; LANES] {
     let total: f64 = parts.iter().map(|part| part.weight).sum();
     let starts = parts.iter().scan(0.0, |end, part| {

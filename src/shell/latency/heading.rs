@@ -87,7 +87,8 @@ fn separator(text: &str) -> Option<char> {
     [';', '\t', ','].into_iter().filter(|it| *it != ',' || !is_list).find(splits)
 }
 
-/// The heading of several columns: the widest row of words that names the column of delays. A title is narrower.
+/// The heading of several columns: the widest row of words that names the column of delays. A title
+/// is narrower.
 fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<&'r Row<'a>> {
     let start = first.iter().position(|row| !row.is_comment && has_number(row))?;
     let is_words = |row: &&Row<'_>| !row.is_comment && !has_number(row);
@@ -104,7 +105,8 @@ fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<
         .or_else(|| first[..start].last().filter(is_as_wide))
 }
 
-/// The heading of a single column: the last line of words above the first number, or a comment that names delays.
+/// The heading of a single column: the last line of words above the first number, or a comment that
+/// names delays.
 fn heading_of_list<'r, 'a>(first: &'r [Row<'a>]) -> Option<&'r Row<'a>> {
     let is_value = |cell: &str| {
         is_number(cell)

@@ -1,15 +1,17 @@
 //! Logarithm, exponential function and normal quantile with the same bits on every machine.
 //!
-//! The functions of different platforms differ in the last bit, and one bit can change a result of the
-//! simulator. These use only additions, multiplications, divisions, square roots and bit operations, which
-//! IEEE 754 defines exactly. They have no branches, so the compiler can vectorise loops over them.
+//! The functions of different platforms differ in the last bit, and one bit can change a result of
+//! the simulator. These use only additions, multiplications, divisions, square roots and bit
+//! operations, which IEEE 754 defines exactly. They have no branches, so the compiler can vectorise
+//! loops over them.
 
 use std::f64::consts::LOG2_E;
 
 /// ln 2 in two parts. The first has so few bits that its product with an exponent is exact.
 const LN_2: [f64; 2] = [6.931_471_803_691_238e-1, 1.908_214_929_270_587_7e-10];
 
-/// ln(1+f) = 2s + s * (LN[0] s^2 + LN[1] s^4 + ...) with s = f / (2 + f), as in FreeBSD's `e_log.c`.
+/// ln(1+f) = 2s + s * (LN[0] s^2 + LN[1] s^4 + ...) with s = f / (2 + f), as in FreeBSD's
+/// `e_log.c`.
 const LN: [f64; 7] = [
     6.666_666_666_666_735e-1,
     3.999_999_999_940_942e-1,
@@ -75,8 +77,8 @@ pub fn exp(x: f64) -> f64 {
     series * f64::from_bits((rounded.to_bits() << 52).wrapping_add(ONE))
 }
 
-/// The quantile of the standard normal distribution at `p` in (0, 1), by P. Acklam's rational approximations.
-/// The relative error is below 1.2e-9.
+/// The quantile of the standard normal distribution at `p` in (0, 1), by P. Acklam's rational
+/// approximations. The relative error is below 1.2e-9.
 pub fn normal_quantile(p: f64) -> f64 {
     const CENTRE: [[f64; 6]; 2] = [
         [

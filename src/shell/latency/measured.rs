@@ -99,7 +99,8 @@ fn label(cell: &str) -> Option<&'static str> {
     words.find_map(|word| SUMMARIES.split(' ').find(|label| label.eq_ignore_ascii_case(word)))
 }
 
-/// Drops totals and other summaries. A label alone does not make one: `count` may be the name of a request.
+/// Drops totals and other summaries. A label alone does not make one: `count` may be the name of a
+/// request.
 fn drop_summaries(samples: &mut Vec<Sample<'_>>) {
     let body = samples.iter().rposition(|sample| sample.label.is_none()).map_or(0, |last| last + 1);
     let (mut names, mut place) = (BTreeSet::new(), 0);

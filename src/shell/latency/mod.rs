@@ -1,5 +1,5 @@
-//! Distributions of network latency, and the ways to name one: a known name, two rates, or a TOML file.
-//! `dynamo pbs`, `dynamo simulate` and `[faults]` of a node use them.
+//! Distributions of network latency, and the ways to name one: a known name, two rates, or a TOML
+//! file. `dynamo pbs`, `dynamo simulate` and `[faults]` of a node use them.
 
 mod delay;
 mod heading;
@@ -23,7 +23,8 @@ use std::path::Path;
 /// The names that [`Legs::named`] knows.
 pub const NAMES: [&str; 5] = ["lnkd-ssd", "lnkd-disk", "ymmr", "ymmr-code", "wan"];
 
-/// The delays of the four legs of WARS. They are independent of each other, and the same for all replicas.
+/// The delays of the four legs of WARS. They are independent of each other, and the same for all
+/// replicas.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Legs {
@@ -35,12 +36,12 @@ pub struct Legs {
     pub r: Delay,
     /// Its answer.
     pub s: Delay,
-    /// How many milliseconds more each leg takes for all replicas but one; which one is drawn for the write and
-    /// again for the read.
+    /// How many milliseconds more each leg takes for all replicas but one; which one is drawn for
+    /// the write and again for the read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote: Option<f64>,
-    /// Whether the coordinators are replicas themselves, so that their own legs take no time. The write and the
-    /// read have coordinators that are drawn independently.
+    /// Whether the coordinators are replicas themselves, so that their own legs take no time. The
+    /// write and the read have coordinators that are drawn independently.
     #[serde(skip)]
     pub local: bool,
 }
@@ -70,12 +71,13 @@ impl Legs {
         Legs::new(self.w, self.a, self.r, self.s, self.remote)
     }
 
-    /// Distributions that the PBS paper fitted to production latencies (Table 3); `None` for an unknown name.
+    /// Distributions that the PBS paper fitted to production latencies (Table 3); `None` for an
+    /// unknown name.
     ///
     /// - `lnkd-ssd`, `lnkd-disk`: LinkedIn's Voldemort, on solid-state and on spinning disks.
     /// - `ymmr`: Yammer's Riak as printed in the paper.
-    /// - `ymmr-code`: the same as in the authors' simulator, which has the shape 3.5 instead of 3.35 for
-    ///   writes. The paper's results come from this one.
+    /// - `ymmr-code`: the same as in the authors' simulator, which has the shape 3.5 instead of
+    ///   3.35 for writes. The paper's results come from this one.
     /// - `wan`: `lnkd-disk`, with 75 ms more each way to all replicas but one.
     pub fn named(name: &str) -> Option<Legs> {
         let tailed = |weight: f64, scale: f64, shape: f64, rate: f64| {
@@ -98,8 +100,8 @@ impl Legs {
     }
 }
 
-/// Parses the name of a latency distribution: one of [`NAMES`], `exponential:RATE:RATE`, or a file that ends
-/// in `.toml`.
+/// Parses the name of a latency distribution: one of [`NAMES`], `exponential:RATE:RATE`, or a file
+/// that ends in `.toml`.
 pub fn legs(name: &str) -> Result<Legs> {
     if let Some(legs) = Legs::named(name) {
         return Ok(legs);
@@ -158,7 +160,8 @@ pub enum Latency {
 }
 
 impl Latency {
-    /// The distributions of the legs W, A, R and S. Paths of measured values are relative to `folder`.
+    /// The distributions of the legs W, A, R and S. Paths of measured values are relative to
+    /// `folder`.
     pub fn legs(&self, folder: &Path) -> Result<[Delay; 4]> {
         let (name, Legs { w, a, r, s, remote, .. }) = match self {
             Latency::Legs(name) => (name.as_str(), legs(name)?),

@@ -16,7 +16,8 @@ pub(super) fn unit(name: &str) -> Option<f64> {
     UNITS.iter().find(|(names, _)| names.contains(&name)).map(|(_, unit)| *unit)
 }
 
-/// The milliseconds that a cell means with a decimal point, and with a decimal comma. `1,250` has both readings.
+/// The milliseconds that a cell means with a decimal point, and with a decimal comma. `1,250` has
+/// both readings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Number {
     pub(super) with_point: Option<f64>,

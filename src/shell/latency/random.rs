@@ -3,13 +3,13 @@
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-/// How many numbers are drawn together. Loops over arrays of a fixed length and without branches become
-/// vector instructions.
+/// How many numbers are drawn together. Loops over arrays of a fixed length and without branches
+/// become vector instructions.
 pub const LANES: usize = 128;
 
-/// The random numbers of one block of one seed. Each pair starts from a different state. The algorithm is
-/// xoshiro256++ 1.0 (Blackman and Vigna), which will not change, unlike that of `StdRng`, and is ten times as
-/// fast.
+/// The random numbers of one block of one seed. Each pair starts from a different state. The
+/// algorithm is xoshiro256++ 1.0 (Blackman and Vigna), which will not change, unlike that of
+/// `StdRng`, and is ten times as fast.
 pub fn stream(seed: u64, block: u64) -> Xoshiro256PlusPlus {
     let words = [seed, block, 0x9e37_79b9_7f4a_7c15, 0xd1b5_4a32_d192_ed03];
     let mut state = [0; 32];
@@ -35,7 +35,8 @@ pub fn uniform(random: &mut Xoshiro256PlusPlus) -> [f64; LANES] {
 mod tests {
     use super::*;
 
-    /// Golden values: the first numbers of xoshiro256++ from the state 1, 2, 3, 4, by its authors' code.
+    /// Golden values: the first numbers of xoshiro256++ from the state 1, 2, 3, 4, by its authors'
+    /// code.
     #[test]
     fn the_generator_is_the_one_it_says() {
         let mut state = [0; 32];

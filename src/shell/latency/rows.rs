@@ -41,7 +41,8 @@ pub(super) fn rows(text: &str, separator: Option<char>) -> impl Iterator<Item = 
     all.filter(|row| row.filled() > 0)
 }
 
-/// The text after the comment sign, if the first line is a comment, a code fence or Excel's `sep=;`.
+/// The text after the comment sign, if the first line is a comment, a code fence or Excel's
+/// `sep=;`.
 fn comment(text: &str) -> Option<&str> {
     /// Cells that begin with `#`: the errors of spreadsheets.
     const ERRORS: [&str; 7] = ["N/A", "DIV/0!", "VALUE!", "REF!", "NAME?", "NUM!", "NULL!"];
@@ -72,7 +73,8 @@ fn cells(text: &str, separator: Option<char>) -> (Vec<&str>, usize) {
     }
 }
 
-/// The length of the quoted cell at the start of `text`; 0 if there is none, or if its quote is not closed.
+/// The length of the quoted cell at the start of `text`; 0 if there is none, or if its quote is not
+/// closed.
 fn quoted_length(text: &str, separator: Option<char>) -> usize {
     let mut rest = text.trim_start_matches(' ');
     // A doubled quote closes one part and opens the next.

@@ -5,9 +5,10 @@
 //! | magic | length | checksum | generation | number | durable | oldest | entries ...
 //! ```
 //!
-//! Numbers are little-endian. `length` is that of the entries; the checksum is the CRC-32 of all that follows it. An entry is
-//! the length of its name (2 bytes), that of its content (4 bytes; all ones removes the record), name and content
-//! (`records.rs`). Zeros may follow the last batch of a file. An entry that is longer than its batch is padding.
+//! Numbers are little-endian. `length` is that of the entries; the checksum is the CRC-32 of all
+//! that follows it. An entry is the length of its name (2 bytes), that of its content (4 bytes; all
+//! ones removes the record), name and content (`records.rs`). Zeros may follow the last batch of a
+//! file. An entry that is longer than its batch is padding.
 
 pub(super) const HEAD_BYTES: usize = 44;
 const MAGIC: [u8; 4] = *b"dlog";
@@ -15,7 +16,8 @@ pub(super) const ENTRY_BYTES: usize = 6;
 /// The length of the content of a removed record.
 pub(super) const REMOVED: u32 = u32::MAX;
 
-/// A generation of the log: a random number for the store, and how many generations the store has begun.
+/// A generation of the log: a random number for the store, and how many generations the store has
+/// begun.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Generation(pub u64);
 
@@ -45,7 +47,8 @@ impl Generation {
 /// The position of a batch in the history of a store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Commit {
-    /// The generation that the batch belongs to. A store begins a new one when it continues after it went back in time.
+    /// The generation that the batch belongs to. A store begins a new one when it continues after
+    /// it went back in time.
     pub life: Generation,
     /// One more than in the batch before.
     pub number: u64,
@@ -81,8 +84,8 @@ impl<'a> Batch<'a> {
         Batch::parse(bytes).map(|batch| (0, batch)).or_else(|| Batch::find(bytes, life))
     }
 
-    /// The next batch after damage, and the number of bytes before it. A client's value that looks like a batch is none:
-    /// nobody else knows the number of a store.
+    /// The next batch after damage, and the number of bytes before it. A client's value that looks
+    /// like a batch is none: nobody else knows the number of a store.
     fn find(bytes: &'a [u8], life: Generation) -> Option<(usize, Batch<'a>)> {
         let heads = bytes.windows(HEAD_BYTES).enumerate();
         // The checksum comes last: a value can be full of what looks like long batches.
@@ -113,8 +116,8 @@ pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     batch[8..12].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// A batch without records that has `length` bytes, at least [`HEAD_BYTES`]. Its padding looks like an entry that is longer than
-/// any batch, at which [`entries`] stops.
+/// A batch without records that has `length` bytes, at least [`HEAD_BYTES`]. Its padding looks like
+/// an entry that is longer than any batch, at which [`entries`] stops.
 pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
     let mut batch = vec![0; length];
     let endless = [0, 0, 0, 0, 0, 0xff];
@@ -123,7 +126,8 @@ pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
     batch
 }
 
-/// An entry: where it begins among the entries, its name, and its content unless it removes the record.
+/// An entry: where it begins among the entries, its name, and its content unless it removes the
+/// record.
 pub(super) type Entry<'a> = (usize, &'a [u8], Option<&'a [u8]>);
 
 /// The entries of an intact batch.

@@ -1,7 +1,8 @@
-//! Gives back the room of outdated records: copies what still counts in the oldest file to the end of the log, a little with
-//! each commit, and then removes the file.
+//! Gives back the room of outdated records: copies what still counts in the oldest file to the end
+//! of the log, a little with each commit, and then removes the file.
 //!
-//! It is always the oldest, so a record that says that another one is removed has nothing left to hide, and need not be copied.
+//! It is always the oldest, so a record that says that another one is removed has nothing left to
+//! hide, and need not be copied.
 
 use super::batch::{self, Batch, ENTRY_BYTES, HEAD_BYTES};
 use super::files::Files;
@@ -15,7 +16,8 @@ const SLACK_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 /// The least that a commit looks through, in bytes.
 const LEAST_STEP: usize = if cfg!(test) { 1 << 10 } else { 64 << 10 };
 
-/// The bytes that one step of [`Log::compact`] looks through. It leaves this many free, and ignores fewer outdated ones.
+/// The bytes that one step of [`Log::compact`] looks through. It leaves this many free, and ignores
+/// fewer outdated ones.
 const STEP_BYTES: u64 = if cfg!(test) { 1 << 12 } else { 1 << 20 };
 
 /// [`Log::compact`] copies at most this many live bytes to free one.
@@ -51,9 +53,9 @@ impl<F: Files> Log<F> {
         Ok(())
     }
 
-    /// Does one step of compaction as a durable commit of its own, for a node that takes no writes because its disk is full.
-    /// Returns false, and writes nothing, if too little is outdated or the live records of the oldest file do not fit into
-    /// `free_bytes`.
+    /// Does one step of compaction as a durable commit of its own, for a node that takes no writes
+    /// because its disk is full. Returns false, and writes nothing, if too little is outdated or
+    /// the live records of the oldest file do not fit into `free_bytes`.
     ///
     /// # Errors
     /// As [`Log::commit`].
@@ -66,7 +68,8 @@ impl<F: Files> Log<F> {
         if self.sealed.is_empty() {
             self.end_file()?;
         }
-        // Stop at the end of the file: the records of the next one may fit only after this one is removed.
+        // Stop at the end of the file: the records of the next one may fit only after this one is
+        // removed.
         let mut left = STEP_BYTES as usize;
         while left > 0 && self.oldest() == oldest {
             left = left.saturating_sub(self.clean_batch()?);

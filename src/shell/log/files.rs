@@ -17,7 +17,8 @@ pub trait Files {
     /// Reads exactly `length` bytes.
     fn read(&self, number: u64, at: u64, length: usize) -> Result<Vec<u8>>;
 
-    /// Reads the first `length` bytes. Returns false if some pages cannot be read; they are zeros then.
+    /// Reads the first `length` bytes. Returns false if some pages cannot be read; they are zeros
+    /// then.
     fn read_what_is_readable(&self, number: u64, length: usize) -> (Vec<u8>, bool) {
         if let Ok(bytes) = self.read(number, 0, length) {
             return (bytes, true);
@@ -29,8 +30,8 @@ pub trait Files {
         ((0..length).step_by(PAGE_BYTES).flat_map(page).collect(), false)
     }
 
-    /// Writes bytes that a crash may undo, page by page, until [`Files::sync`]. What is between them and the former end
-    /// reads as zeros.
+    /// Writes bytes that a crash may undo, page by page, until [`Files::sync`]. What is between
+    /// them and the former end reads as zeros.
     fn write(&mut self, number: u64, at: u64, bytes: &[u8]) -> Result<()>;
 
     fn sync(&mut self, number: u64) -> Result<()>;

@@ -20,7 +20,8 @@ pub(super) struct Index {
 
 const HEAD_BYTES: usize = 24;
 
-/// The bytes of a record's name, and sorted like them. Most comparisons end in `head`, without following a pointer.
+/// The bytes of a record's name, and sorted like them. Most comparisons end in `head`, without
+/// following a pointer.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Name {
     /// The first bytes as big-endian numbers, filled up with zeros.

@@ -1,11 +1,13 @@
-//! The store of a node: an append-only log, and in memory an ordered index of where each record lies.
+//! The store of a node: an append-only log, and in memory an ordered index of where each record
+//! lies.
 //!
-//! A commit appends one batch, and waits for the disk if one of its records is durable. There is one log, so a durable
-//! commit makes all earlier ones durable too. A crash of the process loses no commit; a crash of the machine loses those
-//! since the last sync.
+//! A commit appends one batch, and waits for the disk if one of its records is durable. There is
+//! one log, so a durable commit makes all earlier ones durable too. A crash of the process loses no
+//! commit; a crash of the machine loses those since the last sync.
 //!
-//! When more than half of the log is outdated, each commit also copies some records of the oldest file, until that can go
-//! (`clean.rs`). So there is no thread, and no commit waits long. A node without room calls [`Log::compact`] for the same work.
+//! When more than half of the log is outdated, each commit also copies some records of the oldest
+//! file, until that can go (`clean.rs`). So there is no thread, and no commit waits long. A node
+//! without room calls [`Log::compact`] for the same work.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -45,7 +47,8 @@ use std::mem::discriminant;
 /// The length at which the next file begins. Small in tests, so that they reach it.
 const FILE_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 
-/// The latest bytes of the log that are kept in memory, for records that are read soon after they were written.
+/// The latest bytes of the log that are kept in memory, for records that are read soon after they
+/// were written.
 const RECENT_BYTES: usize = if cfg!(test) { 1 << 14 } else { 4 << 20 };
 
 /// The least bytes of a commit while a log takes over from another store.
@@ -166,7 +169,8 @@ impl<F: Files> Log<F> {
     /// The first record after `name`, or the first of all.
     pub fn next(&self, name: Option<&RecordKey>) -> Result<Option<(RecordKey, Record)>, Failure> {
         let Some((name, place)) = self.index.after(name).next() else { return Ok(None) };
-        // A search for hints that finds none ends at the membership. Decoding that takes as long as a hundred puts.
+        // A search for hints that finds none ends at the membership. Decoding that takes as long as
+        // a hundred puts.
         let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
         Ok(Some((name, record)))
     }
@@ -210,7 +214,8 @@ impl<F: Files> Log<F> {
         at
     }
 
-    /// Writes all changes since the last commit as one batch. With `is_durable`, waits for the disk.
+    /// Writes all changes since the last commit as one batch. With `is_durable`, waits for the
+    /// disk.
     ///
     /// # Errors
     /// The disk has failed. The log must not be used any more.

@@ -1,7 +1,8 @@
 //! Closes the gaps of a damaged log in place, for a disk without room for a copy.
 //!
-//! Each lost commit becomes an empty batch with its number, written over the damaged bytes. No intact batch is moved or
-//! changed, so it is safe to interrupt the work: the next start finds the rest of the gap.
+//! Each lost commit becomes an empty batch with its number, written over the damaged bytes. No
+//! intact batch is moved or changed, so it is safe to interrupt the work: the next start finds the
+//! rest of the gap.
 
 use super::batch::{self, Commit, HEAD_BYTES};
 use super::files::Files;
@@ -19,7 +20,8 @@ pub(super) struct Gaps {
 #[derive(Debug)]
 pub(super) struct Gap {
     pub(super) file: u64,
-    /// The damaged bytes before the intact batch in its file. If they begin at 0, the gap may reach into earlier files.
+    /// The damaged bytes before the intact batch in its file. If they begin at 0, the gap may reach
+    /// into earlier files.
     pub(super) bytes: Range<usize>,
     /// The number of the last commit before the gap.
     pub(super) before: Option<u64>,
@@ -45,11 +47,12 @@ impl Gap {
 }
 
 impl<F: Files> Log<F> {
-    /// Closes the gaps that [`Log::open`] has found. Open the log again afterwards. Returns false, and changes nothing, if only
-    /// a copy helps: a page cannot be read, or the batches are out of order.
+    /// Closes the gaps that [`Log::open`] has found. Open the log again afterwards. Returns false,
+    /// and changes nothing, if only a copy helps: a page cannot be read, or the batches are out of
+    /// order.
     ///
-    /// The patched log no longer shows that commits are lost. The caller must first record that on disk, or the node would
-    /// count for reads without writes that it has acknowledged.
+    /// The patched log no longer shows that commits are lost. The caller must first record that on
+    /// disk, or the node would count for reads without writes that it has acknowledged.
     ///
     /// # Errors
     /// The disk has failed.
@@ -73,7 +76,8 @@ impl<F: Files> Log<F> {
     fn patches(&self, gap: &Gap) -> Option<Vec<Patch>> {
         let (end, room) = (gap.next.number, (gap.bytes.len() / HEAD_BYTES) as u64);
         let first = gap.before.map_or(end.checked_sub(1), |before| before.checked_add(1))?;
-        // Commits from `middle` on go where the damaged bytes are, the others to the end of the file before.
+        // Commits from `middle` on go where the damaged bytes are, the others to the end of the
+        // file before.
         let middle = end - end.checked_sub(first)?.min(room);
         let mut patches = Vec::new();
         if first < middle {

@@ -1,8 +1,8 @@
 //! The format of records in a log.
 //!
-//! A record's name is one tag byte and the rest below, so that names sort like [`RecordKey`]. Numbers in
-//! names are big-endian. A record's content is a CRC-32 (little-endian) of name and content, then the
-//! [`Record`] in postcard.
+//! A record's name is one tag byte and the rest below, so that names sort like [`RecordKey`].
+//! Numbers in names are big-endian. A record's content is a CRC-32 (little-endian) of name and
+//! content, then the [`Record`] in postcard.
 //!
 //! | tag | record | rest of the name | content |
 //! |---|---|---|---|

@@ -1,9 +1,10 @@
 //! Reads a log after a start.
 //!
-//! Whatever a crash tears was not synced, and so is at the end of the last file: it is cut off, and no answer depended on
-//! it. Everything else that is missing was on disk once. Then the store is *older* than what the node has answered for, and
-//! the node has to deal with that; the intact batches after the damage still count. A log with a gap is never continued as it is,
-//! or the next gap could hide behind it: it is copied ([`Log::take_over`]) or patched ([`Log::patch`]).
+//! Whatever a crash tears was not synced, and so is at the end of the last file: it is cut off, and
+//! no answer depended on it. Everything else that is missing was on disk once. Then the store is
+//! *older* than what the node has answered for, and the node has to deal with that; the intact
+//! batches after the damage still count. A log with a gap is never continued as it is, or the next
+//! gap could hide behind it: it is copied ([`Log::take_over`]) or patched ([`Log::patch`]).
 
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
 use super::clean::Cleaner;
@@ -27,8 +28,8 @@ pub struct Opened<F> {
 }
 
 impl<F: Files> Log<F> {
-    /// Reads all files, or begins the first one. `life` and `number` are those of the last commit that the node has
-    /// answered for, if it is known.
+    /// Reads all files, or begins the first one. `life` and `number` are those of the last commit
+    /// that the node has answered for, if it is known.
     pub fn open(files: F, answered: Option<(Generation, u64)>) -> io::Result<Opened<F>> {
         let found = files.list()?;
         let mut log = Log {
@@ -87,7 +88,8 @@ impl<F: Files> Log<F> {
         Ok(Opened { log, last, has_gap, is_foreign })
     }
 
-    /// Takes the batches of a file, and returns where the last one ends. Commits up to `durable` were on disk.
+    /// Takes the batches of a file, and returns where the last one ends. Commits up to `durable`
+    /// were on disk.
     fn load(&mut self, bytes: &[u8], durable: u64, survey: &mut Survey) -> u64 {
         let (mut at, mut end) = (0, 0);
         while let Some((skipped, batch)) = Batch::next(&bytes[at..], survey.life) {

@@ -240,7 +240,8 @@ fn damage_is_noticed_or_harms_nothing() {
             noticed += usize::from(is_older);
             let left: Records = opened.log.readable().collect();
             assert!(is_older || left == *history.states.last().unwrap(), "{seed}");
-            // The node has dealt with it, and begins a new generation. From then on it must notice the next damage.
+            // The node has dealt with it, and begins a new generation. From then on it must notice
+            // the next damage.
             let life = answered.life.after(answered.life);
             history.log = opened.log;
             if opened.has_gap {

@@ -62,8 +62,9 @@ impl Shell {
         Copies { objects, next: next.or(all.next) }
     }
 
-    /// Whether the merge is larger than a put may make it, and than both its parts. Imports could otherwise grow an object
-    /// until no message carries it. An object that a cluster has held stays welcome.
+    /// Whether the merge is larger than a put may make it, and than both its parts. Imports could
+    /// otherwise grow an object until no message carries it. An object that a cluster has held
+    /// stays welcome.
     fn outgrows_limits(&self, key: &Key, object: &Object) -> bool {
         let name = RecordKey::Object(key.clone());
         let Some(Record::Object(copy)) = self.node.store().get(&name) else { return false };
@@ -75,7 +76,8 @@ impl Shell {
             || exceeds(|it| it.siblings().count(), MAX_SIBLINGS)
     }
 
-    /// Merges objects durably. Not while data moves: a new owner may have copied their keys already.
+    /// Merges objects durably. Not while data moves: a new owner may have copied their keys
+    /// already.
     pub(super) fn import(&mut self, view: View, objects: Vec<(Key, Object)>) -> Result<(), String> {
         if view != self.node.view() || view.phase != Phase::Settled {
             return Err(

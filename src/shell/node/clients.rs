@@ -1,6 +1,7 @@
 //! Requests of clients, and the answers to them.
 //!
-//! The id of a client's session holds the time at which it began, by the client's clock, which may be wrong.
+//! The id of a client's session holds the time at which it began, by the client's clock, which may
+//! be wrong.
 
 use super::Shell;
 use crate::admission::large::{Queued, is_large};
@@ -67,8 +68,8 @@ impl Shell {
         }
     }
 
-    /// Passes a request to the core, which refuses it unless the node `has_room`. If the same request arrives again
-    /// while it is pending, the answer still goes to the first address.
+    /// Passes a request to the core, which refuses it unless the node `has_room`. If the same
+    /// request arrives again while it is pending, the answer still goes to the first address.
     fn serve(&mut self, address: SocketAddr, request: Request, has_room: bool) {
         let id = request.id;
         let is_put = request.operation != Operation::Get;
@@ -101,8 +102,8 @@ impl Shell {
         }
     }
 
-    /// Answers a client. If the result of a get does not fit into the send queue, the client gets a refusal
-    /// instead.
+    /// Answers a client. If the result of a get does not fit into the send queue, the client gets a
+    /// refusal instead.
     pub(super) fn reply(&mut self, id: RequestId, answer: Answer) {
         let Some(waiting @ Waiting { address, is_put, .. }) = self.admission.end(id) else {
             return;
@@ -131,9 +132,9 @@ impl Shell {
         }
     }
 
-    /// Refuses a put if its session begins more than [`MAX_SESSION_LEAD_MS`] in the future. A node keeps the
-    /// sessions with the highest ids, so such sessions would displace those of all other clients for good.
-    /// The answer tells the client which session ids are accepted.
+    /// Refuses a put if its session begins more than [`MAX_SESSION_LEAD_MS`] in the future. A node
+    /// keeps the sessions with the highest ids, so such sessions would displace those of all other
+    /// clients for good. The answer tells the client which session ids are accepted.
     pub(super) fn refuses_session(&mut self, address: SocketAddr, id: RequestId) -> bool {
         let now_ms = self.now.clock_us / 1000;
         let is_refused = session_started_ms(id.client) > now_ms + MAX_SESSION_LEAD_MS;
@@ -146,9 +147,9 @@ impl Shell {
         is_refused
     }
 
-    /// Corrects the core's record of forgotten sessions if the clock was ahead when it was written. Such a
-    /// record names sessions that cannot have begun yet. Without the correction this node would refuse all
-    /// puts until its clock reaches that time.
+    /// Corrects the core's record of forgotten sessions if the clock was ahead when it was written.
+    /// Such a record names sessions that cannot have begun yet. Without the correction this node
+    /// would refuse all puts until its clock reaches that time.
     pub(super) fn correct_forgotten_sessions(&mut self) {
         let now_ms = self.now.clock_us / 1000;
         if self.node.forgotten_sessions() > Some(last_session_of(now_ms + MAX_SESSION_LEAD_MS)) {

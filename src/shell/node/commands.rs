@@ -1,4 +1,5 @@
-//! Orders of operators (`dynamo admin`): whether a node can carry one out, and the answers already given.
+//! Orders of operators (`dynamo admin`): whether a node can carry one out, and the answers already
+//! given.
 
 use super::Shell;
 use crate::names::{debugged, named};
@@ -15,8 +16,8 @@ use std::sync::Arc;
 /// Answers that are remembered. The oldest is dropped first.
 const MAX_ANSWERS: usize = 256;
 
-/// The latest answers, by the nonce of their command. The network or the client may repeat a command; a
-/// repeated one gets the same answer and is not carried out again.
+/// The latest answers, by the nonce of their command. The network or the client may repeat a
+/// command; a repeated one gets the same answer and is not carried out again.
 #[derive(Debug, Default)]
 pub(super) struct Answers(VecDeque<(u64, Result<(), String>)>);
 
@@ -34,7 +35,8 @@ impl Answers {
 }
 
 impl Shell {
-    /// Carries out an operator's command, unless it is a repetition. The answer leaves after the commit.
+    /// Carries out an operator's command, unless it is a repetition. The answer leaves after the
+    /// commit.
     pub(super) fn command(&mut self, address: SocketAddr, nonce: u64, command: Command) {
         let result = self.answers.to(nonce).unwrap_or_else(|| {
             let result = check(&self.node, &command);
@@ -53,8 +55,8 @@ impl Shell {
     }
 }
 
-/// Whether `node` can carry out `command`: the core accepts it, and each member of the planned layout has an
-/// address of its own that can be reached.
+/// Whether `node` can carry out `command`: the core accepts it, and each member of the planned
+/// layout has an address of its own that can be reached.
 fn check(node: &Node, command: &Command) -> Result<(), String> {
     node.check_command(command).map_err(|error| refusal(&error, node.membership()))?;
     let (Command::Stage(step), Some(membership)) = (command, node.membership()) else {

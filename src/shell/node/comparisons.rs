@@ -1,7 +1,8 @@
 //! Paces anti-entropy while the node has clients, or receives large objects (`inflow.rs`).
 //!
-//! Each compared subtree can lead to four more, so a replica that lacks much would be sent thousands of keys at once.
-//! Subtrees carry no objects, and the next exchange finds what was dropped.
+//! Each compared subtree can lead to four more, so a replica that lacks much would be sent
+//! thousands of keys at once. Subtrees carry no objects, and the next exchange finds what was
+//! dropped.
 
 use super::Shell;
 use super::inflow::Partners;
@@ -26,7 +27,8 @@ const MAX_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Comparisons {
-    /// By depth and arrival. The last is served first: only leaves lead to repairs, and old subtrees are outdated.
+    /// By depth and arrival. The last is served first: only leaves lead to repairs, and old
+    /// subtrees are outdated.
     waiting: BTreeMap<(usize, u64), (SocketAddr, Frame)>,
     arrivals: u64,
     due: Duration,
@@ -63,7 +65,8 @@ impl Comparisons {
 }
 
 impl Shell {
-    /// Handles, keeps or drops a member's comparison, or its question for an object. Returns any other frame.
+    /// Handles, keeps or drops a member's comparison, or its question for an object. Returns any
+    /// other frame.
     pub(super) fn pace_comparison(&mut self, from: SocketAddr, frame: Frame) -> Option<Frame> {
         match bound_message(&frame).filter(|_| self.trusts(from)) {
             Some(SameLayout::Subtree { path, .. })
@@ -88,7 +91,8 @@ impl Shell {
         None
     }
 
-    /// Compares roots or a subtree, unless the link has no room for the objects that the core would read and send.
+    /// Compares roots or a subtree, unless the link has no room for the objects that the core would
+    /// read and send.
     fn compare(&mut self, from: SocketAddr, frame: Frame) {
         if !self.endpoint.is_saturated(from, self.now.at) {
             self.expect_objects(from);

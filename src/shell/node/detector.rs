@@ -1,8 +1,10 @@
-//! The failure detector (paper §4.8.3): finds members that do not answer, without a request of a client.
+//! The failure detector (paper §4.8.3): finds members that do not answer, without a request of a
+//! client.
 //!
-//! Every message of a member is a heartbeat. A member that was silent for one round is pinged, and after [`MISSED_PINGS`]
-//! unanswered pings it is a suspect. A round is a quarter of `request-timeout-ms`, so a dead node is suspected after 1.25 to
-//! 1.5 times that timeout. The detector counts pings and not time: a pause of this node makes no other node a suspect.
+//! Every message of a member is a heartbeat. A member that was silent for one round is pinged, and
+//! after [`MISSED_PINGS`] unanswered pings it is a suspect. A round is a quarter of
+//! `request-timeout-ms`, so a dead node is suspected after 1.25 to 1.5 times that timeout. The
+//! detector counts pings and not time: a pause of this node makes no other node a suspect.
 //!
 //! Suspicion stays local. `peers.rs` pings a suspect until it is back.
 

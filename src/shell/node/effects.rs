@@ -9,7 +9,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 
-/// The events that the shell or its driver acts on. Counters are only for people, and a driver may reset them.
+/// The events that the shell or its driver acts on. Counters are only for people, and a driver may
+/// reset them.
 #[derive(Debug, Default)]
 pub(super) struct Observed {
     old_disk: bool,
@@ -22,8 +23,8 @@ pub(super) struct Observed {
 }
 
 impl Shell {
-    /// Whether the driver must stop before it commits or sends: the disk is old and `reap = "on"`, so deleted values
-    /// could come back.
+    /// Whether the driver must stop before it commits or sends: the disk is old and `reap = "on"`,
+    /// so deleted values could come back.
     #[doc(hidden)]
     pub fn must_stop(&self) -> bool {
         self.observed.old_disk && self.config.settings().reap
@@ -38,7 +39,8 @@ impl Shell {
     pub(super) fn perform(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
-                // The core answers each message of an earlier stage with the whole membership, some kilobytes. One a turn is enough.
+                // The core answers each message of an earlier stage with the whole membership, some
+                // kilobytes. One a turn is enough.
                 Effect::Send { to, message: Message::AnyLayout(AnyLayout::News(news)), .. }
                     if !self.told.insert((to, news.digest())) => {}
                 Effect::Send { to, view, message } => {

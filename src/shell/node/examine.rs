@@ -1,5 +1,5 @@
-//! Answers status requests (`dynamo status`) without delaying clients: each turn counts or reads a limited
-//! number of records.
+//! Answers status requests (`dynamo status`) without delaying clients: each turn counts or reads a
+//! limited number of records.
 
 use super::Shell;
 use crate::metrics::Metrics;
@@ -21,8 +21,8 @@ const HINTS_A_TURN: usize = 4096;
 
 const OBJECTS_A_TURN: usize = 256;
 
-/// Requests for the layout alone that a turn answers. They read no records, and after a change all partition-aware clients
-/// ask at once. One whose request is dropped waits half a second.
+/// Requests for the layout alone that a turn answers. They read no records, and after a change all
+/// partition-aware clients ask at once. One whose request is dropped waits half a second.
 const LAYOUTS_A_TURN: usize = 256;
 
 /// The status requests that a turn has begun to answer.
@@ -32,8 +32,8 @@ pub(super) struct Examined {
     others: usize,
 }
 
-/// The status requests that take more than one turn. One that reads all objects can take minutes, so it does not
-/// keep out the others.
+/// The status requests that take more than one turn. One that reads all objects can take minutes,
+/// so it does not keep out the others.
 #[derive(Debug, Default)]
 pub(super) struct Examinations {
     deep: Option<Examination>,
@@ -95,8 +95,8 @@ impl Shell {
         Metrics { unready, gauges, requests: self.requests, counters: self.counters().clone() }
     }
 
-    /// Begins to answer a status request. Drops it if another one of its kind is in progress, or if this turn has begun
-    /// too many: the client asks again.
+    /// Begins to answer a status request. Drops it if another one of its kind is in progress, or if
+    /// this turn has begun too many: the client asks again.
     pub(super) fn examine(&mut self, address: SocketAddr, nonce: u64, digests: Digests) {
         let running = self.examinations.slot(digests).as_ref();
         // A client repeats its request while it waits.
@@ -195,8 +195,8 @@ impl Shell {
         }
     }
 
-    /// A hash of each range that the node owns. Ranges without objects have one too. Otherwise a node that lacks
-    /// a whole range would not seem to differ from the others.
+    /// A hash of each range that the node owns. Ranges without objects have one too. Otherwise a
+    /// node that lacks a whole range would not seem to differ from the others.
     fn hashes(&self, asked: &Examination) -> BTreeMap<RangeId, Hash> {
         let node = &self.node;
         let found: Vec<(RangeId, Hash)> = match asked.digests {
@@ -227,8 +227,8 @@ struct Objects {
 }
 
 impl Objects {
-    /// Reads more objects, and returns whether they were the last. Skips copies that the node no longer owns: it
-    /// will give them up.
+    /// Reads more objects, and returns whether they were the last. Skips copies that the node no
+    /// longer owns: it will give them up.
     fn look(&mut self, node: &Node) -> bool {
         let first = RecordKey::Object(std::mem::take(&mut self.next));
         let mut seen = 0;

@@ -1,4 +1,5 @@
-//! Passes each frame to the part that handles it. Bulk work waits for the pause that [`crate::admission`] asks for.
+//! Passes each frame to the part that handles it. Bulk work waits for the pause that
+//! [`crate::admission`] asks for.
 
 use super::Shell;
 use crate::wire::codec::Frame;
@@ -9,7 +10,8 @@ use std::net::SocketAddr;
 /// Frames that wait. Beyond, the oldest is served at once.
 const MAX_DEFERRED: usize = 8;
 
-/// Whether the frame asks for bulk work. No object of a peer may wait here: a reaper's question must not overtake it.
+/// Whether the frame asks for bulk work. No object of a peer may wait here: a reaper's question
+/// must not overtake it.
 fn is_bulk(frame: &Frame) -> bool {
     match frame {
         Frame::Peer { message, .. } => {

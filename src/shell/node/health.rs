@@ -1,10 +1,11 @@
-//! A node's view of the cluster's health: whether it reaches a quorum, and whether its copies equal those of
-//! the other owners. The protocol uses none of it.
+//! A node's view of the cluster's health: whether it reaches a quorum, and whether its copies equal
+//! those of the other owners. The protocol uses none of it.
 //!
-//! In anti-entropy, a node gets the roots of each neighbour with a lower id. So the node with the higher id checks a pair,
-//! and only all nodes together speak for the cluster. An equal root *confirms* a range: both nodes held the same at
-//! that moment. Under load some roots differ in each exchange, so a range stays confirmed until it has differed
-//! [`MAX_DIFFERENCES`] times in a row, or one of the two may have missed writes: by a start, a stall or a suspicion.
+//! In anti-entropy, a node gets the roots of each neighbour with a lower id. So the node with the
+//! higher id checks a pair, and only all nodes together speak for the cluster. An equal root
+//! *confirms* a range: both nodes held the same at that moment. Under load some roots differ in
+//! each exchange, so a range stays confirmed until it has differed [`MAX_DIFFERENCES`] times in a
+//! row, or one of the two may have missed writes: by a start, a stall or a suspicion.
 
 use super::Shell;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -113,7 +114,8 @@ impl Shell {
             (self.node.is_verifying(), "starting"),
             (!self.node.is_member(), "no member"),
             (self.is_cut_off(), "cut off"),
-            // If N, R or W change, all members fetch at once. A load balancer must not drop them all.
+            // If N, R or W change, all members fetch at once. A load balancer must not drop them
+            // all.
             (self.node.is_refilling() && !self.node.only_gains(), "refilling"),
             (self.node.store().is_full(), "disk full"),
         ];
@@ -135,8 +137,8 @@ fn own_lists(ring: &Ring, me: NodeId) -> impl Iterator<Item = PreferenceList<'_>
     ring.ranges().map(|(_, list)| list).filter(move |list| list.contains_primary(me))
 }
 
-/// Whether `me` reaches too few nodes for R or W in every range that it owns. If one range without a quorum were
-/// enough, two dead nodes could make a load balancer drop all the others.
+/// Whether `me` reaches too few nodes for R or W in every range that it owns. If one range without
+/// a quorum were enough, two dead nodes could make a load balancer drop all the others.
 fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<NodeId>) -> bool {
     let reached = |nodes: &[NodeId]| nodes.iter().filter(|node| !suspects.contains(node)).count();
     let most = match settings.quorum {

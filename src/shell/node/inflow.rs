@@ -1,11 +1,13 @@
 //! Keeps the link to a replica that catches up full, and free of duplicates.
 //!
-//! Every other owner holds what the replica lacks. If the replica compared trees with two of them at once, both would send
-//! the same objects. So while large objects come from one member, the *source*, comparisons with other members wait. When
-//! the source has sent all that it had queued, the next exchange begins at once. Both ends watch for that, because only
-//! the node with the lower id begins exchanges.
+//! Every other owner holds what the replica lacks. If the replica compared trees with two of them
+//! at once, both would send the same objects. So while large objects come from one member, the
+//! *source*, comparisons with other members wait. When the source has sent all that it had queued,
+//! the next exchange begins at once. Both ends watch for that, because only the node with the lower
+//! id begins exchanges.
 //!
-//! Small objects never make a comparison wait. All this only delays messages and fires timers early, as the model allows.
+//! Small objects never make a comparison wait. All this only delays messages and fires timers
+//! early, as the model allows.
 
 use super::Shell;
 use crate::admission::large::is_large;
@@ -20,16 +22,19 @@ use std::time::Duration;
 /// A source stays one for this time after its last comparison, object or piece.
 const LINGER: Duration = Duration::from_millis(300);
 
-/// Pieces count for this time after the last comparison or object. Later ones probably belong to puts.
+/// Pieces count for this time after the last comparison or object. Later ones probably belong to
+/// puts.
 const MAX_PIECES_ONLY: Duration = Duration::from_secs(4);
 
-/// After a large object, comparisons take turns for this time even before their first piece has come.
+/// After a large object, comparisons take turns for this time even before their first piece has
+/// come.
 const REMEMBERED: Duration = Duration::from_secs(10);
 
 /// A source that sends no piece for this time has emptied its queue.
 const DRAINED: Duration = Duration::from_millis(5);
 
-/// For this time after a large put no exchange begins early: it would mostly find the puts that are under way.
+/// For this time after a large put no exchange begins early: it would mostly find the puts that are
+/// under way.
 const AFTER_PUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -50,7 +55,8 @@ struct Source {
     address: SocketAddr,
     /// The time of its last comparison or object.
     active: Duration,
-    /// Whether it sends hints or pages. Then a comparison with the source itself would find them too.
+    /// Whether it sends hints or pages. Then a comparison with the source itself would find them
+    /// too.
     sends_batches: bool,
 }
 
@@ -116,7 +122,8 @@ impl Shell {
     pub(super) fn watch_outflow(&mut self, to: NodeId, message: &Message) {
         self.watch_puts(message);
         if is_repair(message) && large_background(message).is_some() && self.is_quiet() {
-            // A node of an earlier release with a full disk would drop the objects, and ask for them again at once.
+            // A node of an earlier release with a full disk would drop the objects, and ask for
+            // them again at once.
             let address =
                 self.book.of(to).first().copied().filter(|it| self.endpoint.reads_outlines(*it));
             self.inflow.repaired.extend(address.map(|address| (to, address)));
@@ -136,7 +143,8 @@ impl Shell {
             && self.inflow.last_put.is_none_or(|at| at + AFTER_PUT <= self.now.at)
     }
 
-    /// Begins the next exchange with each member that has sent all its repairs, or has received all.
+    /// Begins the next exchange with each member that has sent all its repairs, or has received
+    /// all.
     pub(super) fn exchange_again(&mut self) {
         let now = self.now.at;
         self.inflow.repaired.retain(|member, address| {

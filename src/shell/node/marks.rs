@@ -4,9 +4,9 @@ use super::Shell;
 use dynamo_protocol::door::Input;
 use std::time::Duration;
 
-/// How often the marks of a disk rise that changes all the time, for each member of the cluster: all of them may have to
-/// write them down. The first change after a pause raises them at once, so a backup is recognised unless it was made
-/// within this time before the node ended.
+/// How often the marks of a disk rise that changes all the time, for each member of the cluster:
+/// all of them may have to write them down. The first change after a pause raises them at once, so
+/// a backup is recognised unless it was made within this time before the node ended.
 const MARK_EVERY: Duration = Duration::from_millis(50);
 
 /// How often the marks of a disk rise that does not change. A neighbour may have missed one.
@@ -37,8 +37,8 @@ impl Marks {
 }
 
 impl Shell {
-    /// Raises the marks of the disk if it is time. Comes before the commit, so that a mark is on disk with the changes
-    /// that it stands for.
+    /// Raises the marks of the disk if it is time. Comes before the commit, so that a mark is on
+    /// disk with the changes that it stands for.
     pub(super) fn mark(&mut self) {
         let now = self.now.at;
         if !self.node.is_verifying() && (now >= self.marks.deadline() || self.closes.is_some()) {
@@ -48,7 +48,8 @@ impl Shell {
         }
     }
 
-    /// Another node knows that the disk is old. With `reap = "on"` the node ends instead, and says so then.
+    /// Another node knows that the disk is old. With `reap = "on"` the node ends instead, and says
+    /// so then.
     pub(super) fn tell_old_disk(&mut self) {
         // The core has dropped their requests, as in a crash.
         self.admission.end_all();

@@ -1,18 +1,19 @@
-//! A whole node without I/O: the core with everything around it that needs a clock, random numbers, addresses or a
-//! wire format. Its driver owns the socket, the clock and the disk; the node that ships and the simulated one differ
-//! in nothing else.
+//! A whole node without I/O: the core with everything around it that needs a clock, random numbers,
+//! addresses or a wire format. Its driver owns the socket, the clock and the disk; the node that
+//! ships and the simulated one differ in nothing else.
 //!
 //! A driver repeats one *turn*:
 //!
-//! 1. [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has arrived. Only answers to puts are
-//!    handled at once. They write nothing, so the driver may do step 3 now, and their clients need not wait for the disk;
-//! 2. [`Shell::handle_next`] for the other frames, and for any that the driver receives meanwhile. Then
-//!    [`Shell::tick`] does what is due;
-//! 3. the driver sends each of [`Shell::next_datagram`], commits the store as one batch, calls [`Shell::release`], and
-//!    sends again.
+//! 1. [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has arrived.
+//!    Only answers to puts are handled at once. They write nothing, so the driver may do step 3
+//!    now, and their clients need not wait for the disk;
+//! 2. [`Shell::handle_next`] for the other frames, and for any that the driver receives meanwhile.
+//!    Then [`Shell::tick`] does what is due;
+//! 3. the driver sends each of [`Shell::next_datagram`], commits the store as one batch, calls
+//!    [`Shell::release`], and sends again.
 //!
-//! So the shell alone decides what may leave before the commit: nothing that rests on a write. If the commit fails, the
-//! driver ends.
+//! So the shell alone decides what may leave before the commit: nothing that rests on a write. If
+//! the commit fails, the driver ends.
 
 mod bulk;
 mod clients;
@@ -90,7 +91,8 @@ pub struct About {
     pub founders: BTreeMap<NodeId, SocketAddr>,
     pub lengths: Lengths,
     pub pace: Pace,
-    /// How much may wait to be sent: [`QUEUE_BYTES`](crate::wire::endpoint::QUEUE_BYTES) unless it is simulated.
+    /// How much may wait to be sent: [`QUEUE_BYTES`](crate::wire::endpoint::QUEUE_BYTES) unless it
+    /// is simulated.
     pub queue_bytes: usize,
 }
 
@@ -119,16 +121,19 @@ pub struct Shell<S: ?Sized = dyn Store> {
     gossip: GossipClock<Duration>,
     /// The time of the present turn.
     now: Now,
-    /// When the turn began. Only timers that were due by then fire in it: what has arrived since is not read yet.
+    /// When the turn began. Only timers that were due by then fire in it: what has arrived since is
+    /// not read yet.
     began: Duration,
     /// The latest time given to the core, in microseconds since 1970. It never goes back.
     latest_us: u64,
     random: Xoshiro256PlusPlus,
-    /// What to give the core next instead of time and a fresh epoch: the choice of a trace that is replayed.
+    /// What to give the core next instead of time and a fresh epoch: the choice of a trace that is
+    /// replayed.
     pub ambient: Option<Ambient>,
     /// Whether the driver makes faults on purpose, for status requests.
     pub is_faulty: bool,
-    /// The random number of the node's store, for status requests. See [`STORE_ID`](crate::wire::status::STORE_ID).
+    /// The random number of the node's store, for status requests. See
+    /// [`STORE_ID`](crate::wire::status::STORE_ID).
     pub store_id: Option<u64>,
     examined: Examined,
     examinations: Examinations,
@@ -152,7 +157,8 @@ pub struct Shell<S: ?Sized = dyn Store> {
 }
 
 impl<S: Store> Shell<S> {
-    /// The shell around a core that has been started. No two processes may share the state of `random`.
+    /// The shell around a core that has been started. No two processes may share the state of
+    /// `random`.
     pub fn new(
         about: About,
         (node, effects): (Node<S>, Effects),
@@ -160,7 +166,8 @@ impl<S: Store> Shell<S> {
         now: Now,
     ) -> Shell<S> {
         let About { me, config, founders, lengths, pace, queue_bytes } = about;
-        // Gossip at a random phase, so that nodes that were started together do not all gossip at once.
+        // Gossip at a random phase, so that nodes that were started together do not all gossip at
+        // once.
         let slow = Duration::from_millis(lengths.gossip_ms);
         let first = now.at + slow.mul_f64(chance(&mut random));
         let book = AddressBook::new(node.id(), founders);
@@ -296,14 +303,15 @@ impl Shell {
         }
     }
 
-    /// Handles the oldest frame that waits; `false` if there is none. The order matters: a reaper's question must not
-    /// overtake an object.
+    /// Handles the oldest frame that waits; `false` if there is none. The order matters: a reaper's
+    /// question must not overtake an object.
     pub fn handle_next(&mut self) -> bool {
         self.inbox.pop_front().map(|(from, frame)| self.admit(from, frame)).is_some()
     }
 
-    /// Does what is due. Comes after all datagrams of the turn, so that an answer that has arrived counts although its
-    /// timeout has passed. `is_drained` says that no datagram is left to be received.
+    /// Does what is due. Comes after all datagrams of the turn, so that an answer that has arrived
+    /// counts although its timeout has passed. `is_drained` says that no datagram is left to be
+    /// received.
     pub fn tick(&mut self, is_drained: bool) {
         while self.handle_next() {}
         let is_changing = self.node.view().phase != Phase::Settled || self.node.is_settling();
@@ -378,15 +386,16 @@ impl Shell {
         while let Some(timer) = self.timers.pop_due(self.began) {
             match timer {
                 Timer::Retry(node) => self.ask_suspect(node),
-                // The reap protocol needs every message that was sent before the timer was set to be handled
-                // before it fires. So read the socket first (`reap.rs` in the core).
+                // The reap protocol needs every message that was sent before the timer was set to
+                // be handled before it fires. So read the socket first (`reap.rs` in the core).
                 Timer::Reap if !is_drained => self.timers.set(timer, self.now.at + READ_FIRST),
                 _ => self.step(Input::Timer(timer)),
             }
         }
     }
 
-    /// Gossips with one peer if it is time. The core's gossip timers only name the peers to choose from.
+    /// Gossips with one peer if it is time. The core's gossip timers only name the peers to choose
+    /// from.
     fn gossip(&mut self) {
         let change = self.node.membership().and_then(|membership| membership.change());
         let random = &mut self.random;

@@ -1,9 +1,11 @@
-//! Lets a large object of a refill cross the link once, although the core fetches it from every other owner.
+//! Lets a large object of a refill cross the link once, although the core fetches it from every
+//! other owner.
 //!
-//! In place of a page with one large object, a node sends an [`Outline`]: the page with the object's hash. If the receiver
-//! holds an object with this hash, it puts the page together, and its core gets exactly what the sender's core has sent.
-//! Otherwise the receiver repeats its question as [`Frame::AskWhole`], which the model knows as a lost page and a duplicate
-//! question. An outline waits while another member is asked for the same object.
+//! In place of a page with one large object, a node sends an [`Outline`]: the page with the
+//! object's hash. If the receiver holds an object with this hash, it puts the page together, and
+//! its core gets exactly what the sender's core has sent. Otherwise the receiver repeats its
+//! question as [`Frame::AskWhole`], which the model knows as a lost page and a duplicate question.
+//! An outline waits while another member is asked for the same object.
 
 use super::Shell;
 use crate::wire::codec::{Frame, Outline};
@@ -20,10 +22,12 @@ use std::time::Duration;
 /// Larger objects have a page each.
 const MIN_OBJECT_BYTES: usize = MAX_PAGE_BYTES / 2;
 
-/// An outline can cost a round trip. It is sent only for an object that takes longer at this rate, 10 Mbit/s.
+/// An outline can cost a round trip. It is sent only for an object that takes longer at this rate,
+/// 10 Mbit/s.
 const BYTES_PER_MS: u128 = 1_250;
 
-/// How long other outlines wait for a member that was asked for their object. Each of its own outlines renews this time.
+/// How long other outlines wait for a member that was asked for their object. Each of its own
+/// outlines renews this time.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -96,7 +100,8 @@ impl Shell {
         self.send_to(address, &Frame::AskWhole { from: self.node.id(), view, refill, after });
     }
 
-    /// The core has handled a page of this member, which may have brought the object of waiting outlines.
+    /// The core has handled a page of this member, which may have brought the object of waiting
+    /// outlines.
     pub(super) fn retry_outlines(&mut self, member: NodeId) {
         if self.outlines.asked.remove(&member).is_some() {
             for (address, outline) in std::mem::take(&mut self.outlines.waiting).into_values() {

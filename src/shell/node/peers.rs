@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 impl Shell {
-    /// A message names a member that has another address. Warns the first time: the member may be there, and all that it
-    /// says is lost.
+    /// A message names a member that has another address. Warns the first time: the member may be
+    /// there, and all that it says is lost.
     pub(super) fn refuse_address(&mut self, from: NodeId, address: SocketAddr) {
         let is_first = !std::mem::replace(&mut self.observed.wrong_address, true);
         self.endpoint.counters.count("refused-spoofed");
@@ -27,8 +27,8 @@ impl Shell {
         }
     }
 
-    /// Pings a suspect before the core uses it again, and sets the timer for the next ping. Without the ping, each
-    /// retry would let requests run into a timeout while the node is still down.
+    /// Pings a suspect before the core uses it again, and sets the timer for the next ping. Without
+    /// the ping, each retry would let requests run into a timeout while the node is still down.
     pub(super) fn ask_suspect(&mut self, node: NodeId) {
         let nonce = self.random.next_u64();
         self.retries.insert(node, nonce);
@@ -42,7 +42,8 @@ impl Shell {
             return self.endpoint.counters.count("refused-unexpected");
         }
         self.heard(node);
-        // A heartbeat ends no suspicion: the suspect may answer pings, and be too slow or too full for requests.
+        // A heartbeat ends no suspicion: the suspect may answer pings, and be too slow or too full
+        // for requests.
         if nonce != self.detector.nonce {
             self.retries.remove(&node);
             self.timers.cancel(Timer::Retry(node));
@@ -53,15 +54,15 @@ impl Shell {
 
 /// Hints of the latest batch that are not released yet, by home.
 ///
-/// The core offers a home one batch of hints at each tick of its handoff timer. The node brings the timer forward
-/// as soon as the home has merged a whole batch. So the timer's normal length only matters for a home that does
-/// not answer, and for lost messages.
+/// The core offers a home one batch of hints at each tick of its handoff timer. The node brings the
+/// timer forward as soon as the home has merged a whole batch. So the timer's normal length only
+/// matters for a home that does not answer, and for lost messages.
 #[derive(Debug, Default)]
 pub(super) struct Offers(BTreeMap<NodeId, usize>);
 
 impl Offers {
-    /// Counts the offers and releases among `effects`, and returns the homes that have merged their whole
-    /// batch.
+    /// Counts the offers and releases among `effects`, and returns the homes that have merged their
+    /// whole batch.
     pub(super) fn follow(&mut self, effects: &[Effect]) -> Vec<NodeId> {
         let mut offered: BTreeMap<NodeId, usize> = BTreeMap::new();
         let mut done = Vec::new();

@@ -1,9 +1,9 @@
 //! The wire format: frames, and the header of every datagram.
 //!
-//! [`pack`] encodes a [`Frame`] with postcard. A frame that does not fit one datagram is cut into pieces of
-//! [`MAX_PIECE_BYTES`], which [`super::transfers`] sends and [`super::fragments`] puts together again.
-//! [`decode`] reads the frame. Decoding is strict: a missing, additional or changed byte is refused, and a
-//! length in the input never causes an allocation larger than the input.
+//! [`pack`] encodes a [`Frame`] with postcard. A frame that does not fit one datagram is cut into
+//! pieces of [`MAX_PIECE_BYTES`], which [`super::transfers`] sends and [`super::fragments`] puts
+//! together again. [`decode`] reads the frame. Decoding is strict: a missing, additional or changed
+//! byte is refused, and a length in the input never causes an allocation larger than the input.
 //!
 //! ```text
 //! 0      3         4            8                16      18      20
@@ -11,11 +11,12 @@
 //! |       |         | the rest   | (little-endian)|       |       |
 //! ```
 //!
-//! A frame that takes one datagram can share it with others that go the same way: [`decode_all`] reads them. Only a receiver
-//! that understands this is sent such datagrams: bit 63 of the message id ([`SHARES`]) says that its sender does.
+//! A frame that takes one datagram can share it with others that go the same way: [`decode_all`]
+//! reads them. Only a receiver that understands this is sent such datagrams: bit 63 of the message
+//! id ([`SHARES`]) says that its sender does.
 //!
-//! A datagram with `count` 0 is an [`Acknowledgement`] for the frame `message id`: `index` is the first
-//! missing piece, and the bits after the header stand for the pieces after it.
+//! A datagram with `count` 0 is an [`Acknowledgement`] for the frame `message id`: `index` is the
+//! first missing piece, and the bits after the header stand for the pieces after it.
 //!
 //! The checksum finds damage, not forgeries. Those are the job of [`super::seal`].
 
@@ -32,19 +33,21 @@ use dynamo_protocol::versions::{Incarnation, Object};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
-/// The version of this format. Datagrams of any other version are refused. Raise it whenever something inside [`Frame`]
-/// changes. A new variant at the end of an enum is no change: earlier nodes drop what they cannot read.
+/// The version of this format. Datagrams of any other version are refused. Raise it whenever
+/// something inside [`Frame`] changes. A new variant at the end of an enum is no change: earlier
+/// nodes drop what they cannot read.
 pub const FORMAT_VERSION: u8 = 8;
 
-/// The largest datagram, in bytes. Every path that carries QUIC carries 1200 bytes, so no router splits it.
+/// The largest datagram, in bytes. Every path that carries QUIC carries 1200 bytes, so no router
+/// splits it.
 pub const MAX_DATAGRAM_BYTES: usize = 1200;
 
 pub const HEADER_BYTES: usize = 20;
 
 pub const MAX_PIECE_BYTES: usize = MAX_DATAGRAM_BYTES - HEADER_BYTES;
 
-/// The largest frame between members, in bytes. Members send whole objects, which merging can make larger
-/// than any put.
+/// The largest frame between members, in bytes. Members send whole objects, which merging can make
+/// larger than any put.
 pub const MAX_PEER_FRAME_BYTES: usize = 32 * 1024 * 1024;
 
 /// The largest frame from a client, in bytes. Key, value and context at their limits fit.
@@ -59,7 +62,8 @@ pub const SHARES: u64 = 1 << 63;
 /// The bit of a frame's name that says that its sender reads [`Frame::Outline`].
 pub(super) const OUTLINES: u64 = 1 << 62;
 
-/// The most frames in one datagram. It limits how much more than a forged datagram the answers to it can be.
+/// The most frames in one datagram. It limits how much more than a forged datagram the answers to
+/// it can be.
 const MAX_SHARED: usize = 16;
 
 /// The `index` of an acknowledgement that refuses the whole frame.
@@ -71,10 +75,11 @@ const MAGIC: [u8; 3] = *b"dyn";
 
 /// A message between nodes, clients and operators.
 ///
-/// A node checks that the datagram comes from the address of the member `from`. A `view` names the layouts that the
-/// sender acts on; a partition-aware client compares them with its own. An answer has the `nonce` of its request, and
-/// a node carries out a command once, however often the same nonce arrives. `clock_ms` is the node's clock, in
-/// milliseconds since 1970: clients derive the ids of their sessions from it.
+/// A node checks that the datagram comes from the address of the member `from`. A `view` names the
+/// layouts that the sender acts on; a partition-aware client compares them with its own. An answer
+/// has the `nonce` of its request, and a node carries out a command once, however often the same
+/// nonce arrives. `clock_ms` is the node's clock, in milliseconds since 1970: clients derive the
+/// ids of their sessions from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Frame {
     Request(Request),
@@ -258,8 +263,8 @@ impl Header {
         Ok((header, piece))
     }
 
-    /// Checks that every piece but the last is full, and that the last is not empty unless it is the only
-    /// one.
+    /// Checks that every piece but the last is full, and that the last is not empty unless it is
+    /// the only one.
     fn check(self, piece_bytes: usize) -> Result<(), Refused> {
         if self.is_acknowledgement() {
             let fits = piece_bytes <= usize::from(ACKNOWLEDGED_AHEAD / 8);
@@ -380,7 +385,8 @@ impl Acknowledgement<'_> {
         ahead.checked_sub(1).and_then(bit).unwrap_or(false)
     }
 
-    /// Encodes the acknowledgement in at most `max_bytes`. Leaves out the last pieces if they do not fit.
+    /// Encodes the acknowledgement in at most `max_bytes`. Leaves out the last pieces if they do
+    /// not fit.
     pub fn datagram(&self, max_bytes: usize) -> Vec<u8> {
         let room = max_bytes.saturating_sub(HEADER_BYTES).min(self.ahead.len());
         let mut datagram = vec![0; HEADER_BYTES];

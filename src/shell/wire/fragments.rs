@@ -1,11 +1,13 @@
-//! The receiving half of a transfer: puts the pieces of large frames together, and acknowledges them.
+//! The receiving half of a transfer: puts the pieces of large frames together, and acknowledges
+//! them.
 //!
-//! [`super::transfers`] is the sending half. A frame that gets no new piece within [`Limits::max_age`] is
-//! dropped. The names of complete frames are remembered for twice that time: if the last acknowledgement was
-//! lost, the sender repeats pieces, and the frame must not be delivered twice.
+//! [`super::transfers`] is the sending half. A frame that gets no new piece within
+//! [`Limits::max_age`] is dropped. The names of complete frames are remembered for twice that time:
+//! if the last acknowledgement was lost, the sender repeats pieces, and the frame must not be
+//! delivered twice.
 //!
-//! Number and bytes of incomplete frames are limited, and their number for each sender too, so that forged
-//! pieces cannot fill the memory.
+//! Number and bytes of incomplete frames are limited, and their number for each sender too, so that
+//! forged pieces cannot fill the memory.
 
 use super::codec::{
     ACKNOWLEDGED_AHEAD, Acknowledgement, HEADER_BYTES, Header, MAX_PIECE_BYTES, Refused,
@@ -40,7 +42,8 @@ pub struct Fragments<T = Duration> {
     limits: Limits,
     frames: BTreeMap<Name, Incomplete<T>>,
     bytes: usize,
-    /// Recently completed frames, with their number of pieces, and refused ones, with the index of a refusal.
+    /// Recently completed frames, with their number of pieces, and refused ones, with the index of
+    /// a refusal.
     complete: BTreeMap<Name, u16>,
     /// The same frames in the order of their completion.
     completed: VecDeque<(T, Name)>,
@@ -90,7 +93,8 @@ impl<T: Moment> Fragments<T> {
             self.answer(name, piece);
             return Err(Refused::DuplicateFragment);
         }
-        // If there is no room, the piece is not acknowledged. Its sender then slows down and repeats it.
+        // If there is no room, the piece is not acknowledged. Its sender then slows down and
+        // repeats it.
         if !self.frames.contains_key(&name) {
             self.make_room(from, now)?;
         }
@@ -144,7 +148,8 @@ impl<T: Moment> Fragments<T> {
         }
     }
 
-    /// Drops an incomplete frame, and tells its sender to stop. Returns false if there is no such frame.
+    /// Drops an incomplete frame, and tells its sender to stop. Returns false if there is no such
+    /// frame.
     pub(super) fn refuse(&mut self, name: Name, now: T) -> bool {
         let Some(frame) = self.remove(name) else { return false };
         self.remember(name, Acknowledgement::refusal(name.1).before, now);
@@ -157,9 +162,9 @@ impl<T: Moment> Fragments<T> {
         !self.unacknowledged.is_empty()
     }
 
-    /// One acknowledgement for each frame that got pieces since the last call, or a refusal if the frame is
-    /// too large. None is larger than the datagrams that it answers. So an attacker who forges a victim's
-    /// address cannot use this node to flood the victim.
+    /// One acknowledgement for each frame that got pieces since the last call, or a refusal if the
+    /// frame is too large. None is larger than the datagrams that it answers. So an attacker who
+    /// forges a victim's address cannot use this node to flood the victim.
     pub fn acknowledge(&mut self) -> Vec<(SocketAddr, Vec<u8>)> {
         let unacknowledged = std::mem::take(&mut self.unacknowledged).into_iter();
         let datagram = |(name, max_bytes): (Name, usize)| {

@@ -27,12 +27,12 @@ mod window;
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::membership::Membership;
 
-/// The number of random bits at the end of a client session's id. The bits before them are the time at which
-/// the session began, in milliseconds since 1970.
+/// The number of random bits at the end of a client session's id. The bits before them are the time
+/// at which the session began, in milliseconds since 1970.
 pub const SESSION_RANDOM_BITS: u32 = 22;
 
-/// How far a client's clock may be ahead of a node's, in milliseconds. A node refuses sessions that seem to
-/// begin later, and never forgets sessions of a later time while its own clock is right.
+/// How far a client's clock may be ahead of a node's, in milliseconds. A node refuses sessions that
+/// seem to begin later, and never forgets sessions of a later time while its own clock is right.
 pub const MAX_SESSION_LEAD_MS: u64 = 15_000;
 
 /// When a client session began, by the client's clock, in milliseconds since 1970.

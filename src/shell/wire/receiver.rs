@@ -1,8 +1,10 @@
-//! The transfers to one receiver: which piece leaves next, which pieces are lost, and when a transfer ends.
+//! The transfers to one receiver: which piece leaves next, which pieces are lost, and when a
+//! transfer ends.
 //!
-//! Frames wait in three lanes: short ones, long ones, and those of background work. A lane opens its next transfer only
-//! when its open ones have no piece to send. Open transfers share the window and take turns, piece by piece. So no lane
-//! waits for another, and a narrow link finishes one frame after the other instead of all of them late.
+//! Frames wait in three lanes: short ones, long ones, and those of background work. A lane opens
+//! its next transfer only when its open ones have no piece to send. Open transfers share the window
+//! and take turns, piece by piece. So no lane waits for another, and a narrow link finishes one
+//! frame after the other instead of all of them late.
 
 use super::codec::{ACKNOWLEDGED_AHEAD, Acknowledgement, MAX_PIECE_BYTES, Packed, Refused};
 use super::traffic::{Fingerprint, SHORT_PIECES, Traffic};
@@ -21,7 +23,8 @@ const OVERTAKEN: u64 = 3;
 /// How long the window of a receiver is remembered after its last transfer.
 const REMEMBERED: Duration = Duration::from_secs(5);
 
-/// How long a delivered frame of background work is not sent again. The receiver needs this time to commit and answer.
+/// How long a delivered frame of background work is not sent again. The receiver needs this time to
+/// commit and answer.
 const NOT_REPEATED: Duration = Duration::from_millis(500);
 
 /// Background work may queue what the link has carried in this time.
@@ -154,7 +157,8 @@ impl<T: Moment> Receiver<T> {
         self.background_bytes >= self.carried.get(now).max(MIN_BACKGROUND_BYTES)
     }
 
-    /// How long the oldest frame has waited that `frame` would queue behind, outside of background work.
+    /// How long the oldest frame has waited that `frame` would queue behind, outside of background
+    /// work.
     pub(super) fn delay_of(&self, frame: &Packed, now: T) -> Duration {
         let first = self.waiting[Lane::of(frame, Traffic::Foreground) as usize].first();
         let first = first.and_then(|message| self.transfers.get(message));
@@ -252,8 +256,8 @@ impl<T: Moment> Receiver<T> {
         Ok(())
     }
 
-    /// Removes the acknowledged pieces from `flights`, and those that are lost because later ones have
-    /// arrived. Returns the number of the acknowledged ones.
+    /// Removes the acknowledged pieces from `flights`, and those that are lost because later ones
+    /// have arrived. Returns the number of the acknowledged ones.
     fn land(&mut self, acknowledgement: &Acknowledgement, now: T) -> usize {
         let has_come = |flight: &Flight<T>| {
             flight.message == acknowledgement.message && acknowledgement.names(flight.index)
@@ -280,7 +284,8 @@ impl<T: Moment> Receiver<T> {
         landed.len()
     }
 
-    /// When the pieces in flight count as lost. Progress restarts the timeout: on a narrow link pieces wait in a queue.
+    /// When the pieces in flight count as lost. Progress restarts the timeout: on a narrow link
+    /// pieces wait in a queue.
     fn overdue(&self) -> Option<T> {
         let oldest = self.flights.values().next()?;
         Some(oldest.sent.max(self.progressed) + self.window.timeout())
@@ -295,8 +300,8 @@ impl<T: Moment> Receiver<T> {
         }
     }
 
-    /// The transfer that ends next unless there is progress, and when. An open transfer needs progress of its own,
-    /// because a receiver that has restarted has forgotten the first pieces.
+    /// The transfer that ends next unless there is progress, and when. An open transfer needs
+    /// progress of its own, because a receiver that has restarted has forgotten the first pieces.
     fn next_end(&self) -> Option<(T, u64)> {
         let (&message, oldest) = self.transfers.first_key_value()?;
         let ends = oldest.ends.min(oldest.queued.max(self.progressed) + MAX_AGE);
@@ -351,8 +356,8 @@ impl<T> Transfer<T> {
         Lane::of(&self.frame, self.traffic)
     }
 
-    /// Whether the transfer has a piece to send. A piece more than [`ACKNOWLEDGED_AHEAD`] after the first
-    /// missing one must wait, because no acknowledgement could name it.
+    /// Whether the transfer has a piece to send. A piece more than [`ACKNOWLEDGED_AHEAD`] after the
+    /// first missing one must wait, because no acknowledgement could name it.
     fn has_piece(&self) -> bool {
         let is_unheard = self.traffic == Traffic::Request && self.missing == 0;
         let ahead = if is_unheard { SHORT_PIECES } else { ACKNOWLEDGED_AHEAD };

@@ -1,4 +1,5 @@
-//! Pages of a node's copies, in the order of their keys. A client merges those of all nodes (`client/bulk.rs` of the node).
+//! Pages of a node's copies, in the order of their keys. A client merges those of all nodes
+//! (`client/bulk.rs` of the node).
 
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::View;
@@ -6,7 +7,8 @@ use dynamo_protocol::versions::{Object, Versioning};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The most objects in a page, and in a frame of an import. Either takes a node about a millisecond.
+/// The most objects in a page, and in a frame of an import. Either takes a node about a
+/// millisecond.
 pub const MAX_OBJECTS: usize = 256;
 
 /// Bytes of values beyond which a page takes no further object.

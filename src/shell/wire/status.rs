@@ -1,4 +1,5 @@
-//! The status of a node, for operators, tests and partition-aware clients. The protocol does not use it.
+//! The status of a node, for operators, tests and partition-aware clients. The protocol does not
+//! use it.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, Step};
@@ -12,15 +13,15 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     pub hints: u64,
-    /// Whether it is refilling: its copies do not count for reads until it has merged those of the other
-    /// owners.
+    /// Whether it is refilling: its copies do not count for reads until it has merged those of the
+    /// other owners.
     pub refilling: bool,
     pub suspects: Vec<NodeId>,
     /// Requests that it is coordinating or has forwarded.
     pub pending: u64,
     pub faults: bool,
-    /// For each range that it owns, in ascending order, a hash of its copies. Owners with equal copies show
-    /// equal hashes. [`Digests`] says how the hash is computed.
+    /// For each range that it owns, in ascending order, a hash of its copies. Owners with equal
+    /// copies show equal hashes. [`Digests`] says how the hash is computed.
     pub ranges: Vec<(RangeId, Hash)>,
     /// The number of objects in these ranges and the bytes of their values, if they were read.
     pub stored: Option<(u64, u64)>,
@@ -51,8 +52,8 @@ impl Status {
         self.counters.get(STORE_ID).copied()
     }
 
-    /// N, R and W under `layout`, by an answer to [`Digests::Layout`]. `None` if the node is of a version that
-    /// cannot change them.
+    /// N, R and W under `layout`, by an answer to [`Digests::Layout`]. `None` if the node is of a
+    /// version that cannot change them.
     pub fn replication(&self, layout: &Layout) -> Option<Replication> {
         let [r, w] = FOUNDING_QUORUMS.map(|name| u8::try_from(*self.counters.get(name)?).ok());
         let founding = Replication { n: layout.n(), r: r?, w: w? };
@@ -69,24 +70,27 @@ pub const CUT_OFF: &str = "cut-off";
 /// The counter that a node shows while it rebuilds its Merkle trees. It has no roots then.
 pub const INDEXING: &str = "indexing";
 
-/// The entry of [`Status::counters`], under [`Digests::Layout`], with the random number that the node's store was
-/// created with. It tells a cluster from an earlier one with the same configuration.
+/// The entry of [`Status::counters`], under [`Digests::Layout`], with the random number that the
+/// node's store was created with. It tells a cluster from an earlier one with the same
+/// configuration.
 pub const STORE_ID: &str = "store-id";
 
-/// The entry of [`Status::counters`], under [`Digests::Layout`], of a node that understands consistency levels.
+/// The entry of [`Status::counters`], under [`Digests::Layout`], of a node that understands
+/// consistency levels.
 #[doc(hidden)]
 pub const LEVELS: &str = "levels";
 
 /// The entries of [`Status::counters`], under [`Digests::Layout`], with R and W of the node's file.
 pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 
-/// Under [`Digests::Layout`], the entry `moved-to ADDRESS` of [`Status::counters`] has the id of a member that was heard at the
-/// new address of its host name.
+/// Under [`Digests::Layout`], the entry `moved-to ADDRESS` of [`Status::counters`] has the id of a
+/// member that was heard at the new address of its host name.
 pub(crate) const MOVED_TO: &str = "moved-to ";
 
 impl Status {
-    /// The members that are at other addresses than the layout says, by the answer to [`Digests::Layout`] from `asked`. A
-    /// layout has IP addresses, and only the nodes know the host names.
+    /// The members that are at other addresses than the layout says, by the answer to
+    /// [`Digests::Layout`] from `asked`. A layout has IP addresses, and only the nodes know the
+    /// host names.
     #[doc(hidden)]
     pub fn moved(&self, asked: SocketAddr) -> BTreeMap<NodeId, SocketAddr> {
         let others = self.counters.iter().filter_map(|(name, id)| {
@@ -131,7 +135,8 @@ impl Members {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Digests {
     Nothing,
-    /// The roots of the Merkle trees. Fast; no hashes if anti-entropy is off, or while the node is [`INDEXING`].
+    /// The roots of the Merkle trees. Fast; no hashes if anti-entropy is off, or while the node is
+    /// [`INDEXING`].
     Roots,
     /// Hashes of all objects, read from the store. Slow, but independent of the Merkle trees.
     Objects,

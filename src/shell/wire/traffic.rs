@@ -1,4 +1,5 @@
-//! The classes of large frames. The class decides in which queue a frame waits, and when it is dropped.
+//! The classes of large frames. The class decides in which queue a frame waits, and when it is
+//! dropped.
 
 use super::codec::{Frame, MAX_PIECE_BYTES};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
@@ -9,7 +10,8 @@ pub(crate) const SHORT_PIECES: u16 = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Traffic {
-    /// A client's request. Its pieces after [`SHORT_PIECES`] wait for the first acknowledgement: the node may have no room.
+    /// A client's request. Its pieces after [`SHORT_PIECES`] wait for the first acknowledgement:
+    /// the node may have no room.
     Request,
     /// Any other frame that a client or an operator waits for.
     Foreground,

@@ -1,11 +1,13 @@
-//! The sending half of a transfer: queues large frames, and sends their pieces to each receiver in turn.
+//! The sending half of a transfer: queues large frames, and sends their pieces to each receiver in
+//! turn.
 //!
 //! This is a state machine without a socket or a clock. Its caller passes in the time and the
-//! acknowledgements, and sends what [`Transfers::next`] returns. `receiver.rs` has the queues and the window of one
-//! receiver; [`super::fragments`] is the receiving half.
+//! acknowledgements, and sends what [`Transfers::next`] returns. `receiver.rs` has the queues and
+//! the window of one receiver; [`super::fragments`] is the receiving half.
 //!
-//! A transfer goes on while it makes progress, but no longer than its lifetime. Keep the lifetime below `reap-ms`: the
-//! removal of tombstones relies on no message arriving later than `reap-ms` after it was sent.
+//! A transfer goes on while it makes progress, but no longer than its lifetime. Keep the lifetime
+//! below `reap-ms`: the removal of tombstones relies on no message arriving later than `reap-ms`
+//! after it was sent.
 
 use super::codec::{Acknowledgement, Datagram, Packed, Refused};
 use super::receiver::Receiver;

@@ -16,7 +16,8 @@ pub(crate) struct Upload {
     pub(crate) from: SocketAddr,
     /// The name of the frame.
     pub(crate) message: u64,
-    /// The put without its context and value. It may be refused, but never applied: it reads like a delete.
+    /// The put without its context and value. It may be refused, but never applied: it reads like a
+    /// delete.
     pub(crate) head: Request,
     pub(crate) bytes: usize,
 }

@@ -1,8 +1,9 @@
 //! Congestion control: how many pieces may be in flight to one receiver.
 //!
-//! The window grows by one for each piece that arrives (slow start), later by one for each full window, and
-//! shrinks by 30 % when a piece is lost. This is a short form of RFC 5681 and RFC 9002. It starts small,
-//! because a socket of Linux holds about 90 of our datagrams by default, shared by all senders.
+//! The window grows by one for each piece that arrives (slow start), later by one for each full
+//! window, and shrinks by 30 % when a piece is lost. This is a short form of RFC 5681 and RFC 9002.
+//! It starts small, because a socket of Linux holds about 90 of our datagrams by default, shared by
+//! all senders.
 
 use std::time::Duration;
 
@@ -25,8 +26,8 @@ const AFTER_LOSS: f64 = 0.7;
 /// The timeout before a round trip was measured.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// The shortest and the longest timeout. A receiver answers only after its current turn, which may include
-/// syncing its disk.
+/// The shortest and the longest timeout. A receiver answers only after its current turn, which may
+/// include syncing its disk.
 const LEAST_TIMEOUT: Duration = Duration::from_millis(20);
 const LONGEST_TIMEOUT: Duration = Duration::from_millis(400);
 
@@ -71,8 +72,8 @@ impl Window {
         usual.saturating_mul(1 << self.timeouts.min(8)).min(LONGEST_TIMEOUT)
     }
 
-    /// An acknowledgement has come. If it names pieces that a timeout took for lost, the receiver was only late, and
-    /// the window returns to its former size.
+    /// An acknowledgement has come. If it names pieces that a timeout took for lost, the receiver
+    /// was only late, and the window returns to its former size.
     pub(super) fn heard(&mut self, names_lost_pieces: bool) {
         if self.timeouts > 0 && names_lost_pieces {
             (self.pieces, self.threshold) = self.before_timeouts;
@@ -80,13 +81,15 @@ impl Window {
         self.timeouts = 0;
     }
 
-    /// Grows the window after `pieces` of a full one were acknowledged. One that is not full limits nothing.
+    /// Grows the window after `pieces` of a full one were acknowledged. One that is not full limits
+    /// nothing.
     pub(super) fn arrived(&mut self, pieces: usize) {
         let slowly = if self.pieces < self.threshold { 1.0 } else { self.pieces };
         self.pieces = (self.pieces + pieces as f64 / slowly).min(MOST);
     }
 
-    /// Takes the round-trip time of a piece that was sent only once. A repeated piece would be ambiguous.
+    /// Takes the round-trip time of a piece that was sent only once. A repeated piece would be
+    /// ambiguous.
     pub(super) fn measured(&mut self, sample: Duration) {
         self.least_round_trip = Some(self.least_round_trip.unwrap_or(sample).min(sample));
         self.round_trip = Some(match self.round_trip {
@@ -97,8 +100,8 @@ impl Window {
         });
     }
 
-    /// Shrinks the window because transmission `lost` did not arrive. `next` is the number of the next
-    /// transmission.
+    /// Shrinks the window because transmission `lost` did not arrive. `next` is the number of the
+    /// next transmission.
     pub(super) fn lost(&mut self, lost: u64, next: u64) {
         if lost >= self.answered {
             self.pieces = (self.pieces * AFTER_LOSS).max(LEAST);

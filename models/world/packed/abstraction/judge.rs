@@ -187,8 +187,8 @@ impl Abstraction {
         }
     }
 
-    /// Whether one run of the real model reaches agreement: messages arrive in order, then the first timer fires that
-    /// leads to a new state.
+    /// Whether one run of the real model reaches agreement: messages arrive in order, then the
+    /// first timer fires that leads to a new state.
     fn agrees(&self, caches: &mut Caches, start: &PackedState) -> bool {
         let (mut here, mut walked) = (start.clone(), Vec::new());
         let agrees = loop {
@@ -211,7 +211,8 @@ impl Abstraction {
         agrees
     }
 
-    /// The first action that changes a host, and all messages that follow from it; `None` if there is none.
+    /// The first action that changes a host, and all messages that follow from it; `None` if there
+    /// is none.
     fn next_round(&self, caches: &mut Caches, state: &PackedState) -> Option<PackedState> {
         let mut actions = Vec::new();
         self.real.offer(caches, state, &mut actions);

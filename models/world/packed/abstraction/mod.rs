@@ -2,7 +2,8 @@
 //! more, so a property that holds here also holds in the real model. A violation here is only a
 //! *candidate*: the caller must find a real run for it.
 //!
-//! Every step is still a call of the real core. The abstraction only changes when steps are taken, and what is kept:
+//! Every step is still a call of the real core. The abstraction only changes when steps are taken,
+//! and what is kept:
 //!
 //! | file | in the real cluster | here |
 //! |---|---|---|

@@ -1,4 +1,5 @@
-//! `dynamo audit JOURNAL...`: re-executes nodes from their journals, and judges what their clients were told.
+//! `dynamo audit JOURNAL...`: re-executes nodes from their journals, and judges what their clients
+//! were told.
 
 use super::AuditArgs;
 use super::clients::{ClientVerdicts, Clients};
@@ -80,7 +81,8 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
     Ok(judged(audit.is_wrong(), !audit.nodes.iter().any(Verdict::is_partial)))
 }
 
-/// Re-executes all nodes whose journals are in `folder`. Returns whether all conform, and the result as JSON or text.
+/// Re-executes all nodes whose journals are in `folder`. Returns whether all conform, and the
+/// result as JSON or text.
 pub(in crate::lab) fn conform(folder: &Path, json: bool) -> Result<(bool, Value)> {
     let audit = judge(&journals(&[folder.into()])?, false, true, None)?;
     Ok((!audit.is_wrong(), if json { as_json(&audit) } else { as_text(&audit).into() }))
@@ -141,8 +143,8 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
 }
 
 /// Merges the events of all journals so that each message is sent before it is received. Each event
-/// comes with its node's index in `journals`. Shows a progress bar. `refiners` is empty, or has one for
-/// each journal.
+/// comes with its node's index in `journals`. Shows a progress bar. `refiners` is empty, or has one
+/// for each journal.
 fn joined<'a>(
     journals: &[Journal],
     refiners: &'a [RefCell<Refiner>],

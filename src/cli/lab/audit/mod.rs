@@ -14,14 +14,16 @@ use std::process::ExitCode;
 
 /// Judge what real nodes did, by their journals or by what their clients saw
 ///
-/// A node that keeps a journal (`dynamo node --journal DIR`) writes down its inputs and what its store answered. The
-/// command gives the same inputs to the protocol core, and compares every effect and every write. It names the first
-/// step that differs, and finds a store that has lost or changed a record. It also compares each step with the model
-/// that `dynamo prove` proves. Then it judges the answers to clients.
+/// A node that keeps a journal (`dynamo node --journal DIR`) writes down its inputs and what its
+/// store answered. The command gives the same inputs to the protocol core, and compares every
+/// effect and every write. It names the first step that differs, and finds a store that has lost or
+/// changed a record. It also compares each step with the model that `dynamo prove` proves. Then it
+/// judges the answers to clients.
 ///
-/// --history reads the calls and answers of all clients, from `dynamo torture --history`, from Jepsen (EDN), or from
-/// your own program (JSON lines). The store is a black box: its clocks are not trusted. The store must be empty at the
-/// start, or have the value of --initial, and the file must have every write of its keys. docs/formats.md explains the format.
+/// --history reads the calls and answers of all clients, from `dynamo torture --history`, from
+/// Jepsen (EDN), or from your own program (JSON lines). The store is a black box: its clocks are
+/// not trusted. The store must be empty at the start, or have the value of --initial, and the file
+/// must have every write of its keys. docs/formats.md explains the format.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 the nodes conform, or every judged promise holds for this history; 1 a node did something else than the core or the model, or an answer in \
@@ -41,7 +43,8 @@ pub(crate) struct AuditArgs {
     /// Do not compare the steps with the proved model; the audit is then several times faster
     #[arg(long, conflicts_with = "history")]
     no_refinement: bool,
-    /// If an answer breaks a promise, write the shortest run of the model that breaks it to this file
+    /// If an answer breaks a promise, write the shortest run of the model that breaks it to this
+    /// file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "history"])]
     minimise: Option<PathBuf>,
     /// Name the situations in the state space of this scenario that the run has never met

@@ -46,7 +46,7 @@ impl Levels {
         };
         let lines: String = self.0.iter().map(line).collect();
         format!(
-            "\n{lines}     Basis:      by rule, without further faults; scenarios: dynamo check questions\n"
+            "\n{lines}     Basis:      by rule, for one write and no further fault; see dynamo check questions\n"
         )
     }
 

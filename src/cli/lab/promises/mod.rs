@@ -40,9 +40,9 @@ use zones::Zones;
 
 /// Say what a configuration promises, and what breaks each promise.
 ///
-/// For each promise that is not kept, the answer names the smallest faults that break it, the command that shows such a
-/// run, and the settings that would keep it. Each answer says whether it is proved (`dynamo prove`), searched, or
-/// follows from a rule.
+/// For each promise that is not kept, the answer names the smallest faults that break it, the
+/// command that shows such a run, and the settings that would keep it. Each answer says whether it
+/// is proved (`dynamo prove`), searched, or follows from a rule.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 bad usage or input.
@@ -88,7 +88,8 @@ pub(crate) struct PromisesArgs {
         conflicts_with = "show"
     )]
     every: Vec<Every>,
-    /// Answer only this share of the rows: 0/4 to 3/4 are all of them. `dynamo merge` combines the --json of all
+    /// Answer only this share of the rows: 0/4 to 3/4 are all of them. `dynamo merge` combines the
+    /// --json of all
     #[arg(long, value_name = "I/N", requires = "every")]
     shard: Option<Shard>,
     /// Print a JSON object instead of sentences, or one for each row
@@ -147,7 +148,8 @@ fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
 }
 
 impl PromisesArgs {
-    /// All answers about a cluster as JSON, and whether none is open. Prints the sentences, if they are wanted.
+    /// All answers about a cluster as JSON, and whether none is open. Prints the sentences, if they
+    /// are wanted.
     fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, bool)> {
         let has_sentences = !self.json && self.every.is_empty();
         let zones = Zones::of(self.config.as_deref(), cluster)?;
@@ -313,7 +315,8 @@ impl PromisesArgs {
         format!("dynamo promises {cluster}{faults} --show {promise}")
     }
 
-    /// The answers: what holds, what does not, and what was not found out. `last` is the verdict above them.
+    /// The answers: what holds, what does not, and what was not found out. `last` is the verdict
+    /// above them.
     fn list(
         &self,
         cluster: &Cluster,

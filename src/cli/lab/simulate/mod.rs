@@ -42,8 +42,8 @@ pub(crate) struct SimulateArgs {
     /// Threads [default: one per core]
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroUsize>,
-    /// The steps to compare with the model that `dynamo prove` proves: off, sample (the first 20,000
-    /// steps of every 100th run) or all (several times slower)
+    /// The steps to compare with the model that `dynamo prove` proves: off, sample (the first
+    /// 20,000 steps of every 100th run) or all (several times slower)
     #[arg(long, value_name = "STEPS", default_value = "sample", conflicts_with_all = ["shrink", "minimise"])]
     refine: Refine,
     /// Write the smallest setup found that violates the same property to this file

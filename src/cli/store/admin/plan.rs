@@ -59,8 +59,8 @@ impl Plan {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// How many times the cluster's data crosses the network at least, not counting replicas. If N, R or W
-    /// change, each next owner of a key fetches it from each present owner but itself.
+    /// How many times the cluster's data crosses the network at least, not counting replicas. If N,
+    /// R or W change, each next owner of a key fetches it from each present owner but itself.
     fn volume(&self) -> f64 {
         let Some([old, new]) = self.resize else {
             return self.moves.values().map(|m| m.share).sum();

@@ -54,8 +54,8 @@ impl Admin {
         Ok((old != new).then_some([old, new]))
     }
 
-    /// Refuses a plan that a member of an earlier version could not decode. The change would wait for that
-    /// member for ever. The first such plan needs an answer from every present member.
+    /// Refuses a plan that a member of an earlier version could not decode. The change would wait
+    /// for that member for ever. The first such plan needs an answer from every present member.
     pub(super) fn check_versions(&self, members: &Members, after: &Layout) -> Result<()> {
         if after.replication().is_none() {
             return Ok(());

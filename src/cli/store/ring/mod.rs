@@ -5,7 +5,7 @@ mod shares;
 mod tokens;
 
 use super::{table, visible};
-use anyhow::{Context as _, Result, anyhow, bail};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member, Position, Ring, Strategy};
 use serde::Serialize;
@@ -20,8 +20,8 @@ const DEFAULT_PARTITIONS: u32 = 1024;
 ///
 /// The ring is computed from the options; no cluster needs to run. With --key the command shows the
 /// owners and fallbacks of a key, with --down the fallbacks that stand in, and with --join the data
-/// that moves to a new node. With --balance it compares the three partitioning strategies of the paper (§6.2, Figure 8). For the owners in a
-/// running cluster ask `dynamo admin ring --key KEY`.
+/// that moves to a new node. With --balance it compares the three partitioning strategies of the
+/// paper (§6.2, Figure 8). For the owners in a running cluster ask `dynamo admin ring --key KEY`.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -38,8 +38,8 @@ pub(crate) struct RingArgs {
     #[arg(long = "node", value_name = "NAME[:WEIGHT[:ZONE]]", num_args = 1.., value_parser = node)]
     nodes: Vec<Member>,
 
-    /// The nodes with given tokens, as in a textbook exercise. A position belongs to the first token
-    /// that is greater, not equal.
+    /// The nodes with given tokens, as in a textbook exercise. A position belongs to the first
+    /// token that is greater, not equal.
     #[arg(long = "token", value_name = "NAME=POSITION,...", num_args = 1..,
         conflicts_with_all = ["nodes", "strategy", "tokens", "partitions", "placement"])]
     given: Vec<String>,
@@ -62,8 +62,8 @@ pub(crate) struct RingArgs {
     #[arg(long, value_name = "NODE")]
     join: Option<String>,
 
-    /// Where the replicas go that remain after each zone has one, under strategy 3: to the next nodes
-    /// on the ring, or evenly to the zones [default: ring].
+    /// Where the replicas go that remain after each zone has one, under strategy 3: to the next
+    /// nodes on the ring, or evenly to the zones [default: ring].
     #[arg(long, value_parser = ["ring", "even"])]
     placement: Option<String>,
 
@@ -151,6 +151,10 @@ impl NamedRing {
         }
         let mut layout = layout(args)?;
         if let Some(joiner) = joiner {
+            ensure!(
+                !joiner.contains('='),
+                "--join {joiner} has tokens; give all nodes with --token"
+            );
             let id = NodeId(args.nodes.len() as u64);
             let member = node(joiner).map_err(|why| anyhow!("--join {joiner}: {why}"))?;
             layout = layout.join(Member { id, ..member }).context("the node cannot join")?;

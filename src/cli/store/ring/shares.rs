@@ -11,7 +11,8 @@ fn share(positions: u128) -> f64 {
     positions as f64 / 2f64.powi(128)
 }
 
-/// For each member, the share of the keys of which it is the first owner, and the share that it stores.
+/// For each member, the share of the keys of which it is the first owner, and the share that it
+/// stores.
 fn ownership(named: &NamedRing) -> impl Iterator<Item = (f64, f64)> {
     let shares = named.ring.ownership().into_values().zip(named.ring.load().into_values());
     shares.map(|(first, stored)| (share(first), share(stored)))

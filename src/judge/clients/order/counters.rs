@@ -4,7 +4,8 @@ use super::super::counter::number;
 use super::{Action, Order};
 
 impl Order {
-    /// Whether the counter has passed the answer to an open read. Without a negative add it cannot come back.
+    /// Whether the counter has passed the answer to an open read. Without a negative add it cannot
+    /// come back.
     pub(super) fn has_passed_a_read(&self) -> bool {
         if !self.adds_numbers || self.subtracts {
             return false;

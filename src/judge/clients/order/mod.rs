@@ -389,7 +389,8 @@ impl Order {
         }
     }
 
-    /// Lets a write take effect. False if it cannot, or if a write without an answer would change nothing.
+    /// Lets a write take effect. False if it cannot, or if a write without an answer would change
+    /// nothing.
     fn apply(&mut self, id: Id) -> bool {
         let Some(values) = self.effect(id).and_then(|effect| effect.on(&self.configuration.values))
         else {

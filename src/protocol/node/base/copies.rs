@@ -53,8 +53,8 @@ impl Base {
         Some(object)
     }
 
-    /// Merges `object` into the copy. The write is at least as durable as usual, whatever a peer asks
-    /// for.
+    /// Merges `object` into the copy. The write is at least as durable as usual, whatever a peer
+    /// asks for.
     pub(crate) fn merge(
         &mut self,
         place: Place,

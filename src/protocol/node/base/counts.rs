@@ -1,5 +1,5 @@
-//! Which of this node's copies count for reads. While a node is refilling, after a lost disk or a change
-//! of the layout, some of them do not: an answer from them could hide an acknowledged put.
+//! Which of this node's copies count for reads. While a node is refilling, after a lost disk or a
+//! change of the layout, some of them do not: an answer from them could hide an acknowledged put.
 
 use super::Base;
 use crate::door::{Delay, Timer};
@@ -15,8 +15,8 @@ impl Base {
         Some(refill)
     }
 
-    /// Whether the node's own copy of `key` counts. A fallback's hints always do: they count as hints,
-    /// not as an owner's copy.
+    /// Whether the node's own copy of `key` counts. A fallback's hints always do: they count as
+    /// hints, not as an owner's copy.
     pub(crate) fn copy_counts(&self, key: &Key) -> bool {
         let Some(refill) = self.refill() else { return true };
         // Until gets move, the old owners answer with the old R.
@@ -30,9 +30,9 @@ impl Base {
             || self.has_merged_enough(&refill, Position::of(&key.0))
     }
 
-    /// Whether this node's copies at a position that it owns count: the missing ones were gained only
-    /// in the next layout, or all other owners' copies are merged. If N, R or W change, an owner in the next
-    /// layout must merge even where it is an owner already.
+    /// Whether this node's copies at a position that it owns count: the missing ones were gained
+    /// only in the next layout, or all other owners' copies are merged. If N, R or W change, an
+    /// owner in the next layout must merge even where it is an owner already.
     pub(crate) fn has_merged_enough(&self, refill: &Refill, position: Position) -> bool {
         let current = self.rings.current.preference_list_at(position);
         let fetches_again = self.rings.resizes

@@ -1,14 +1,16 @@
 //! The indexes of a node: Merkle trees (paper §4.7) and the list of tombstones that it is to
 //! remove. Every write of an object updates both, in the same atomic step.
 //!
-//! A *sweep* rebuilds them, when the configuration or the ranges of the ring have changed, and after a
-//! crash that may have lost buffered writes. It handles a batch of records at once and the others by a
-//! timer, so that no step takes long, however many keys there are. Until the sweep is done
+//! A *sweep* rebuilds them, when the configuration or the ranges of the ring have changed, and
+//! after a crash that may have lost buffered writes. It handles a batch of records at once and the
+//! others by a timer, so that no step takes long, however many keys there are. Until the sweep is
+//! done
 //!
 //! - a counter that may be older than what the node has acknowledged does not count
 //!   ([`Base::distrust_counter`]);
 //! - this node compares no trees with others, because its own lack most keys;
-//! - the identity record says that there are no indexes: if the process ends, the next one sweeps again.
+//! - the identity record says that there are no indexes: if the process ends, the next one sweeps
+//!   again.
 
 use super::Base;
 use crate::door::{Delay, Timer};

@@ -27,10 +27,16 @@ impl Base {
         scores.max_by_key(distance).unwrap_or(tally.score())
     }
 
-    /// Whether the key has enough owners for the level.
-    pub(crate) fn can_meet(&self, key: &Key, level: Level, access: Access) -> bool {
+    /// Whether the nodes that the request would ask can meet its level. They cannot if the key has
+    /// too few owners, or if the level counts only owners and fallbacks stand in for them.
+    pub(crate) fn can_meet(&self, key: &Key, quorum: Quorum, access: Access) -> bool {
+        let Some(level) = quorum.level() else { return true };
+        let asked = match access {
+            Access::Read => Tally::new(1, self.read_targets(key, quorum)),
+            Access::Write => Tally::new(1, self.write_targets(key, quorum)),
+        };
         let demands = self.demands(key, level, access);
-        demands.iter().all(|demand| usize::from(demand.need) <= demand.owners.len())
+        demands.iter().all(|demand| asked.score_for(demand).standing != Standing::Failed)
     }
 
     /// Whether `node` may coordinate a put that this node has received. A local level refers to the

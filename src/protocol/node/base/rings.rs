@@ -1,5 +1,5 @@
-//! The layouts that a node acts on: one, or two while a change moves data. They follow from the record of
-//! the membership and the configuration, so they are no part of the node's state.
+//! The layouts that a node acts on: one, or two while a change moves data. They follow from the
+//! record of the membership and the configuration, so they are no part of the node's state.
 
 use crate::config::Config;
 use crate::ids::{Key, NodeId};
@@ -35,8 +35,8 @@ pub(crate) struct Rings {
 }
 
 impl Rings {
-    /// The layouts of a node whose disk knows this membership, or of the cluster's founding if it knows
-    /// none.
+    /// The layouts of a node whose disk knows this membership, or of the cluster's founding if it
+    /// knows none.
     pub(crate) fn new(config: &Config, node: NodeId, known: Option<Arc<Membership>>) -> Rings {
         let membership = known.or_else(|| config.founding().cloned());
         let known = membership.as_deref();
@@ -83,8 +83,8 @@ impl Rings {
         if self.reads_next { self.target() } else { &self.current }
     }
 
-    /// Whether a get may count a copy that was served under `view`. Once N, R or W have changed, a copy of
-    /// another view may be too old for the present R.
+    /// Whether a get may count a copy that was served under `view`. Once N, R or W have changed, a
+    /// copy of another view may be too old for the present R.
     pub(crate) fn counts_copies_of(&self, view: View) -> bool {
         view == self.view || self.target().replication.is_none()
     }
@@ -104,7 +104,8 @@ impl Rings {
 
     /// Whether `node` is among the key's top N of a live layout.
     pub(crate) fn owns(&self, node: NodeId, key: &Key) -> bool {
-        // Each request asks this several times. In a cluster of N nodes the answer needs no hash of the key.
+        // Each request asks this several times. In a cluster of N nodes the answer needs no hash of
+        // the key.
         let owns_all = |ring: &Ring| ring.members() == usize::from(ring.n()) && ring.contains(node);
         self.live().any(owns_all) || self.owns_at(node, Position::of(&key.0))
     }
@@ -162,10 +163,11 @@ fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> B
     }
 }
 
-/// Whether a change can do without the nodes that were declared down. Fewer than W of the present owners
-/// of each key may be missing, so that every acknowledged put can be handed over. Fewer than W of the next
-/// owners, too: a node that owns a key before and after does not fetch it, and N-W of these may lack it.
-/// If N, R or W change, fewer than R may be missing as well: the missing nodes keep the old quorums.
+/// Whether a change can do without the nodes that were declared down. Fewer than W of the present
+/// owners of each key may be missing, so that every acknowledged put can be handed over. Fewer than
+/// W of the next owners, too: a node that owns a key before and after does not fetch it, and N-W of
+/// these may lack it. If N, R or W change, fewer than R may be missing as well: the missing nodes
+/// keep the old quorums.
 pub(crate) fn suffice(config: &Config, membership: &Membership, current: &Ring) -> bool {
     let Some(change) = membership.change() else { return true };
     let down = membership.down();

@@ -30,7 +30,8 @@ impl Base {
         self.rings.read().replication(self.config.settings())
     }
 
-    /// The answers that a write needs in each live layout. `of` computes them from a layout's N, R and W.
+    /// The answers that a write needs in each live layout. `of` computes them from a layout's N, R
+    /// and W.
     pub(crate) fn need(&self, of: impl Fn(Replication) -> u8) -> Need {
         let rings = [&self.rings.current, self.rings.target()];
         let [current, next] = rings.map(|ring| of(ring.replication(self.config.settings())));
@@ -56,14 +57,15 @@ impl Base {
         put_quorums(self.policy(), owners.collect(), &self.suspects)
     }
 
-    /// The same while there are two layouts; otherwise nothing, and every node that was asked counts.
+    /// The same while there are two layouts; otherwise nothing, and every node that was asked
+    /// counts.
     pub(crate) fn several_quorums(&self, key: &Key) -> Vec<BTreeSet<NodeId>> {
         if self.rings.live().count() > 1 { self.quorums(key) } else { Vec::new() }
     }
 
-    /// The nodes that a request acts on in one layout. Strict: the owners. Sloppy: the first N healthy
-    /// nodes of the walk, the k-th fallback in place of the k-th suspected owner (paper §4.6); suspects
-    /// are asked after all where there are too few healthy nodes.
+    /// The nodes that a request acts on in one layout. Strict: the owners. Sloppy: the first N
+    /// healthy nodes of the walk, the k-th fallback in place of the k-th suspected owner (paper
+    /// §4.6); suspects are asked after all where there are too few healthy nodes.
     fn targets(&self, list: PreferenceList<'_>, quorum: Quorum) -> Vec<Target> {
         let primary = |&node: &NodeId| Target { node, home: None };
         if !quorum.is_sloppy() || self.suspects.is_empty() {
@@ -84,8 +86,9 @@ impl Base {
         up.chain(stand_ins).chain(down).take(n).collect()
     }
 
-    /// Suspects the nodes that have not answered. If `key` is given (a sloppy quorum), adds the next
-    /// healthy fallbacks in place of the missing owners to the tally, and returns them to be asked.
+    /// Suspects the nodes that have not answered. If `key` is given (a sloppy quorum), adds the
+    /// next healthy fallbacks in place of the missing owners to the tally, and returns them to be
+    /// asked.
     pub(crate) fn turn_to_others(&mut self, tally: &mut Tally, key: Option<&Key>) -> Vec<Target> {
         let silent: Vec<NodeId> = tally.silent().collect();
         self.suspect(silent.iter().copied());

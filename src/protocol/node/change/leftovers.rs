@@ -58,8 +58,8 @@ impl Change {
         }
     }
 
-    /// Settles a batch from `first` on and notes where the next one begins. Returns the keys that must be
-    /// looked at again.
+    /// Settles a batch from `first` on and notes where the next one begins. Returns the keys that
+    /// must be looked at again.
     fn settle_batch(
         &mut self,
         base: &mut Base,

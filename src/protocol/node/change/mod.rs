@@ -38,13 +38,13 @@ impl Change {
         }
     }
 
-    /// Whether this node has done its part of the change's present stage. `serves` says whether a client
-    /// waits for it.
+    /// Whether this node has done its part of the change's present stage. `serves` says whether a
+    /// client waits for it.
     pub(super) fn has_done(&self, base: &Base, serves: bool) -> bool {
         let is_refilling = base.refill().is_some();
         match base.rings.view.phase {
-            // An old copy must be gone before its key may come back to this node: what it has missed may have
-            // been deleted and forgotten meanwhile (bug B12).
+            // An old copy must be gone before its key may come back to this node: what it has
+            // missed may have been deleted and forgotten meanwhile (bug B12).
             Phase::Settled => self.settling.is_none(),
             // The change must not end while this node refills, after a lost disk or a late fetch. A
             // leaving node must also answer its open requests first: afterwards no replica serves
@@ -55,7 +55,8 @@ impl Change {
         }
     }
 
-    /// The membership at the next stage, once every node that the change waits for has done its part.
+    /// The membership at the next stage, once every node that the change waits for has done its
+    /// part.
     pub(super) fn next_stage(&self, base: &Base, done: bool) -> Option<Membership> {
         let awaited = &base.rings.awaited;
         let others = awaited.iter().filter(|node| **node != base.id).count();

@@ -1,5 +1,5 @@
-//! A get, coordinated by any node (paper §4.5, §6.4): ask the N nodes that it acts on, answer with the merge
-//! of the first R copies, then repair the owners that hold less (paper §5).
+//! A get, coordinated by any node (paper §4.5, §6.4): ask the N nodes that it acts on, answer with
+//! the merge of the first R copies, then repair the owners that hold less (paper §5).
 
 use super::{Coordinator, Pending, unavailable};
 use crate::config::{Quorum, ReadRepair};
@@ -138,7 +138,8 @@ impl Coordinator<'_> {
 }
 
 impl Get {
-    /// The score of the present stage. A get with a level of its own confirms its result at that level.
+    /// The score of the present stage. A get with a level of its own confirms its result at that
+    /// level.
     fn score(&self, base: &Base) -> Score {
         let (tally, access) = match &self.stage {
             Stage::Confirming { holders, .. } => (holders, Access::Write),
@@ -243,8 +244,8 @@ impl Get {
         }
     }
 
-    /// Read repair: sends the merge of all copies to every owner whose copy lacks something. Fallbacks are
-    /// left alone; hinted handoff brings their copies home.
+    /// Read repair: sends the merge of all copies to every owner whose copy lacks something.
+    /// Fallbacks are left alone; hinted handoff brings their copies home.
     pub(super) fn repair_copies(&self, base: &mut Base) {
         let Some(merged) = self.merged() else { return };
         for (&owner, copy) in &self.copies {

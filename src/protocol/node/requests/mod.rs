@@ -26,8 +26,8 @@ pub(crate) struct Requests {
     /// Bytes of values in `open`. Cached, because each new request checks the limit.
     #[serde(skip)]
     bytes: usize,
-    /// Nodes that a request waits for and that do not know the present layouts. They are asked again as
-    /// soon as they do.
+    /// Nodes that a request waits for and that do not know the present layouts. They are asked
+    /// again as soon as they do.
     behind: BTreeSet<NodeId>,
 }
 
@@ -133,9 +133,11 @@ impl Coordinator<'_> {
         if request.key.0.len() > limits::MAX_KEY_BYTES {
             return Some(Refusal::KeyTooLong);
         }
-        let access = if request.operation == Operation::Get { Access::Read } else { Access::Write };
-        let level = self.base.quorum(request).level();
-        if level.is_some_and(|level| !self.base.can_meet(&request.key, level, access)) {
+        // A get with blocking read repair also writes.
+        let only_reads = request.operation == Operation::Get
+            && self.base.config.settings().read_repair != ReadRepair::Blocking;
+        let access = if only_reads { Access::Read } else { Access::Write };
+        if !self.base.can_meet(&request.key, self.base.quorum(request), access) {
             return Some(Refusal::LevelTooHigh);
         }
         if let Operation::Put { context, value } = &request.operation {
@@ -175,8 +177,8 @@ impl Coordinator<'_> {
         }
     }
 
-    /// The other node has no copy that counts. If it `stores`, because it is only refilling, it can still
-    /// confirm an object.
+    /// The other node has no copy that counts. If it `stores`, because it is only refilling, it can
+    /// still confirm an object.
     pub(crate) fn has_no_copy(&mut self, from: NodeId, id: RequestId, stores: bool) {
         match self.requests.take(id) {
             Some(Pending::Put(put)) => self.put_answered(id, put, from, false),
@@ -193,8 +195,8 @@ impl Coordinator<'_> {
         self.base.ignore(Ignored::Stale);
     }
 
-    /// The request has waited long enough: for its quorum or, if it `is_answered`, for the replicas that its
-    /// answer did not need.
+    /// The request has waited long enough: for its quorum or, if it `is_answered`, for the replicas
+    /// that its answer did not need.
     pub(crate) fn timed_out(&mut self, id: RequestId, is_answered: bool) {
         let is_meant = |pending: &Pending| pending.is_answered() == is_answered;
         if !self.requests.open.get(&id).is_some_and(is_meant) {
@@ -266,7 +268,8 @@ impl Requests {
         Some(pending)
     }
 
-    /// `node` does not know the present layouts. If a request waits for it, it is asked again later.
+    /// `node` does not know the present layouts. If a request waits for it, it is asked again
+    /// later.
     pub(crate) fn ask_later(&mut self, node: NodeId) {
         if self.waits_for(node) {
             self.behind.insert(node);

@@ -1,5 +1,5 @@
-//! A put or a delete, coordinated by one of the nodes that it acts on (paper §4.5, §4.6): make the new
-//! version, write it here, send the whole object to the others, answer when W hold it.
+//! A put or a delete, coordinated by one of the nodes that it acts on (paper §4.5, §4.6): make the
+//! new version, write it here, send the whole object to the others, answer when W hold it.
 
 use super::version::new_version;
 use super::{Coordinator, Origin, Pending, answer, unavailable};
@@ -245,7 +245,8 @@ fn send_replicas(
     }
 }
 
-/// Why the new object is refused, if it is. Nothing is ever trimmed: replicas must be able to agree.
+/// Why the new object is refused, if it is. Nothing is ever trimmed: replicas must be able to
+/// agree.
 fn too_much(
     base: &Base,
     key: &Key,

@@ -34,8 +34,8 @@ pub(super) fn admit(base: &mut Base, origin: Origin, id: RequestId) -> bool {
     }
 }
 
-/// Records that the put was here. At the limit a new session takes the place of the oldest one, which is
-/// forgotten.
+/// Records that the put was here. At the limit a new session takes the place of the oldest one,
+/// which is forgotten.
 fn remember(base: &mut Base, id: RequestId, is_new: bool) {
     let durability = base.usual_durability();
     base.store.put(RecordKey::Session(id.client), Record::Session(id.sequence), durability);

@@ -28,9 +28,9 @@ pub(super) fn new_version(
     (versioning.put(&copy, replaced, base.id, new, written), dot)
 }
 
-/// The next dot of this node for `key`: the one after the last on record. If the copy or the context
-/// knows of a later one, the record is older than what this node has done, and the put takes a fresh
-/// epoch, whose counters start at 1 (bugs A2 to A4).
+/// The next dot of this node for `key`: the one after the last on record. If the copy or the
+/// context knows of a later one, the record is older than what this node has done, and the put
+/// takes a fresh epoch, whose counters start at 1 (bugs A2 to A4).
 fn next_dot(
     base: &Base,
     key: &Key,

@@ -79,8 +79,8 @@ impl Store for Disk {
     }
 }
 
-/// A ring on which n0 to n(`n`-1) own every key of the tests, and the nodes up to n(`nodes`-1) are fallbacks.
-/// All tokens are at the very beginning of the ring, so every walk begins at n0.
+/// A ring on which n0 to n(`n`-1) own every key of the tests, and the nodes up to n(`nodes`-1) are
+/// fallbacks. All tokens are at the very beginning of the ring, so every walk begins at n0.
 pub(crate) fn ring(n: usize, nodes: u64) -> Ring {
     let tokens: Vec<_> =
         (0..nodes).map(|node| (Position(u128::from(node)), NodeId(node))).collect();
@@ -138,7 +138,8 @@ impl Setup {
         Setup { settings: Settings { durability, ..self.settings }, ..self }
     }
 
-    /// Node `id` after it has lost its disk and started on an empty one, with the effects of that start.
+    /// Node `id` after it has lost its disk and started on an empty one, with the effects of that
+    /// start.
     pub(crate) fn amnesiac(self, id: u64, incarnation: u64) -> (Host, Vec<Effect>) {
         let mut host = Host::new(self, id, Disk::default());
         let incarnation = Incarnation(incarnation);

@@ -14,8 +14,8 @@ fn copies(max: usize) -> impl Strategy<Value = BTreeMap<Key, Copy>> {
     btree_map((0..600_u32).prop_map(key), 1..4_u64, 0..max)
 }
 
-/// Runs exchanges until both replicas are equal, and returns their number. Each exchange must leave fewer
-/// differences.
+/// Runs exchanges until both replicas are equal, and returns their number. Each exchange must leave
+/// fewer differences.
 fn converge(a: &mut Replica, b: &mut Replica) -> usize {
     let mut exchanges = 0;
     while differences(a, b) > 0 {

@@ -8,7 +8,8 @@ fn path(nibbles: &[u8]) -> Path {
     Path::from_nibbles(nibbles).unwrap()
 }
 
-/// Random nibbles. Some lists have few different values, so that common prefixes and zeros are frequent.
+/// Random nibbles. Some lists have few different values, so that common prefixes and zeros are
+/// frequent.
 fn nibbles() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![vec(0..2_u8, 0..5), vec(0..16_u8, 0..=MAX_DEPTH as usize)]
 }

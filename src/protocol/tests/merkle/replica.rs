@@ -1,5 +1,5 @@
-//! Test support: replicas of one range, and exchanges between two of them over a network without faults. They
-//! use [`Comparison`] as a node does.
+//! Test support: replicas of one range, and exchanges between two of them over a network without
+//! faults. They use [`Comparison`] as a node does.
 
 use crate::common::Disk;
 use dynamo_protocol::ids::Key;

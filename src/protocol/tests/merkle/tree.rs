@@ -20,8 +20,8 @@ fn update(store: &mut impl Store, range: RangeId, key: &Key, hash: Option<Hash>)
     merkle::update(store, range, key, hash, Durability::Durable);
 }
 
-/// The keys of the random trees. Half of them have paths that agree in three nibbles, so that trees are both
-/// deep and wide.
+/// The keys of the random trees. Half of them have paths that agree in three nibbles, so that trees
+/// are both deep and wide.
 static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let near = keys_under(&[1, 2, 3], 24);
     let far = (0..24).map(|i| Key::from(&*format!("far {i}")));
@@ -202,8 +202,8 @@ fn keys_whose_paths_agree_for_long_make_a_chain_of_branches() {
     assert_eq!(records(&disk)[..5], chain);
     assert!(records(&disk).len() > 6);
 
-    // A key with another first nibble gets a leaf beside the chain. Without one of the chain's keys,
-    // everything but the root collapses.
+    // A key with another first nibble gets a leaf beside the chain. Without one of the chain's
+    // keys, everything but the root collapses.
     let far = &keys_under(&[6], 1)[0];
     update(&mut disk, RANGE, far, Some(hash(1)));
     update(&mut disk, RANGE, &near[3], None);

@@ -1,5 +1,5 @@
-//! Random runs in which operators give any commands, and gossip arrives in any order. Each version must be
-//! the same layout on all nodes, and in the end all nodes must know the same.
+//! Random runs in which operators give any commands, and gossip arrives in any order. Each version
+//! must be the same layout on all nodes, and in the end all nodes must know the same.
 
 use super::town::*;
 use dynamo_protocol::door::{Input, Timer};
@@ -111,8 +111,8 @@ impl World {
         (count > 0).then(|| self.town.network.remove(which % count).expect("it is in flight"))
     }
 
-    /// Fires a timer of `from` and delivers all messages between the two nodes. Other messages stay in
-    /// flight.
+    /// Fires a timer of `from` and delivers all messages between the two nodes. Other messages stay
+    /// in flight.
     fn talk(&mut self, from: u64, to: u64, timer: fn(NodeId) -> Timer) {
         let before = std::mem::take(&mut self.town.network);
         self.town.fire(from, timer(NodeId(to)));
@@ -229,7 +229,8 @@ fn nobody_is_waited_for(world: &mut World) {
     }
 }
 
-/// n1 confirms the withdrawal, loses its disk, and then learns from n2 of the change that is being withdrawn.
+/// n1 confirms the withdrawal, loses its disk, and then learns from n2 of the change that is being
+/// withdrawn.
 #[test]
 fn a_withdrawal_of_one_round_makes_two_layouts_of_a_version_when_a_disk_is_lost() {
     let start = [

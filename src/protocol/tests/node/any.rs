@@ -1,5 +1,5 @@
-//! Random inputs for a node, most of them false or malformed. The strategies are boxed: as types within types they take minutes to
-//! compile, and much of a stack.
+//! Random inputs for a node, most of them false or malformed. The strategies are boxed: as types
+//! within types they take minutes to compile, and much of a stack.
 
 use super::town::{Town, layout, member};
 use crate::common::*;

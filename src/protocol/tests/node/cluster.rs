@@ -1,5 +1,5 @@
-//! Random runs of a small cluster with severe faults: lost disks, lost buffers, and messages that arrive very
-//! late.
+//! Random runs of a small cluster with severe faults: lost disks, lost buffers, and messages that
+//! arrive very late.
 
 use crate::common::*;
 use dynamo_protocol::door::{Effect, Input, Note, Start, Timer};
@@ -52,7 +52,8 @@ struct World {
 impl World {
     fn new(setup: Setup) -> World {
         let mut hosts: Vec<Host> = (0..setup.nodes).map(|id| setup.node(id)).collect();
-        // All nodes count their epochs from 0. An epoch only has to be unique within one life of a disk.
+        // All nodes count their epochs from 0. An epoch only has to be unique within one life of a
+        // disk.
         hosts.iter_mut().for_each(|host| host.ambient.epoch.0 = 0);
         let exchange =
             |at: u64, peer: u64| (at, Timer::Exchange(dynamo_protocol::ids::NodeId(peer)));
@@ -152,8 +153,8 @@ impl World {
         }
     }
 
-    /// Fires a timer. The delay of reaping is longer than any message lives, so the older messages are
-    /// handled first.
+    /// Fires a timer. The delay of reaping is longer than any message lives, so the older messages
+    /// are handled first.
     fn fire(&mut self, (at, timer): (u64, Timer)) {
         if timer == Timer::Reap {
             // A message from before the wait is lost, or arrives just before the timer fires.
@@ -272,7 +273,8 @@ impl World {
         objects
     }
 
-    /// All puts that `put` covers: itself, and those that it has replaced directly or through others.
+    /// All puts that `put` covers: itself, and those that it has replaced directly or through
+    /// others.
     fn covered_by(&self, put: RequestId) -> BTreeSet<RequestId> {
         let mut covered = BTreeSet::from([put]);
         let mut left = vec![put];

@@ -132,8 +132,8 @@ fn down_is_only_who_is_waited_for() {
     refuses(&mut town, 0, down(2), &CommandError::NotAwaited(NodeId(2)));
 }
 
-/// At most W-1 present owners and at most W-1 next owners of each key may be declared down, and fewer than
-/// half of the members.
+/// At most W-1 present owners and at most W-1 next owners of each key may be declared down, and
+/// fewer than half of the members.
 #[test]
 fn down_are_at_most_so_many_that_nothing_can_be_lost() {
     let mut town = three();

@@ -69,8 +69,8 @@ fn who_does_not_store_the_keys_of_a_range_compares_none() {
     assert_ne!(hears(owners[0], owners[1]), ignored(Ignored::Stale));
 }
 
-/// How many objects n1 sends to a node with an empty tree, if it holds `objects` objects of `bytes` bytes
-/// each.
+/// How many objects n1 sends to a node with an empty tree, if it holds `objects` objects of `bytes`
+/// bytes each.
 fn swapped(objects: usize, bytes: usize) -> usize {
     let mut n1 = COMPARING.node(1);
     for number in 0..objects {

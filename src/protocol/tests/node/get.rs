@@ -232,8 +232,8 @@ fn a_blocking_get_answers_when_enough_owners_hold_what_it_returns() {
 
 #[test]
 fn a_blocking_get_counts_only_what_a_replica_shows_that_it_holds() {
-    // A blocking get asks twice under the same name. An answer to the first question must not confirm the
-    // second.
+    // A blocking get asks twice under the same name. An answer to the first question must not
+    // confirm the second.
     let mut n3 = with_r(2, ReadRepair::Blocking).node(3);
     n3.ask(get(1));
     n3.hear(0, copy_for(1, None));

@@ -1,5 +1,5 @@
-//! What a node refuses to do during a change of the layout. These rules have tests here because no small
-//! scenario of the checker shows why they are needed.
+//! What a node refuses to do during a change of the layout. These rules have tests here because no
+//! small scenario of the checker shows why they are needed.
 
 use super::town::*;
 use crate::common::*;
@@ -42,8 +42,8 @@ fn two_new_owners_fetch_from_each_other() {
     }
 }
 
-/// A new owner may have fetched the value from an old owner that had missed the delete, and the reaper does
-/// not ask new owners.
+/// A new owner may have fetched the value from an old owner that had missed the delete, and the
+/// reaper does not ask new owners.
 #[test]
 fn no_tombstone_is_removed_while_data_moves() {
     let settings = Settings { reap: true, ..PLAIN };

@@ -174,7 +174,8 @@ fn a_fallback_continues_its_epoch_while_it_keeps_the_hint() {
     assert!(!noted.iter().any(|note| matches!(note, Note::FreshEpoch(_))), "{noted:?}");
 }
 
-/// n3 has two hints and releases the one with the latest put, so the other one knows less than the counter.
+/// n3 has two hints and releases the one with the latest put, so the other one knows less than the
+/// counter.
 #[test]
 fn a_fallback_counts_on_when_one_of_its_hints_was_released() {
     let setup = Setup { n: 2, nodes: 4, w: 1, ..USUAL }.sloppy();

@@ -1,5 +1,5 @@
-//! An owner and the fallback in its place count as one replica: after the handoff only the owner holds the
-//! object.
+//! An owner and the fallback in its place count as one replica: after the handoff only the owner
+//! holds the object.
 
 use crate::common::*;
 use dynamo_protocol::door::Timer;

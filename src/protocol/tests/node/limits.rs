@@ -171,7 +171,8 @@ fn requests_in_flight() {
     assert_eq!(answers(&n0.ask(get(next))), [], "there is room again");
 }
 
-/// A get holds the copies that have arrived. The node refuses further requests before they fill its memory.
+/// A get holds the copies that have arrived. The node refuses further requests before they fill its
+/// memory.
 #[test]
 fn bytes_in_flight() {
     let mut n0 = USUAL.node(0);
@@ -286,7 +287,8 @@ fn beyond_the_limit_the_oldest_session_is_forgotten_and_its_puts_are_maybe_appli
 #[test]
 fn a_forgotten_session_stays_forgotten() {
     let mut n0 = remembering(MAX_SESSIONS, &[10, 20]);
-    // Session 5 is older than session 10, so its own record is removed at once. That of session 10 is next.
+    // Session 5 is older than session 10, so its own record is removed at once. That of session 10
+    // is next.
     n0.ask(put(5, "a"));
     n0.ask(put(30, "a"));
     assert_eq!(sessions(&n0), (MAX_SESSIONS, Some(10)));
@@ -304,8 +306,8 @@ fn requests_of_one_session_need_one_record() {
     assert_eq!(sessions(&n0), (1, None));
 }
 
-/// Clients can always put and delete a key that they have read: actors that the coordinator knows itself do
-/// not count against the limit.
+/// Clients can always put and delete a key that they have read: actors that the coordinator knows
+/// itself do not count against the limit.
 #[test]
 fn a_key_of_many_actors_can_still_be_written_and_deleted() {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);

@@ -111,7 +111,8 @@ fn who_talks_and_cannot_answer_is_believed() {
     assert_eq!(sent(&n0.hear(3, read_for(8))), [(3, ask())], "n3 has said nothing before");
 }
 
-/// A neighbour that has told a mark can answer. Its answer is late, or it does not hear the question.
+/// A neighbour that has told a mark can answer. Its answer is late, or it does not hear the
+/// question.
 #[test]
 fn a_neighbour_with_marks_is_waited_for() {
     let mut n0 = in_doubt();
@@ -149,8 +150,8 @@ fn doubt_outlives_a_restart() {
     assert!(n0.hear(3, knows(1)).contains(&Effect::Note(Note::OldDisk)));
 }
 
-/// A member that was removed while it was down gets `News` from every node that it asks. Another question for each would
-/// never end.
+/// A member that was removed while it was down gets `News` from every node that it asks. Another
+/// question for each would never end.
 #[test]
 fn news_bring_no_further_question() {
     let mut town = Town::new((2, 2, 2), 2, 2);
@@ -234,7 +235,8 @@ fn deliver(hosts: &mut [Host], from: usize, effects: &[Effect]) {
     }
 }
 
-/// A version has a name of its own for each life, and nobody forgets a name. So a start must not begin a life.
+/// A version has a name of its own for each life, and nobody forgets a name. So a start must not
+/// begin a life.
 #[test]
 fn contexts_do_not_grow_in_a_month_of_daily_restarts() {
     let setup = Setup { nodes: 3, ..USUAL };

@@ -1,5 +1,5 @@
-//! A node during a change of the layout: its open requests, the keys that it gains, and the copies that it
-//! loses.
+//! A node during a change of the layout: its open requests, the keys that it gains, and the copies
+//! that it loses.
 
 use super::town::*;
 use crate::common::*;
@@ -15,7 +15,8 @@ use std::collections::BTreeSet;
 
 const SETTLE: (Timer, Delay) = (Timer::Settle, Delay::Settle);
 
-/// A cluster of n0 and n1 that n2 joins, with a key whose owners change, and the membership at each stage.
+/// A cluster of n0 and n1 that n2 joins, with a key whose owners change, and the membership at each
+/// stage.
 struct Scene {
     town: Town,
     key: Key,
@@ -330,8 +331,8 @@ fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_wa
     assert!(scene.town.node(0).is_refilling(), "it is to fetch the key");
 }
 
-/// In the last stage, too, a node may have to fetch copies: it has lost its disk, or was declared down and up
-/// again.
+/// In the last stage, too, a node may have to fetch copies: it has lost its disk, or was declared
+/// down and up again.
 #[test]
 fn a_change_does_not_end_before_everybody_that_it_waits_for_is_whole() {
     let mut scene = usual();
@@ -406,7 +407,8 @@ fn whoever_leaves_has_not_done_before_its_hints_are_gone() {
     assert_eq!(scene.hint(0, 1), None);
 }
 
-/// A leaving node does not wait for an owner that is declared down. It gives the hint to the other owner.
+/// A leaving node does not wait for an owner that is declared down. It gives the hint to the other
+/// owner.
 #[test]
 fn whoever_leaves_gives_another_owner_what_it_keeps_for_one_that_is_declared_down() {
     let town = Town::of((2, 1, 2), 3, 3, Quorum::Sloppy);

@@ -1,5 +1,5 @@
-//! Removal of tombstones: three rounds of questions to every node, which must hold nothing else of the key
-//! (bugs B1 to B12).
+//! Removal of tombstones: three rounds of questions to every node, which must hold nothing else of
+//! the key (bugs B1 to B12).
 
 use crate::common::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
@@ -409,8 +409,9 @@ fn to(effects: &[Effect], to: u64) -> Message {
     all.remove(0).1
 }
 
-/// After a repeated question of the first round, a node must not forget that an object has passed through it
-/// since its first answer. No message in this test lives longer than the delay of reaping.
+/// After a repeated question of the first round, a node must not forget that an object has passed
+/// through it since its first answer. No message in this test lives longer than the delay of
+/// reaping.
 #[test]
 fn a_repeated_question_does_not_hide_what_has_moved() {
     let settings = Settings { quorum: Quorum::Sloppy, ..reaping().settings };
@@ -437,8 +438,8 @@ fn a_repeated_question_does_not_hide_what_has_moved() {
     hosts[1].hear(2, repair(tombstone));
     let effects = hosts[1].hear(0, to(&first, 1));
     hosts[0].hear(1, to(&effects, 0));
-    // All nodes have answered, and n0 waits. The copy arrives at n4, the get times out, and the first
-    // question arrives again.
+    // All nodes have answered, and n0 waits. The copy arrives at n4, the get times out, and the
+    // first question arrives again.
     let confirm = to(&hosts[4].hear(1, copy), 3);
     hosts[4].fire(Timer::Request(id(1)));
     hosts[4].hear(0, to(&first, 4));

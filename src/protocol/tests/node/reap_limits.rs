@@ -99,8 +99,8 @@ fn when_all_tombstones_are_gone_no_turn_is_remembered() {
     assert!(n0.is_at_rest(), "{:?}", n0.node);
 }
 
-/// More reapers ask at the same time than one node can watch tombstones for. Each key has another owner, and
-/// n0 owns none.
+/// More reapers ask at the same time than one node can watch tombstones for. Each key has another
+/// owner, and n0 owns none.
 #[test]
 fn so_many_tombstones_are_watched_at_a_time() {
     let reapers = MAX_WATCHED / REAP_BATCH + 2;

@@ -54,7 +54,8 @@ fn exchange(peer: u64) -> Timer {
     Timer::Exchange(NodeId(peer))
 }
 
-/// `Refilling` answers the read of a blocking get, not its later question whether the node holds the result.
+/// `Refilling` answers the read of a blocking get, not its later question whether the node holds
+/// the result.
 #[test]
 fn a_blocking_get_waits_until_a_refilling_node_confirms() {
     let blocking = dynamo_protocol::config::ReadRepair::Blocking;
@@ -259,8 +260,8 @@ fn what_others_cannot_own_or_read_is_not_merged() {
     assert_eq!((n0.copy(), !n0.node.is_refilling()), (None, false));
 }
 
-/// The page with which n1 answers `pull`. n1 has lost its disk, and has then merged the copies of the nodes
-/// in `merged`.
+/// The page with which n1 answers `pull`. n1 has lost its disk, and has then merged the copies of
+/// the nodes in `merged`.
 fn page_of_lost(pull: Message, life: u64, merged: &[u64]) -> Message {
     let (mut n1, _) = Setup { nodes: 3, ..USUAL }.amnesiac(1, life);
     let refill = RefillId { life: Incarnation(life), losses: 0 };
@@ -295,8 +296,8 @@ fn in_refill(losses: u32, page: Message) -> Message {
     })
 }
 
-/// Suppose n0 and n1 held a put, and n2 got it only after its page for n0. Then only n2 holds it now, so n0
-/// must ask n2 again.
+/// Suppose n0 and n1 held a put, and n2 got it only after its page for n0. Then only n2 holds it
+/// now, so n0 must ask n2 again.
 #[test]
 fn whoever_hears_of_another_lost_disk_fetches_from_all_others_again() {
     let mut n0 = lost(3);

@@ -13,7 +13,8 @@ const fn nrw(n: u8, r: u8, w: u8) -> Replication {
     Replication { n, r, w }
 }
 
-/// Three nodes that all own every key, and the membership when data moves, when gets move, and at the end.
+/// Three nodes that all own every key, and the membership when data moves, when gets move, and at
+/// the end.
 fn resized(from: (u8, u8), to: (u8, u8)) -> (Town, [Membership; 3]) {
     let town = Town::new((3, from.0, from.1), 3, 3);
     let next = town.founding().current().replicate(nrw(3, to.0, to.1)).unwrap();

@@ -72,8 +72,8 @@ fn where_too_few_are_healthy_suspects_are_asked_after_all() {
     assert_eq!(homes(&n0.ask(put(1, "a"))), [(3, Some(1)), (2, None)]);
 }
 
-/// An owner and the fallback in its place count as one replica. If both were asked, another replica would be
-/// missing.
+/// An owner and the fallback in its place count as one replica. If both were asked, another replica
+/// would be missing.
 #[test]
 fn suspicion_alone_does_not_fail_a_request() {
     let setup = Setup { nodes: 4, w: 3, r: 3, ..USUAL }.sloppy();
@@ -242,8 +242,8 @@ fn suspects_are_not_asked_again() {
     assert_eq!(homes(&n0.fire(timer(2))), [(5, Some(1)), (6, Some(2))]);
 }
 
-/// The put's hint has gone home to n0. A node that then gets another object must not count as a holder of the
-/// put.
+/// The put's hint has gone home to n0. A node that then gets another object must not count as a
+/// holder of the put.
 #[test]
 fn a_put_whose_hint_has_gone_home_is_not_counted_where_it_is_not() {
     let setup = Setup { n: 2, nodes: 6, w: 2, ..USUAL }.sloppy();

@@ -1,5 +1,5 @@
-//! Starts of nodes with many records. Indexes, counters and sessions are processed in batches, so that no
-//! step takes long.
+//! Starts of nodes with many records. Indexes, counters and sessions are processed in batches, so
+//! that no step takes long.
 
 use crate::common::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
@@ -90,7 +90,8 @@ fn indexes_are_made_anew_in_batches_while_the_node_serves() {
     assert!(timers(&effects).iter().any(|(timer, _)| *timer == Timer::Settle));
     let (mut turns, mut sequence) = (0, 0);
     while host.node.is_sweeping() {
-        // Write to keys that the sweep has passed, to keys that it has not reached, and to new ones.
+        // Write to keys that the sweep has passed, to keys that it has not reached, and to new
+        // ones.
         for key in [turns % MANY, MANY - 1 - turns, MANY + turns] {
             sequence += 1;
             let effects = host.ask(write_to(key, 2, sequence, turns % 2 == 0));
@@ -193,8 +194,8 @@ fn many_sessions_are_forgotten_at_once() {
     assert_eq!(sessions(&host), (count + 1, count + 1));
 }
 
-/// A node that was started once with a clock far ahead must accept new sessions as soon as the clock is
-/// right.
+/// A node that was started once with a clock far ahead must accept new sessions as soon as the
+/// clock is right.
 #[test]
 fn sessions_that_cannot_have_begun_yet_are_not_forgotten() {
     let far = ClientId(1_000_000);

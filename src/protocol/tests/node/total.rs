@@ -1,4 +1,5 @@
-//! No input makes a node panic, and a node that is made from the memory and the disk of another does the same.
+//! No input makes a node panic, and a node that is made from the memory and the disk of another
+//! does the same.
 
 use super::any::*;
 use crate::common::*;
@@ -21,8 +22,8 @@ fn hash(host: &Host) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(&host.node)
 }
 
-/// Whether the input can occur. A node never sets an exchange timer for itself or for a node outside the
-/// cluster.
+/// Whether the input can occur. A node never sets an exchange timer for itself or for a node
+/// outside the cluster.
 fn is_possible(setup: Setup, id: u64, input: &Input) -> bool {
     !matches!(input, Input::Timer(Timer::Exchange(peer)) if peer.0 == id || peer.0 >= setup.nodes)
 }
@@ -38,7 +39,8 @@ fn run(running: &mut BTreeSet<Timer>, effects: &[Effect]) {
     }
 }
 
-/// The timers that should run but do not. Without them the work that they belong to would never end.
+/// The timers that should run but do not. Without them the work that they belong to would never
+/// end.
 fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     let is_waiting = |id| {
         let timers = [Timer::Request(id), Timer::Straggler(id)];
@@ -46,9 +48,9 @@ fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     };
     let requests = host.node.pending().filter(|&id| !is_waiting(id)).map(Timer::Request);
     let suspects = host.node.suspects().map(Timer::Retry);
-    // Of two nodes the one with the lower id begins their exchanges. A refilling node also exchanges with the
-    // nodes that it still has to fetch from. The test does not know which these are, but there must be at
-    // least one.
+    // Of two nodes the one with the lower id begins their exchanges. A refilling node also
+    // exchanges with the nodes that it still has to fetch from. The test does not know which these
+    // are, but there must be at least one.
     let me = host.node.id();
     let begins = |peer: &NodeId| host.setup.settings.anti_entropy && me < *peer;
     let config = host.setup.config();
@@ -73,8 +75,8 @@ fn kept(host: &Host) -> impl Iterator<Item = Timer> {
     })
 }
 
-/// The timers that run although their work is finished. Timers of exchanges and of reaping may fire once
-/// more.
+/// The timers that run although their work is finished. Timers of exchanges and of reaping may fire
+/// once more.
 fn without_reason(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     let kept: BTreeSet<Timer> = kept(host).collect();
     let is_idle = |timer: &&Timer| match timer {
@@ -88,14 +90,14 @@ fn without_reason(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     running.iter().filter(is_idle).copied().collect()
 }
 
-/// Whether the input leaves it certain that the disk is the latest. A node in doubt remembers whom it asks, and sets its
-/// timers later.
+/// Whether the input leaves it certain that the disk is the latest. A node in doubt remembers whom
+/// it asks, and sets its timers later.
 fn is_certain(input: &Input) -> bool {
     !matches!(input, Input::Verify { .. })
 }
 
-/// Lets all open requests time out. A sloppy request tries further fallbacks first, until there are none
-/// left.
+/// Lets all open requests time out. A sloppy request tries further fallbacks first, until there are
+/// none left.
 fn finish(host: &mut Host) {
     for _ in 0..host.setup.nodes {
         let left: Vec<RequestId> = host.node.pending().collect();
@@ -162,8 +164,8 @@ proptest! {
         id in 0..4_u64,
         inputs in vec(input(), 0..40),
     ) {
-        // Use durable writes, because a restart in another mode drops counters. Do not reap, because a reaper
-        // keeps further state in memory.
+        // Use durable writes, because a restart in another mode drops counters. Do not reap,
+        // because a reaper keeps further state in memory.
         let durability = DurabilityMode::Durable;
         let settings = Settings { durability, reap: false, ..setup.settings };
         let mut host = Setup { settings, ..setup }.node(id);

@@ -1,4 +1,5 @@
-//! Test support: a few nodes of a cluster that was founded on a layout, and the messages between them.
+//! Test support: a few nodes of a cluster that was founded on a layout, and the messages between
+//! them.
 
 use crate::common::*;
 use dynamo_protocol::config::Config;

@@ -18,8 +18,8 @@ pub(crate) fn members(count: u64) -> Vec<Member> {
     (0..count).map(|id| member(id, 1, None)).collect()
 }
 
-/// Strategies with these numbers. The number of partitions is a power of two, so that a partition is a prefix
-/// of the position.
+/// Strategies with these numbers. The number of partitions is a power of two, so that a partition
+/// is a prefix of the position.
 fn partitioning(numbers: RangeInclusive<u32>) -> impl Strategy<Value = Partitioning> {
     (numbers, 1u32..=6, 4u32..=7).prop_map(|(number, tokens, bits)| match number {
         1 => Partitioning::RandomTokens { tokens },
@@ -33,8 +33,8 @@ pub(crate) fn layouts() -> impl Strategy<Value = Layout> {
     layouts_of(1..=3)
 }
 
-/// Layouts of the strategies with these `numbers`, with up to seven members. Weights are up to 3, and some
-/// members are in one of three zones.
+/// Layouts of the strategies with these `numbers`, with up to seven members. Weights are up to 3,
+/// and some members are in one of three zones.
 pub(crate) fn layouts_of(numbers: RangeInclusive<u32>) -> impl Strategy<Value = Layout> {
     let zone = prop::sample::select(vec![None, Some("x"), Some("y"), Some("z")]);
     let member_parts = prop::collection::btree_map(0u64..100, (1u32..=3, zone), 1..=7);
@@ -91,8 +91,8 @@ fn walk_tokens(layout: &Layout, tokens: u32, position: u128) -> Vec<NodeId> {
     beyond.into_iter().chain(before).map(|(_, node)| node).collect()
 }
 
-/// Spreads the first N nodes over zones: takes N times the first node of an unused zone, or the first node if
-/// there is none.
+/// Spreads the first N nodes over zones: takes N times the first node of an unused zone, or the
+/// first node if there is none.
 fn spread(layout: &Layout, mut walk: Vec<NodeId>) -> Vec<NodeId> {
     let zone_of = |id: NodeId| {
         let found = layout.members().iter().find(|member| member.id == id).expect("a member");
@@ -110,8 +110,8 @@ fn spread(layout: &Layout, mut walk: Vec<NodeId>) -> Vec<NodeId> {
     chosen
 }
 
-/// Strategy 3: whether every member owns a partition, and no transfer of one partition would make two members
-/// more equal for their weights.
+/// Strategy 3: whether every member owns a partition, and no transfer of one partition would make
+/// two members more equal for their weights.
 pub(crate) fn webster_is_fair(layout: &Layout) -> bool {
     let held = |member: &Member| -> (f64, f64) {
         let owned = layout.owners().iter().filter(|owner| **owner == member.id).count();

@@ -7,8 +7,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 impl Endpoint {
-    /// Sets how long a transfer to a member may take, and how long the frames of requests may wait for the link.
-    /// If the node `reaps` tombstones, a transfer gets half of `reap-ms`; the other half is left to the network.
+    /// Sets how long a transfer to a member may take, and how long the frames of requests may wait
+    /// for the link. If the node `reaps` tombstones, a transfer gets half of `reap-ms`; the other
+    /// half is left to the network.
     pub(crate) fn limit_delays(&mut self, lengths: &Lengths, reaps: bool) {
         self.max_delay = Duration::from_millis(lengths.request_timeout_ms);
         if reaps {

@@ -1,9 +1,9 @@
-//! One end of the wire: turns frames into datagrams and back. A node and a client have one each; their drivers
-//! carry the datagrams.
+//! One end of the wire: turns frames into datagrams and back. A node and a client have one each;
+//! their drivers carry the datagrams.
 //!
-//! Frames that take one datagram are sent once, and share it with others of the same leg to the same receiver. A
-//! larger frame becomes a transfer, which repeats lost pieces. Members and clients have separate queues and
-//! limits, so that clients cannot crowd out the traffic between members.
+//! Frames that take one datagram are sent once, and share it with others of the same leg to the
+//! same receiver. A larger frame becomes a transfer, which repeats lost pieces. Members and clients
+//! have separate queues and limits, so that clients cannot crowd out the traffic between members.
 
 mod links;
 
@@ -50,8 +50,9 @@ pub const QUEUE_BYTES: usize = 128 * 1024 * 1024;
 struct Rooms {
     peers: Room,
     clients: Room,
-    /// With more bytes for members, clients' puts are refused. It is more than may wait for one, so one member that does not
-    /// answer cannot cause it. With more bytes for clients, their gets are refused.
+    /// With more bytes for members, clients' puts are refused. It is more than may wait for one, so
+    /// one member that does not answer cannot cause it. With more bytes for clients, their gets are
+    /// refused.
     busy: usize,
 }
 
@@ -74,7 +75,8 @@ const MAX_IMPORTERS: usize = 16;
 /// All times are since the driver's start.
 #[derive(Debug)]
 pub struct Endpoint {
-    /// The addresses of members. They may send large frames. `None` trusts everybody, as a client does.
+    /// The addresses of members. They may send large frames. `None` trusts everybody, as a client
+    /// does.
     pub trusted: Option<BTreeSet<SocketAddr>>,
     /// Addresses that have imported lately. They may send whole objects, as members do.
     importers: VecDeque<SocketAddr>,
@@ -99,13 +101,15 @@ pub struct Endpoint {
     ready: VecDeque<Datagram>,
     next_expiry: Duration,
     rooms: Rooms,
-    /// A frame of a request is not queued behind one that has waited longer: it would come too late.
+    /// A frame of a request is not queued behind one that has waited longer: it would come too
+    /// late.
     max_delay: Duration,
 }
 
 impl Endpoint {
-    /// An end whose frames have names from `first` on. Frames of an earlier process must have had others. At most
-    /// `queue` bytes of large frames wait: [`QUEUE_BYTES`], or fewer in a simulation.
+    /// An end whose frames have names from `first` on. Frames of an earlier process must have had
+    /// others. At most `queue` bytes of large frames wait: [`QUEUE_BYTES`], or fewer in a
+    /// simulation.
     pub fn new(first: u64, queue: usize) -> Endpoint {
         let rooms = Rooms::of(queue);
         let (queued, open, sharing, ready) = Default::default();
@@ -191,7 +195,8 @@ impl Endpoint {
     ) -> Result<Vec<Frame>, Refused> {
         let (header, piece) = Header::parse(datagram)?;
         if header.is_acknowledgement() {
-            // The receiver may have become a member since the frame was queued, so look in both queues.
+            // The receiver may have become a member since the frame was queued, so look in both
+            // queues.
             let Header { message, index: before, .. } = header;
             let told = Acknowledgement { message, before, ahead: piece };
             let heard = self.to_peers.acknowledged(from, &told, now);
@@ -203,7 +208,8 @@ impl Endpoint {
             return codec::decode_all(piece);
         }
         let is_peer = self.trusts(from) || self.importers.contains(&from);
-        // A node keeps the pieces of the two roles apart, or a client could write a part of a member's frame.
+        // A node keeps the pieces of the two roles apart, or a client could write a part of a
+        // member's frame.
         let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
@@ -283,15 +289,16 @@ impl Endpoint {
         {
             return;
         }
-        // Every version that seals reads shared datagrams. Unshared, a first burst would overflow the wait for its channel.
+        // Every version that seals reads shared datagrams. Unshared, a first burst would overflow
+        // the wait for its channel.
         if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
         self.queued.push((to, packed));
     }
 
-    /// Whether to refuse a client's request because too much waits to be sent: to members for a put, to this
-    /// client or all clients for a get.
+    /// Whether to refuse a client's request because too much waits to be sent: to members for a
+    /// put, to this client or all clients for a get.
     pub fn is_busy(&self, client: SocketAddr, is_put: bool) -> bool {
         if is_put {
             return self.to_peers.bytes() > self.rooms.busy;
@@ -331,8 +338,8 @@ impl Endpoint {
         self.to_clients.release(now);
     }
 
-    /// The next datagram that may leave now. It may be lost, as any may be. Acknowledgements of pieces say nothing about
-    /// the disk, so they do not wait for [`Endpoint::release`].
+    /// The next datagram that may leave now. It may be lost, as any may be. Acknowledgements of
+    /// pieces say nothing about the disk, so they do not wait for [`Endpoint::release`].
     pub fn next(&mut self, now: Duration) -> Option<Datagram> {
         loop {
             if let Some(sealed) = self.seal.as_mut().and_then(|seal| seal.next(now)) {

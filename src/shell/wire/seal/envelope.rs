@@ -6,9 +6,10 @@
 //! |       |      | secret  |        |       |        |        | encrypted              | 16 bytes
 //! ```
 //!
-//! The cipher is AES-256-GCM. Its key is the keyed BLAKE3 hash of the first 40 bytes under the secret, and its nonce is the
-//! number. So every byte is authenticated, and each direction of each channel has a key of its own. Only [`Kind::Data`] has
-//! content: the other kinds may repeat key and nonce, because they then repeat the whole datagram.
+//! The cipher is AES-256-GCM. Its key is the keyed BLAKE3 hash of the first 40 bytes under the
+//! secret, and its nonce is the number. So every byte is authenticated, and each direction of each
+//! channel has a key of its own. Only [`Kind::Data`] has content: the other kinds may repeat key
+//! and nonce, because they then repeat the whole datagram.
 
 use super::aead::Aead;
 use super::secrets::Secret;

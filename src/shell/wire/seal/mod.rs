@@ -1,18 +1,23 @@
-//! Encrypts and authenticates datagrams under the secrets of a cluster, and refuses replays. No clock of a peer is trusted.
+//! Encrypts and authenticates datagrams under the secrets of a cluster, and refuses replays. No
+//! clock of a peer is trusted.
 //!
-//! Two ends talk in a *channel*. One says a random `hello`. The other answers with a `ticket`, a hash of the hello, of the
-//! address that it came from, and of a salt that only this process knows. It keeps nothing until data arrives with that ticket.
+//! Two ends talk in a *channel*. One says a random `hello`. The other answers with a `ticket`, a
+//! hash of the hello, of the address that it came from, and of a salt that only this process knows.
+//! It keeps nothing until data arrives with that ticket.
 //!
 //! - A datagram without a secret costs at most one tag, and gets no answer.
-//! - A recorded datagram is refused: by its number within its channel, by its ticket from another address or after a restart.
+//! - A recorded datagram is refused: by its number within its channel, by its ticket from another
+//!   address or after a restart.
 //! - An address that has not used a ticket gets no answer larger than its question.
 //! - A member's address counts only with a member's secret, and not with the id of another member.
-//! - After `REKEY_AFTER` datagrams in one direction, a new channel with new keys replaces the old one. No datagram waits for it.
+//! - After `REKEY_AFTER` datagrams in one direction, a new channel with new keys replaces the old
+//!   one. No datagram waits for it.
 //!
-//! A process that is resumed twice from one snapshot of its memory repeats keys and nonces. Nothing here can notice that.
+//! A process that is resumed twice from one snapshot of its memory repeats keys and nonces. Nothing
+//! here can notice that.
 //!
-//! A datagram that waits in vain for its channel is lost, as any may be. There is no forward secrecy: a secret opens all
-//! that was ever sealed with it.
+//! A datagram that waits in vain for its channel is lost, as any may be. There is no forward
+//! secrecy: a secret opens all that was ever sealed with it.
 
 mod aead;
 mod envelope;
@@ -32,7 +37,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Channels that are kept. Beyond, the half that was silent longest is forgotten, and has to say hello again.
+/// Channels that are kept. Beyond, the half that was silent longest is forgotten, and has to say
+/// hello again.
 const MAX_CHANNELS: usize = 8192;
 
 /// How many later datagrams may overtake one before it counts as a replay.
@@ -44,21 +50,25 @@ const MAX_WAITING: usize = 64;
 /// How long a datagram waits for a channel. It must be far below `reap-ms`.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
-/// A channel without an answer for so long is given up. The other end may have retired its secret, and then says nothing.
+/// A channel without an answer for so long is given up. The other end may have retired its secret,
+/// and then says nothing.
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 const HELLO_EVERY: Duration = Duration::from_millis(100);
 
-/// Datagrams under one key until an end says hello again: 10 GB, well within the limit of AES-GCM (RFC 8446, 5.5).
+/// Datagrams under one key until an end says hello again: 10 GB, well within the limit of AES-GCM
+/// (RFC 8446, 5.5).
 const REKEY_AFTER: u64 = if cfg!(test) { 1 << 11 } else { 1 << 23 };
 
 pub struct Seal {
     secrets: Secrets,
     me: u64,
-    /// For a node, the addresses of members, each with the node that is there. For a client, `None`.
+    /// For a node, the addresses of members, each with the node that is there. For a client,
+    /// `None`.
     pub(crate) members: Option<BTreeSet<(SocketAddr, NodeId)>>,
     random: blake3::OutputReader,
-    /// Tickets depend on it. It changes whenever a channel is forgotten: opened again, that one would repeat its numbers.
+    /// Tickets depend on it. It changes whenever a channel is forgotten: opened again, that one
+    /// would repeat its numbers.
     salt: [u8; 32],
     /// By the name under which they receive.
     channels: BTreeMap<Name, Channel>,
@@ -77,13 +87,15 @@ struct Channel {
     heard: Duration,
     /// When the first datagram was sent after that.
     unanswered: Option<Duration>,
-    /// The datagram sent last, and when. It is sent again if the channel is unknown, so a node's restart costs an idle client
-    /// no request. Its content can so arrive twice, as that of an unsealed datagram can.
+    /// The datagram sent last, and when. It is sent again if the channel is unknown, so a node's
+    /// restart costs an idle client no request. Its content can so arrive twice, as that of an
+    /// unsealed datagram can.
     last: Option<(Duration, Datagram)>,
 }
 
 impl Channel {
-    /// Whether the keys are due to be replaced. Both directions count, because a node cannot say hello to a client.
+    /// Whether the keys are due to be replaced. Both directions count, because a node cannot say
+    /// hello to a client.
     fn is_worn(&self) -> bool {
         self.sent.max(self.seen.highest) >= REKEY_AFTER
     }
@@ -158,7 +170,8 @@ impl Seal {
         self.greetings.values().map(|greeting| greeting.due).min()
     }
 
-    /// Says hello under each live secret, the newest first: during a rotation the other end may know only one.
+    /// Says hello under each live secret, the newest first: during a rotation the other end may
+    /// know only one.
     fn greet(&mut self, now: Duration) {
         self.greetings.retain(|_, greeting| now < greeting.wanted + MAX_WAIT);
         for (&to, greeting) in self.greetings.iter_mut().filter(|(_, it)| it.due <= now) {
@@ -226,8 +239,8 @@ impl Seal {
                 };
                 channel.seen.add(number);
                 (channel.heard, channel.unanswered) = (now, None);
-                // A node cannot say hello to a client, so it answers where it was asked. But a late datagram must not bring
-                // worn keys back.
+                // A node cannot say hello to a client, so it answers where it was asked. But a late
+                // datagram must not bring worn keys back.
                 if !channel.is_worn() || !self.current.contains_key(&from) {
                     self.current.insert(from, name);
                 }
@@ -243,7 +256,8 @@ impl Seal {
         is_asked && role == self.secrets.role() && !self.channels.contains_key(&name)
     }
 
-    /// Whether the sender of `name` may have this address. Otherwise a router could lead the messages for one member to another.
+    /// Whether the sender of `name` may have this address. Otherwise a router could lead the
+    /// messages for one member to another.
     fn may_be_at(&self, address: SocketAddr, name: &Name) -> bool {
         let role = self.role(name);
         // With a client's secret, a client could pose as a node to an operator.
@@ -323,7 +337,8 @@ fn draw<const N: usize>(from: &mut blake3::OutputReader) -> [u8; N] {
     bytes
 }
 
-/// The numbers that a channel has received, in blocks of 64: the block, and a bit for each of its numbers (after RFC 6479).
+/// The numbers that a channel has received, in blocks of 64: the block, and a bit for each of its
+/// numbers (after RFC 6479).
 #[derive(Default)]
 struct Seen {
     highest: u64,

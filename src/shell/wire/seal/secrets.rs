@@ -1,4 +1,5 @@
-//! The secrets of a cluster, and their file: one line for each, with its role and 64 hexadecimal digits.
+//! The secrets of a cluster, and their file: one line for each, with its role and 64 hexadecimal
+//! digits.
 
 use crate::text;
 use anyhow::{Context as _, Result, bail, ensure};

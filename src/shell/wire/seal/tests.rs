@@ -222,7 +222,8 @@ fn little_waits_for_a_silent_end_and_not_for_long() {
     assert_eq!((a.next(MAX_WAIT), a.next_deadline()), (None, None));
 }
 
-/// The network keeps every datagram, and delivers any of them again, to any end and from any address.
+/// The network keeps every datagram, and delivers any of them again, to any end and from any
+/// address.
 #[test]
 fn no_network_makes_a_datagram_open_twice_or_a_nonce_repeat() {
     for seed in 0..50 {
