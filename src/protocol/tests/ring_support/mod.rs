@@ -63,7 +63,7 @@ pub(crate) fn oracle(layout: &Layout, position: u128) -> Vec<NodeId> {
             let last_of_partition = position | (u128::MAX >> partitions.trailing_zeros());
             walk_tokens(layout, tokens, last_of_partition)
         }
-        Partitioning::EqualPartitions { partitions } => {
+        Partitioning::EqualPartitions { partitions } | Partitioning::EvenZones { partitions } => {
             let partition = (position >> (128 - partitions.trailing_zeros())) as usize;
             let owners = layout.owners();
             owners[partition..].iter().chain(&owners[..partition]).copied().collect()
