@@ -199,6 +199,20 @@ fn a_preset_has_the_defaults_of_its_store_and_says_how_that_differs() {
 }
 
 #[test]
+fn a_preset_says_whether_deleted_values_stay_deleted() {
+    for (flags, holds, words) in [
+        ("cassandra-quorum", Some(false), "after one lost message"),
+        ("cassandra-one --n 2 --faults 0", Some(true), "gc_grace_seconds"),
+        ("riak", Some(false), "left a hint"),
+        ("riak --quorum strict", None, "delete_mode"),
+    ] {
+        let answer = &json(&format!("--like {flags}"))["deletes-stay"];
+        assert_eq!(answer["holds"].as_bool(), holds, "{flags}: {answer}");
+        assert!(answer["sentence"].as_str().unwrap().contains(words), "{flags}: {answer}");
+    }
+}
+
+#[test]
 fn the_assumed_quorum_is_named_in_the_first_lines() {
     let head = |text: String| text.lines().take(2).collect::<String>();
     let (promised, flags) = (head(said("--n 2")), "--n 2 --property regular");

@@ -14,6 +14,7 @@
 mod advice;
 mod basis;
 mod bounds;
+mod deletes;
 #[doc(hidden)]
 pub mod levels;
 mod proved;
@@ -25,6 +26,8 @@ mod worlds;
 pub mod zones;
 
 pub use advice::{Remedy, changes, remedies};
+#[doc(hidden)]
+pub use deletes::{Deletes, Removal, deletes};
 pub use proved::{Proved, proved};
 pub use rules::broken_by as by_rule;
 pub use terms::{Condition, Terms};

@@ -6,17 +6,19 @@
 use super::driver::Driver;
 use super::memo::{Event, Handled};
 use super::{Action, ClusterModel, Host, State};
-use crate::scenario::{Property, Scenario};
+use crate::scenario::{self, Property, Scenario};
 use dynamo_proofs::refinement::{Deviation, Outside, Step};
 use dynamo_protocol::store::Store as _;
 
 impl Scenario {
     /// Why the proved model does not describe this scenario; `None` if it does.
     pub fn outside_the_proof(&self) -> Option<Outside> {
+        let of_step =
+            |it: &scenario::Step| Outside::of_request(&self.cluster, it.is_put(), it.quorum);
         Outside::of(&self.cluster.settings)
             .or(self.membership.is_some().then_some(Outside::LayoutChange))
             .or(self.faults.unnoticed.then_some(Outside::UnnoticedBackup))
-            .or(self.levels().next().map(|_| Outside::Levels))
+            .or(self.clients.iter().flatten().find_map(of_step))
             .or(self.expiry.is_on().then_some(Outside::Expiry))
     }
 }

@@ -114,7 +114,9 @@ impl Quorum {
     }
 
     /// What this quorum of a request means in a cluster with the quorum `usual`.
-    pub(crate) fn in_cluster(self, usual: Quorum) -> Quorum {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn in_cluster(self, usual: Quorum) -> Quorum {
         let Quorum::Level(level) = self else { return self };
         let is_strict = level.has_zones() || !self.kind().unwrap_or(usual).is_sloppy();
         Quorum::Level(Level { is_strict: Some(is_strict), ..level })
@@ -153,6 +155,16 @@ impl Level {
     /// Whether the level counts replicas by their zones.
     pub fn has_zones(self) -> bool {
         self.is_local() || self.counts().any(|count| count == Count::EachQuorum)
+    }
+
+    /// Whether the level can wait for fewer than `usual` of a key's `n` replicas. A zone may have
+    /// only one of them.
+    #[doc(hidden)]
+    pub fn can_be_below(self, usual: u8, n: u8) -> bool {
+        self.replicas.is_some_and(|count| match count {
+            Count::LocalQuorum | Count::EachQuorum => usual > 1,
+            Count::Number(_) | Count::Quorum | Count::All => count.of(n) < usual,
+        })
     }
 
     /// The conditions for a key with these owners, if the client asks the node `asked`.

@@ -248,7 +248,8 @@ impl Facts<'_> {
     pub(super) fn requests(&mut self) {
         let (step, key) = (self.step, self.key);
         for request in step.requests().filter(|request| request.key == *key) {
-            let quorum = request.quorum.unwrap_or(step.settings.quorum);
+            let quorum =
+                request.quorum.unwrap_or(step.settings.quorum).in_cluster(step.settings.quorum);
             let (name, element) = match request.operation {
                 Operation::Get => ("sloppy_get", self.called(request.id)),
                 Operation::Put { .. } => ("sloppy_put", self.put(step.node.id(), request.id)),
@@ -360,7 +361,7 @@ impl Facts<'_> {
     }
 
     fn quorum(&mut self, name: &'static str, request: Element, quorum: Quorum) {
-        self.facts.extend((quorum == Quorum::Sloppy).then(|| Fact::new(name, &[request])));
+        self.facts.extend(quorum.is_sloppy().then(|| Fact::new(name, &[request])));
     }
 
     fn served(&mut self, get: Element, node: NodeId, object: Option<&Object>) {

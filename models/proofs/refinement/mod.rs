@@ -22,7 +22,7 @@ mod tests;
 mod universe;
 mod watcher;
 
-use dynamo_protocol::config::DurabilityMode;
+use dynamo_protocol::config::{DurabilityMode, Quorum};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::node::{Node, Progress};
@@ -82,13 +82,24 @@ pub enum Outside {
     UnnoticedBackup,
     /// An operator brings objects that this cluster has not built.
     Import,
-    /// A request has a consistency level of its own.
+    /// A request has a consistency level that can be weaker than the cluster's R or W.
     Levels,
     /// Tombstones or hints expire.
     Expiry,
 }
 
 impl Outside {
+    /// Why the model does not describe a put or a get with this quorum; `None` if it does. A request
+    /// that waits for more than R or W replicas also has R or W of them, so the model allows it.
+    pub fn of_request(
+        settings: &Settings,
+        is_put: bool,
+        quorum: Option<Quorum>,
+    ) -> Option<Outside> {
+        let usual = if is_put { settings.w } else { settings.r };
+        quorum?.level()?.can_be_below(usual, settings.n).then_some(Outside::Levels)
+    }
+
     /// Why the model does not describe a cluster with these settings; `None` if it does.
     pub fn of(settings: &Settings) -> Option<Outside> {
         let reasons = [
@@ -109,7 +120,7 @@ impl fmt::Display for Outside {
             Outside::LayoutChange => "changes of the layout",
             Outside::UnnoticedBackup => "backups that are restored unnoticed",
             Outside::Import => "imported objects",
-            Outside::Levels => "consistency levels of single requests",
+            Outside::Levels => "consistency levels below R or W",
             Outside::Expiry => "expiry",
         })
     }

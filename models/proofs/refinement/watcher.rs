@@ -4,8 +4,9 @@ use super::{Deviation, Outside, Step, request_of};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Effects, Input, Note};
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::message::{AnyLayout, Message, Operation, Request, SameLayout};
 use dynamo_protocol::node::{Node, OpenRequest, Progress};
+use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Record, RecordKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -56,8 +57,8 @@ impl Watcher {
         let Observed { input, effects, records, writes, buffered } = *observed;
         let (settings, after) = (config.settings(), node.progress(request_of(input)));
         let (memory, keys) = ([&self.memory, &after], &[][..]);
-        if has_level(input, memory) {
-            return Verdict::Outside(Outside::Levels);
+        if let Some(outside) = weak_level(settings, input, memory) {
+            return Verdict::Outside(outside);
         }
         let step = Step { settings, node, input, effects, memory, records, writes, buffered, keys };
         let keys = if is_of_refill(&step) { &self.recent } else { keys };
@@ -88,21 +89,23 @@ fn outside(config: &Config, node: &Node, observed: &Observed<'_>) -> Option<Outs
     Outside::of(config.settings()).or_else(of_step)
 }
 
-/// Whether the node coordinates or forwards a request with a consistency level in this step.
-fn has_level(input: &Input, memory: [&Progress; 2]) -> bool {
+/// [`Outside::Levels`] if the node coordinates or forwards a request with a weak level in this step.
+fn weak_level(settings: &Settings, input: &Input, memory: [&Progress; 2]) -> Option<Outside> {
+    let of =
+        |it: &Request| Outside::of_request(settings, it.operation != Operation::Get, it.quorum);
     let arrived = match input {
         Input::Client { request, .. }
         | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
-            request.quorum
+            of(request)
         }
         _ => None,
     };
-    let open =
-        memory.into_iter().flat_map(|it| &it.requests).filter_map(|(_, request)| match request {
-            OpenRequest::Put { quorum, .. } | OpenRequest::Get { quorum, .. } => Some(*quorum),
-            OpenRequest::Forward(request) => request.quorum,
-        });
-    open.chain(arrived).any(|quorum| quorum.level().is_some())
+    let mut open = memory.into_iter().flat_map(|it| &it.requests);
+    arrived.or(open.find_map(|(_, request)| match request {
+        OpenRequest::Put { quorum, .. } => Outside::of_request(settings, true, Some(*quorum)),
+        OpenRequest::Get { quorum, .. } => Outside::of_request(settings, false, Some(*quorum)),
+        OpenRequest::Forward(request) => of(request),
+    }))
 }
 
 fn is_of_refill(step: &Step<'_>) -> bool {

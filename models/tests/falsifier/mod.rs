@@ -4,6 +4,7 @@
 //! `cargo test` takes a sample. `FALSIFY=0..10000 cargo test --test models falsifier::no_yes --
 //! --nocapture` takes those seeds.
 
+mod deletes;
 mod draw;
 mod levels;
 mod proved;

@@ -1,6 +1,7 @@
 //! `dynamo promises --like`: the settings of other stores, and how those stores differ from ours.
 
 use clap::ValueEnum;
+use dynamo_models::promises::{Deletes, Removal};
 use dynamo_protocol::settings::{DurabilityMode, Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Versioning;
 
@@ -30,7 +31,6 @@ const RIAK: &[&str] = &[
      --durability buffered. A crash here is a power cut or a crash of the machine. For o_sync, add --durability durable.",
     "A node that has lost its disk answers reads at once, and its \"not found\" counts towards R (notfound_ok). Ours \
      first copies from all other owners, so a lost disk can break there what holds here.",
-    "It removes tombstones after 3 seconds (delete_mode), so a deleted value can come back.",
 ];
 
 impl Like {
@@ -55,6 +55,45 @@ impl Like {
             }
             Like::Riak => riak,
         }
+    }
+
+    /// When the store removes tombstones by default.
+    pub(super) fn removal(self) -> Removal {
+        match self {
+            Like::CassandraQuorum | Like::CassandraOne => Removal::GracePeriod,
+            Like::Riak => Removal::OwnersAgree,
+        }
+    }
+
+    /// Whether deleted values stay deleted, and the sentences that say so.
+    pub(super) fn about_deletes(self, deletes: Deletes) -> (Option<bool>, String) {
+        let (holds, answer) = match deletes {
+            Deletes::StayWithoutFaults => (Some(true), "A deleted value stays deleted, if no fault happens.".into()),
+            Deletes::ComeBack(faults) => (
+                Some(false),
+                format!(
+                    "A deleted value can come back, for example after {faults}, unless repair runs in time \
+                     (`dynamo trace grace-period-missed` shows such a run)."
+                ),
+            ),
+            Deletes::ComeBackFromHint => (
+                Some(false),
+                "A deleted value can come back, for example if an outage has left a hint of it (`dynamo museum B3 \
+                 --trace` shows such a run)."
+                    .into(),
+            ),
+            Deletes::Unknown => (None, "No run was found in which a deleted value comes back, but there may be one.".into()),
+        };
+        let default = match self.removal() {
+            Removal::GracePeriod => "Cassandra drops a tombstone after 10 days (gc_grace_seconds).",
+            Removal::OwnersAgree => {
+                "Riak removes a tombstone 3 seconds after all owners have it (delete_mode)."
+            }
+        };
+        (
+            holds,
+            format!("{answer} {default} The other answers are about keys that are never deleted."),
+        )
     }
 
     /// The store's name, and how it differs from our implementation with these settings.

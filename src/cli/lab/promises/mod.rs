@@ -21,7 +21,7 @@ use dynamo_models::promises::words::{
     Answer, MOST_FAULTS, bounds, bounds_of_searches, down, flags, not_covered, notes, title,
 };
 use dynamo_models::promises::{
-    Promise, counterexample, enough_nodes, is_searchable, is_settled, smallest,
+    Promise, counterexample, deletes, enough_nodes, is_searchable, is_settled, smallest,
 };
 use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_models::trace::Found;
@@ -182,15 +182,23 @@ impl PromisesArgs {
             }
         }
         let down = down(cluster, self.limits(), &mut |_| !is_interrupted())?;
+        let deletes = self.deletes(cluster)?;
         drop(meters);
         answers.sort_by_key(|answer| answer.promise);
         if has_sentences {
+            if let Some((holds, sentence)) = &deletes {
+                let word = holds.map_or("?", |holds| if holds { "Yes" } else { "No" });
+                say_findings(&format!("\n{}\n", paragraph(&format!("{word:<5}"), sentence)))?;
+            }
             say_findings(&(zones.text(&self.settings.words()) + &levels.text()))?;
             say(end(cluster, self.faults, &self.bounds(), &down) + &self.differences())?;
         }
         let mut json = self.json(cluster, &answers, &down);
         zones.add_to(&mut json);
         levels.add_to(&mut json);
+        if let Some((holds, sentence)) = deletes {
+            json["deletes-stay"] = json!({ "holds": holds, "sentence": sentence });
+        }
         Ok((json, answers.iter().all(|it| it.broken_by.is_some())))
     }
 
@@ -201,6 +209,15 @@ impl PromisesArgs {
             || self.like.is_some();
         let assumed = "This assumes sloppy quorums, as on a node. `dynamo check --n` assumes --quorum strict.\n";
         format!("{}\n{}", title(cluster), if is_chosen { "" } else { assumed })
+    }
+
+    /// Whether deleted values stay deleted in the store of `--like`; `None` without one.
+    fn deletes(&self, cluster: &Cluster) -> anyhow::Result<Option<(Option<bool>, String)>> {
+        let Some(like) = self.like else { return Ok(None) };
+        let found = deletes(cluster, like.removal(), self.faults, self.limits(), &mut |_| {
+            !is_interrupted()
+        })?;
+        Ok(Some(like.about_deletes(found)))
     }
 
     /// How the store of `--like` differs; empty without one.

@@ -24,6 +24,7 @@ fn partitioning(numbers: RangeInclusive<u32>) -> impl Strategy<Value = Partition
     (numbers, 1u32..=6, 4u32..=7).prop_map(|(number, tokens, bits)| match number {
         1 => Partitioning::RandomTokens { tokens },
         2 => Partitioning::RandomTokensEqualPartitions { tokens, partitions: 1 << bits },
+        _ if tokens % 2 == 0 => Partitioning::EvenZones { partitions: 1 << bits },
         _ => Partitioning::EqualPartitions { partitions: 1 << bits },
     })
 }
@@ -101,6 +102,10 @@ fn spread(layout: &Layout, mut walk: Vec<NodeId>) -> Vec<NodeId> {
     let mut chosen = Vec::new();
     let mut used = BTreeSet::new();
     for _ in 0..layout.n() {
+        let is_even = matches!(layout.strategy(), Partitioning::EvenZones { .. });
+        if is_even && walk.iter().all(|id| used.contains(&zone_of(*id))) {
+            used.clear();
+        }
         let place = walk.iter().position(|id| !used.contains(&zone_of(*id))).unwrap_or(0);
         let node = walk.remove(place);
         used.insert(zone_of(node));

@@ -1,0 +1,80 @@
+//! Whether a deleted value stays deleted in a store that removes tombstones on a timer.
+
+use super::{is_searchable, smallest};
+use crate::explore::{Limits, Progress};
+use crate::scenario::{Cluster, Fault, FaultCounts, Faults, Op, PastWrite, Property};
+use crate::scenario::{Quorum, Scenario, Step, Versioning};
+use crate::trace::{Found, counterexample};
+use crate::world::ModelError;
+
+/// When another store removes a tombstone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Removal {
+    /// After a grace period, whichever replicas have it.
+    GracePeriod,
+    /// When all owners have it, although a fallback may still keep a hint of the value.
+    OwnersAgree,
+}
+
+/// The answer to "does a deleted value stay deleted?"
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deletes {
+    /// Yes, as long as no fault happens.
+    StayWithoutFaults,
+    /// No. These faults are one example.
+    ComeBack(FaultCounts),
+    /// No: a hint from an earlier outage brings the value back.
+    ComeBackFromHint,
+    /// No run was found. The scenario is too narrow to conclude that there is none.
+    Unknown,
+}
+
+/// Searches for a run with at most `most` faults in which a deleted value comes back.
+///
+/// # Errors
+/// The cluster's settings are invalid.
+pub fn deletes(
+    cluster: &Cluster,
+    removal: Removal,
+    most: u8,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Deletes, ModelError> {
+    let world = is_searchable(cluster).then(|| world(smallest(*cluster), removal, most));
+    let Some(world) = world.flatten() else { return Ok(Deletes::Unknown) };
+    Ok(match (counterexample(&world, Some(Property::NoResurrection), limits, report)?, removal) {
+        (Found::Trace(run), Removal::GracePeriod) => Deletes::ComeBack(run.last().spent),
+        (Found::Trace(_), Removal::OwnersAgree) => Deletes::ComeBackFromHint,
+        (Found::Holds, Removal::GracePeriod) if most == 0 => Deletes::StayWithoutFaults,
+        _ => Deletes::Unknown,
+    })
+}
+
+/// One client deletes a value that all owners hold. `None` if the model cannot remove tombstones in this way.
+fn world(cluster: Cluster, removal: Removal, most: u8) -> Option<Scenario> {
+    let script = [Op::Put, Op::Get, Op::Delete].map(|op| Step::at(op, Some(0))).into();
+    let mut world = Scenario::of("A delete".into(), cluster, vec![script], Faults::default());
+    let mut setup = vec!["call 0", "call 0"];
+    let has_fallback = cluster.quorum == Quorum::Sloppy && cluster.nodes > cluster.n;
+    match removal {
+        Removal::GracePeriod if !cluster.reap => {
+            world.expiry.tombstones = true;
+            world.faults = Faults { total: Some(most), ..Faults::of([(Fault::Drop, most)]) };
+        }
+        Removal::OwnersAgree
+            if has_fallback && most > 0 && cluster.versioning == Versioning::Dotted =>
+        {
+            world.cluster.reap = true;
+            world.cluster.policy.choose("reap-rule", "primaries").then_some(())?;
+            // The hint stands for the one fault. The setup runs the delete and all rounds of its removal.
+            let (on, hints) = ((0..cluster.n).collect(), vec![(cluster.n, cluster.n - 1)]);
+            world.past = vec![PastWrite { value: 1, on, hints, ..PastWrite::default() }];
+            setup.extend(["reap 0"; 4]);
+        }
+        _ => return None,
+    }
+    // Anti-entropy need not run in time, so a run without it is also a run with it.
+    world.cluster.anti_entropy &= most == 0;
+    world.setup = setup.into_iter().map(str::parse).collect::<Result<_, _>>().ok()?;
+    Some(world)
+}
