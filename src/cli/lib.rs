@@ -62,7 +62,7 @@ enum Verb {
     Completions(completions::CompletionsArgs),
 }
 
-/// The groups of `dynamo --help`, each with its first verb.
+/// The sections of `dynamo --help`: the first subcommand of each section, and the section's title.
 const GROUPS: [(&str, &str); 6] = [
     ("web", "Ask what can go wrong"),
     ("pbs", "Estimate latency, staleness and failures"),
@@ -98,7 +98,8 @@ impl Verb {
     }
 }
 
-/// The text of `dynamo --help`, with the verbs in groups. clap itself would list them in one.
+/// Builds the template of `dynamo --help`, with the subcommands in titled sections. By default,
+/// clap prints them as one list.
 fn help_template() -> String {
     let mut verbs = String::new();
     for verb in Verb::augment_subcommands(Command::new("")).get_subcommands() {
@@ -142,7 +143,7 @@ fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     words
 }
 
-/// Ends the list of `--node` in [`words`].
+/// The separator that [`words`] inserts after the last address of `--node`.
 const END_OF_NODES: &str = ";";
 
 /// Runs the command `dynamo` with the arguments of this process, and returns its exit code.
@@ -190,7 +191,7 @@ fn first_sentence(error: &clap::Error) -> String {
 /// The longest line of tables and paragraphs, in characters.
 const WIDTH: u16 = 100;
 
-/// A table with lines, in which cells are wrapped where it would be wider than [`WIDTH`].
+/// Creates a table with borders. Its cells wrap, so that the table is at most [`WIDTH`] wide.
 fn table<'a>(header: impl IntoIterator<Item = &'a str>) -> Table {
     let mut table = Table::new();
     table.load_style(presets::UTF8_FULL_CONDENSED).set_header(header);
@@ -245,8 +246,8 @@ fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
     fs::write(file, content).with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Reports an error of a cluster or node: the exit code is 1. Bad usage or input is an `Err` of the
-/// verb.
+/// Prints the error of a cluster or node, and returns exit code 1. For bad usage or input, a
+/// subcommand returns `Err` instead, which gives exit code 64.
 fn fail(error: &anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
     match json {
         true => say_error(error)?,

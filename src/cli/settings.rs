@@ -1,17 +1,19 @@
-//! The settings of a cluster as flags: one for each of [`SETTINGS`], with its names and its help.
+//! Command-line flags for a cluster's settings. Each entry of [`SETTINGS`] becomes one flag, with
+//! that entry's value names and help text.
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use dynamo_protocol::settings::{Given, Quorum, SETTINGS, Setting, Settings};
 use std::collections::BTreeMap;
 
-/// The flags for settings, with the defaults of a node. With `IS_CHECKED` the defaults are strict
-/// quorums and no anti-entropy, because anti-entropy makes a check take minutes.
+/// The cluster settings given on the command line. The defaults are those of a real node. If
+/// `IS_CHECKED` is true, the defaults are instead strict quorums and no anti-entropy, because
+/// anti-entropy makes a model check take minutes.
 #[derive(Default)]
 pub(crate) struct SettingFlags<const IS_CHECKED: bool = false>(BTreeMap<&'static str, Given>);
 
 impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
-    /// The default settings, except for R and W, which default to a majority of N.
+    /// The default settings. R and W are placeholders here: they default to a majority of N.
     const DEFAULT: Settings = match IS_CHECKED {
         true => Settings { quorum: Quorum::Strict, anti_entropy: false, ..Settings::new(3, 2, 2) },
         false => Settings::new(3, 2, 2),
@@ -22,7 +24,7 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         self.0.keys().copied()
     }
 
-    /// `settings`, changed by the flags that were given.
+    /// Returns `settings`, overridden by the flags that the user gave.
     pub(crate) fn over(&self, settings: Settings, nodes: Option<u32>) -> anyhow::Result<Settings> {
         Ok(settings.with(nodes, |key| self.0.get(key).cloned())?)
     }
@@ -33,7 +35,7 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         self.0.iter().map(|(key, value)| format!(" --{key} {value}")).collect()
     }
 
-    /// The N of the flags; `n` if they give none, or one that is too large.
+    /// Returns the value of `--n`. Returns `n` if that flag is missing or does not fit in a `u8`.
     pub(crate) fn n_or(&self, n: u8) -> u8 {
         match self.0.get("n") {
             Some(Given::Number(given)) => u8::try_from(*given).unwrap_or(n),

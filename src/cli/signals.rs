@@ -5,7 +5,8 @@ use anyhow::{Context as _, Result};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-/// Calls `stop` on another thread for each of these signals.
+/// Calls `stop` on a background thread whenever SIGINT, SIGTERM or SIGHUP arrives. SIGHUP is
+/// handled only if the process is known not to ignore it.
 pub(super) fn on_stop(mut stop: impl FnMut() + Send + 'static) -> Result<()> {
     // Do not handle an ignored SIGHUP: a handler would undo `nohup`, also for child processes.
     let hangup = (is_ignored(SIGHUP) == Some(false)).then_some(SIGHUP);

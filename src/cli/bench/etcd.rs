@@ -14,13 +14,13 @@ const CREDIT: u32 = 1 << 30;
 #[derive(Clone, Default)]
 pub struct Etcd {
     requests: u32,
-    /// Whether the answer has a message. A failure has only headers.
+    /// Whether the current response contains a gRPC message. An error response has only headers.
     has_message: bool,
-    /// The part of [`CREDIT`] that is used.
+    /// The bytes received since the last window update. They count against [`CREDIT`].
     used: u32,
 }
 
-/// Types of frames, and their flags.
+/// The type of an HTTP/2 data frame. The other frame types and the frame flags follow.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const SETTINGS: u8 = 4;
@@ -35,13 +35,13 @@ fn frame(kind: u8, flags: u8, stream: u32, content: &[u8]) -> Vec<u8> {
     [&length[1..], &[kind, flags], &stream.to_be_bytes(), content].concat()
 }
 
-/// A header that is sent as it is, without the tables of HPACK.
+/// Encodes an HTTP/2 header literally, without HPACK's compression tables.
 fn header(name: &str, value: &str) -> Vec<u8> {
     let text = |text: &str| [&[text.len() as u8], text.as_bytes()].concat();
     [vec![0], text(name), text(value)].concat()
 }
 
-/// A number below 16,384 in a protocol buffer.
+/// Encodes a number below 16,384 as a two-byte Protocol Buffers varint.
 fn varint(number: usize) -> [u8; 2] {
     [number as u8 | 0x80, (number >> 7) as u8]
 }

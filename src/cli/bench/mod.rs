@@ -80,12 +80,13 @@ impl Default for Tally {
 pub struct Outcome {
     pub seconds: f64,
     pub tallies: BTreeMap<Operation, Tally>,
-    /// Operations of an open loop that were so far behind that they were never sent.
+    /// The number of scheduled operations that were never sent, because the open loop fell too far
+    /// behind its schedule.
     pub unsent: u64,
 }
 
-/// The key with this number. Keys are scattered over the key order, so that popular keys are not
-/// adjacent.
+/// Returns the key with this number. Consecutive numbers give keys that are far apart in key order,
+/// so that popular keys are not adjacent.
 fn key(number: u64) -> String {
     format!("{PREFIX}{:016x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
@@ -93,7 +94,7 @@ fn key(number: u64) -> String {
 pub struct Bench<'a> {
     pub load: &'a Load,
     pub stop: &'a AtomicBool,
-    /// Counts the operations.
+    /// The progress bar, which advances by one for each operation.
     pub progress: &'a indicatif::ProgressBar,
 }
 
@@ -181,8 +182,8 @@ impl Bench<'_> {
 struct Keys<'a> {
     load: &'a Load,
     ranks: Ranks,
-    /// The number of the first inserted key. It differs between runs, because a second blind put of
-    /// a key would create a sibling.
+    /// The number of the first key that the workload inserts. It is random, so that two benchmark
+    /// runs do not insert the same key. A second put without a context would create a sibling.
     first_new: u64,
     inserted: AtomicU64,
 }

@@ -1,4 +1,4 @@
-//! Draws latency over percentile.
+//! Plots the benchmark's latency for each percentile.
 
 use super::Outcome;
 use dynamo_plot::{self as plot, Area, BLUE, Drawn, VERMILION};

@@ -8,12 +8,12 @@ use redis_protocol::resp2::types::OwnedFrame;
 #[derive(Clone)]
 pub struct Redis {
     replicas: u8,
-    /// Replies that the request still waits for.
+    /// The number of replies that Redis has yet to send for the current request.
     awaited: u8,
 }
 
 impl Redis {
-    /// Each write waits for this many replicas.
+    /// Creates a Redis client whose writes each wait for `replicas` replicas.
     pub fn new(replicas: u8) -> Redis {
         Redis { replicas, awaited: 0 }
     }

@@ -8,7 +8,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 pub trait Store: Send {
-    /// `count` is the number of keys that a scan reads.
+    /// Performs one operation on `key`. A write stores `value`, and a scan reads `count` keys.
     fn perform(
         &mut self,
         operation: Operation,

@@ -64,7 +64,8 @@ pub enum Distribution {
     Zipfian,
 }
 
-/// The cumulative weights of the keys, from the most popular key on.
+/// Running sums of the keys' popularity weights, starting with the most popular key. A binary
+/// search in these sums picks a random key.
 pub(super) struct Ranks(Vec<f64>);
 
 impl Ranks {

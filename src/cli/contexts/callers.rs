@@ -19,9 +19,9 @@ struct Stat {
     has_ended: bool,
 }
 
-/// The processes that run this command: its parent, the parent's parent, and so on up to the first
-/// process of the session (a terminal, a cron job, an SSH connection). Empty if the parent is
-/// invisible, as with `docker exec`.
+/// Returns the ancestors of this process: its parent, the parent's parent, and so on. The list ends
+/// at the first process of the session (a terminal, a cron job or an SSH connection). It is empty
+/// if the parent is invisible, as with `docker exec`.
 pub(super) fn callers() -> Vec<Process> {
     let mut id = std::os::unix::process::parent_id();
     let Some(me) = Stat::of(std::process::id()) else {
@@ -37,8 +37,9 @@ pub(super) fn callers() -> Vec<Process> {
     callers
 }
 
-/// The first of `callers` that belong to one script or shell: those with the same program and
-/// arguments as the first, since a shell and its subshells look alike.
+/// Returns the nearest ancestors in `callers` that belong to one script or shell. These are the
+/// leading entries whose command line equals that of `callers[0]`, because a subshell has the same
+/// command line as its shell.
 pub(super) fn script(callers: &[Process]) -> &[Process] {
     let program = |process: &Process| fs::read(format!("/proc/{}/cmdline", process.id)).ok();
     let nearest = callers.first().and_then(program);
@@ -46,15 +47,15 @@ pub(super) fn script(callers: &[Process]) -> &[Process] {
     &callers[..same]
 }
 
-/// This process. It may have been a shell or script that replaced itself by its last command
-/// (`exec`).
+/// Returns this process. It counts as a caller too, because a shell or script may have replaced
+/// itself with this command (`exec`).
 pub(super) fn myself() -> Process {
     let id = std::process::id();
     Process { id, started: Stat::of(id).map_or(0, |stat| stat.started) }
 }
 
-/// Identifies the machine, its last boot and the container. Process ids have no meaning outside of
-/// them.
+/// Returns a short hash that identifies this machine, its current boot and the container. A process
+/// id is only meaningful while all three stay the same.
 pub(super) fn machine() -> String {
     let boot = fs::read("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let container = fs::read_link("/proc/self/ns/pid").unwrap_or_default();
@@ -69,7 +70,7 @@ impl Process {
         self.started == 0 || Stat::of(self.id).is_some_and(is_same)
     }
 
-    /// The name of the process in file names.
+    /// Returns the text that identifies this process in file names.
     pub(super) fn name(self) -> String {
         format!("{}-{}", self.id, self.started)
     }

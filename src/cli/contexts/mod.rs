@@ -1,9 +1,10 @@
 //! Keeps the context of a key from `dynamo get` to the next `dynamo put`.
 //!
-//! A put may replace only what its own shell or script has read. So a context belongs to the
-//! program that ran the get. When that program has ended, the context belongs to its parent, and so
-//! on up to the first process of the terminal: `timeout 5 dynamo get cart` reads for the shell. Two
-//! scripts that run side by side in one terminal do not share contexts.
+//! A put may replace only the values that its own shell or script has read. A context therefore
+//! belongs to the program that ran the get. When that program exits, its parent inherits the
+//! context, and so on up to the terminal's first process. For example, after `timeout 5 dynamo get
+//! cart` the shell owns the context. Two scripts that run concurrently in one terminal do not share
+//! contexts.
 //!
 //! The files are
 //! `$XDG_STATE_HOME/dynamo/contexts/TERMINAL/KEY/PROGRAM.json` (by default in `~/.local/state`):
@@ -28,14 +29,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, fs, io};
 
-/// How long to keep the folders of other machines and containers. This process cannot see whether
-/// their terminals are still open.
+/// How long to keep context folders that another machine or container created. They expire by age,
+/// because this process cannot see whether their terminals are still open.
 const FOREIGN_FOLDERS_STAY: Duration = Duration::from_secs(7 * 24 * 3600);
 
 pub struct Contexts {
-    /// The file that a get writes; `None` to keep nothing.
+    /// The file in which a get saves its context; `None` if contexts are not saved.
     file: Option<PathBuf>,
-    /// The processes that run this command. Empty if the user named the file.
+    /// The ancestor processes of this command. Empty if the user named the context file.
     callers: Vec<Process>,
     nodes: String,
     key: String,
@@ -59,15 +60,16 @@ impl Loaded {
 struct ContextFile {
     nodes: String,
     key: String,
-    /// The context in postcard, as hexadecimal digits.
+    /// The context, serialised with postcard and written as hexadecimal digits.
     context: String,
-    /// The processes that ran the get, from the nearest on (see [`callers`]).
+    /// The ancestor processes of the get, starting with its parent (see [`callers`]).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     callers: Vec<Process>,
-    /// The founding identity of the cluster. Another cluster may have the same addresses later.
+    /// The hash that identifies the cluster since its founding. Addresses are not enough, because a
+    /// different cluster may use them later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cluster: Option<String>,
-    /// See [`Origin`].
+    /// The random id of each node's store, by node name (see [`Origin`]).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     stores: BTreeMap<String, u64>,
     /// When the get ended, in nanoseconds since 1970.
@@ -76,8 +78,9 @@ struct ContextFile {
 }
 
 impl Contexts {
-    /// The contexts of `key` in the cluster that `nodes` belong to: in `file` if the user named
-    /// one, otherwise in the user's state folder. With `is_kept` false nothing is kept.
+    /// Locates the saved contexts of `key` in the cluster of `nodes`. If the user named a `file`,
+    /// the context is saved there. Otherwise it is saved in the user's state folder, or not at all
+    /// if `is_kept` is false.
     pub fn new(file: Option<&Path>, is_kept: bool, nodes: &[SocketAddr], key: &str) -> Contexts {
         let mut nodes: Vec<String> = nodes.iter().map(SocketAddr::to_string).collect();
         nodes.sort();
@@ -138,14 +141,14 @@ impl Contexts {
         Some(Loaded { context: kept.context()?, cluster: kept.cluster, stores: kept.stores, file })
     }
 
-    /// The processes of the script or shell that runs this command, and this process itself.
+    /// Returns this process, followed by the processes of the script or shell that runs it.
     fn script(&self) -> Vec<Process> {
         [&[myself()], script(&self.callers)].concat()
     }
 
-    /// The folders that may hold contexts of this terminal. A get names the folder after the first
-    /// process of the session, as far as it can see its callers, and another command may see more
-    /// or fewer of them.
+    /// Returns every folder that may hold this terminal's contexts: one for each ancestor process.
+    /// A get names its folder after the oldest ancestor that it can see, and an earlier get may
+    /// have seen more or fewer ancestors than this command.
     fn folders(&self) -> Vec<PathBuf> {
         let callers = [&[myself()], &self.callers[..]].concat();
         callers.iter().filter_map(|terminal| self.folder(*terminal)).collect()
@@ -162,7 +165,7 @@ impl Contexts {
         self.store_from(context, None)
     }
 
-    /// Keeps a context that was read from this cluster.
+    /// Saves `context`, together with the identity of the `cluster` that it was read from.
     pub fn store_from(&self, context: &Context, cluster: Option<String>) -> Result<()> {
         self.store_with(context, Origin { cluster, ..Origin::default() })
     }
@@ -197,9 +200,9 @@ impl Contexts {
         Ok(())
     }
 
-    /// Forgets what this script or shell has read of the key. A get calls this first: if the get
-    /// fails, the next put must not replace what an earlier one returned. Also removes contexts
-    /// that no program can use any more.
+    /// Deletes the key's saved contexts that belong to this script or shell. A get calls this
+    /// first: if the get fails, the next put must not replace the values that an earlier get
+    /// returned. Also deletes contexts that no program can use any more.
     pub fn forget(&self) {
         if self.callers.is_empty() {
             if let Ok(Some(old)) = self.load() {
@@ -223,8 +226,8 @@ impl Contexts {
 
     /// Forgets a context after a put has used it.
     pub fn clear(&self, Loaded { file, .. }: &Loaded) {
-        // A failure is harmless: a later put passes the same context again, which replaces nothing
-        // new.
+        // A failure to remove the file is harmless. A later put would reuse the old context, which
+        // cannot replace any newer value.
         let _ = fs::remove_file(file);
         if !self.callers.is_empty() {
             // Remove the folders of the key and the terminal if they are empty now.
@@ -234,8 +237,8 @@ impl Contexts {
 }
 
 impl ContextFile {
-    /// The process that the context belongs to: the nearest that still runs. `None` if all have
-    /// ended.
+    /// Returns the process that owns the context: the get's nearest ancestor that still runs.
+    /// Returns `None` if all its ancestors have exited.
     fn owner(&self) -> Option<Process> {
         self.callers.iter().copied().find(|caller| caller.runs())
     }

@@ -1,23 +1,24 @@
 //! The cluster that a context was read from.
 //!
-//! A cluster that is founded again from the same files has the same founding hash, and its vector
-//! clocks start at 1 again. An old context would replace values there that the user has not read.
-//! So a context also names the stores of the nodes, each by the random number that it was created
-//! with.
+//! A cluster that is created again from the same configuration files has the same founding hash,
+//! and its version counters restart at 1. An old context could then replace values that the user
+//! has never read. To detect this, a saved context also records the random id that each node's
+//! store got when it was created.
 
 use dynamo_node::wire::status::Status;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(crate) struct Origin {
-    /// The founding hash; `None` if no node has reported it.
+    /// The hash of the cluster's initial configuration; `None` if no node has reported it.
     pub(super) cluster: Option<String>,
     /// The id of each node's store, by node name. Nodes of earlier versions do not report one.
     pub(super) stores: BTreeMap<String, u64>,
 }
 
 impl Origin {
-    /// Records a node's status. Ignores nodes that belong to another cluster than the first one.
+    /// Records the cluster hash and the store id from a node's status. Ignores a node whose cluster
+    /// differs from that of the first node recorded.
     pub(crate) fn learn(&mut self, status: &Status) {
         let Some(members) = &status.members else { return };
         let cluster = members.membership.cluster().to_string();
@@ -30,14 +31,16 @@ impl Origin {
         self.cluster.is_some()
     }
 
-    /// Whether the answers so far show that `other` is this cluster.
+    /// Returns whether `self` and `other` are known to be the same cluster. The cluster hashes must
+    /// be equal. If `self` has store ids, at least one of them must match too.
     pub(crate) fn is_same(&self, other: &Origin) -> bool {
         let has_no_stores = self.stores.is_empty();
         self.cluster == other.cluster && (has_no_stores || self.kept_stores(other).any(|is| is))
     }
 
-    /// Whether `other` is a different cluster. One matching store id shows that it is the same
-    /// cluster: the other nodes may have lost their disks.
+    /// Returns whether `self` and `other` are known to be different clusters: their hashes differ,
+    /// or all comparable store ids differ. One matching store id is enough to show the same
+    /// cluster, because the other nodes may have lost their disks.
     pub(crate) fn is_other(&self, other: &Origin) -> bool {
         let is_compared = self.cluster != other.cluster || self.kept_stores(other).next().is_some();
         self.is_known() && other.is_known() && is_compared && !self.is_same(other)

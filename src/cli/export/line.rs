@@ -1,4 +1,5 @@
-//! One line of an export: the head, a key with its siblings, or the end (`docs/formats.md`).
+//! One line of an export file: the header, a key with its siblings, or the end marker
+//! (`docs/formats.md`).
 
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -52,9 +53,10 @@ pub(super) struct Head {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) key: Key,
-    /// `None` is a tombstone.
+    /// The key's sibling values. `None` stands for a tombstone.
     values: Vec<Option<Value>>,
-    /// The object without its values in postcard, then a checksum over it, the key and the values.
+    /// The key's version information: the object without its values, serialised with postcard. The
+    /// last four bytes are a checksum of that object, the key and the values.
     context: Option<Vec<u8>>,
 }
 
@@ -142,17 +144,17 @@ impl Entry {
         Ok(crc32fast::hash(&[versions, &content].concat()).to_le_bytes())
     }
 
-    /// The object for a cluster with this versioning.
+    /// Builds the object to import into a cluster that uses `versioning`.
     pub(super) fn object(&self, versioning: Versioning) -> Result<Object> {
         let Some(object) = self.exported()? else { return self.with_new_versions(versioning) };
-        // Refuse it: with newly made versions, a second import would not replace the values of the
-        // first.
+        // Refuse an object of a different versioning scheme. If the import gave it new versions
+        // instead, a later import would not replace the values of this one.
         let other = "it is of another `versioning`; to import it once, remove each `context`";
         ensure!(versioning.admits(&object), other);
         Ok(object)
     }
 
-    /// The object as it was exported; `None` without a context.
+    /// Rebuilds the object with its exported versions. Returns `None` if the line has no `context`.
     pub(super) fn exported(&self) -> Result<Option<Object>> {
         let Some(context) = &self.context else { return Ok(None) };
         let changed = "it was changed or damaged; to import it as it is, remove its `context`";
@@ -163,8 +165,9 @@ impl Entry {
         Ok(Some(object))
     }
 
-    /// Gives each value a new version: a blind put by an actor whose id is the value's hash. A
-    /// second import creates the same versions, so it adds nothing.
+    /// Builds an object for a line without a `context`. Each value becomes a blind put by an actor
+    /// whose id is a hash of the key and the value. Importing the line again therefore creates the
+    /// same versions, and adds no siblings.
     fn with_new_versions(&self, versioning: Versioning) -> Result<Object> {
         let (count, empty) = (self.values.len(), versioning.empty_object());
         let most = if versioning == Versioning::LastWriterWins { 1 } else { MAX_SIBLINGS };

@@ -30,8 +30,9 @@ impl Export {
         Export { head: Some(head), span: Some(Span::of(Key::from(prefix))), keys: 0 }
     }
 
-    /// Resumes after the complete lines of an earlier export. Returns their length in bytes; the
-    /// caller must truncate the file there.
+    /// Reads the `file` of an interrupted export, and prepares to continue after its last complete
+    /// line. Returns the total length of the complete lines in bytes. The caller must truncate the
+    /// file to that length.
     pub fn resume(&mut self, file: &mut dyn BufRead, cluster: &mut Bulk) -> Result<u64> {
         let (mut length, mut last) = (0, None);
         while let Some(span) = &mut self.span {
@@ -51,7 +52,7 @@ impl Export {
                     if entry.key >= span.from && entry.exported().is_ok() =>
                 {
                     last = entry.exported()?.map(|object| (entry.key.clone(), object));
-                    // The smallest key after this one.
+                    // Continue at the smallest key after this one: the same key plus a zero byte.
                     (span.from.0, self.keys) = ([entry.key.0, vec![0]].concat(), self.keys + 1);
                 }
                 (Some(Line::End { keys }), None) if keys == self.keys => {
@@ -62,8 +63,8 @@ impl Export {
             }
             length += text.length as u64;
         }
-        // Compare the last exported key too: a cluster that was founded again from the same files
-        // has the same name.
+        // Check that the cluster holds the last exported object. The cluster's name is not enough:
+        // a cluster that is created again from the same files has the same name.
         if let Some((key, object)) = last {
             let now = cluster.scan(&Span { count: 1, ..Span::of(key.clone()) })?;
             let is_held = now.objects.get(&key).is_some_and(|now| now.includes(&object));
@@ -72,7 +73,8 @@ impl Export {
         Ok(length)
     }
 
-    /// The next lines; `None` after the last.
+    /// Reads the next page of keys and returns its lines. Returns `None` once the export is
+    /// complete.
     pub fn step(&mut self, cluster: &mut Bulk) -> Result<Option<String>> {
         let Some(span) = &mut self.span else { return Ok(None) };
         let copies = cluster.scan(span)?;
@@ -95,13 +97,13 @@ impl Export {
 pub struct Import {
     file: Box<dyn BufRead>,
     versioning: Versioning,
-    /// The first line whose key is imported.
+    /// The number of the first line to import. The keys on earlier lines are skipped.
     first: u64,
-    /// Lines that were read.
+    /// The number of lines read so far.
     pub lines: u64,
     /// The number of keys since the last head line or end line.
     keys: u64,
-    /// Whether a head line was read, and its end line not yet.
+    /// Whether the reader is between an export's header line and its end line.
     is_open: bool,
 }
 

@@ -13,8 +13,8 @@ const MAX_LINE_BYTES: usize = 256 << 20;
 /// The bytes that are read at once. A line shorter than this skips the size checks.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// The limits on the characters of one string, and of all strings of a line. Base64 needs four
-/// characters for three bytes.
+/// The maximum number of characters in one JSON string. It exceeds the size limit of a value,
+/// because Base64 needs four characters for three bytes.
 const MAX_STRING: usize = 2 * MAX_VALUE_BYTES;
 const MAX_STRINGS: usize = MAX_PEER_FRAME_BYTES / 2 * 3;
 
@@ -24,7 +24,7 @@ const MAX_STRUCTURE: usize = 1 << 20;
 /// A line that is not parsed yet.
 #[derive(Default)]
 pub(super) struct Text {
-    /// Empty if the line exceeds a size limit.
+    /// The line's content. Empty if the line exceeds a size limit.
     bytes: Vec<u8>,
     size: Size,
     /// The length of the line in the file; 0 at the end of the file.

@@ -9,7 +9,7 @@ const BAD: Style = AnsiColor::Red.on_default().bold();
 const UNKNOWN: Style = AnsiColor::Yellow.on_default().bold();
 const CHANGED: Style = AnsiColor::Cyan.on_default();
 
-/// The beginnings of lines that have a colour.
+/// Line prefixes that are printed in colour, each with its style.
 const MARKS: [(&str, Style); 8] = [
     ("Yes ", GOOD),
     ("No  ", BAD),
@@ -21,7 +21,7 @@ const MARKS: [(&str, Style); 8] = [
     ("FAULT", UNKNOWN),
 ];
 
-/// Prints what `check`, `promises` or `trace` has found.
+/// Prints the output of `check`, `promises` or `trace`, in colour if the terminal allows it.
 pub(super) fn say_findings(text: &str) -> anyhow::Result<()> {
     match AutoStream::choice(&std::io::stdout()) {
         ColorChoice::Never => say(text),
@@ -42,7 +42,8 @@ fn coloured(line: &str) -> String {
     format!("{}{style}{word}{style:#}{end}", &line[..start])
 }
 
-/// Whether a line of a run says what a node holds after a step, as in `       n0: k = v1 {n0:1}`.
+/// Whether `line` is a trace line that shows a node's copy of a key, such as `n0: k = v1 {n0:1}`
+/// after seven spaces.
 fn is_changed_copy(line: &str) -> bool {
     let node = line.strip_prefix("       n").and_then(|rest| rest.split_once(": "));
     node.is_some_and(|(number, _)| number.parse::<u8>().is_ok())

@@ -6,7 +6,7 @@ use std::ops::Range;
 /// The longest line of tables and paragraphs, in characters.
 pub(super) const WIDTH: usize = crate::WIDTH as usize;
 
-/// Prints a table. The columns in `numbers` are aligned to the right.
+/// Formats a table as text. The columns whose indices are in `numbers` are right-aligned.
 pub(super) fn print(
     style: TableStyle,
     head: &[&str],
@@ -23,8 +23,8 @@ pub(super) fn print(
     table.trim_fmt()
 }
 
-/// Breaks `text` into lines of at most [`WIDTH`] characters. It begins after `head`, and further
-/// lines align with it.
+/// Wraps `text` into lines of at most [`WIDTH`] characters. The first line starts with `head`, and
+/// the other lines are indented by the width of `head`.
 pub(super) fn paragraph(head: &str, text: &str) -> String {
     let indent = head.chars().count();
     let (mut lines, mut column) = (head.to_string(), indent);

@@ -58,7 +58,7 @@ pub(crate) struct ExploreArgs {
     port: u16,
 }
 
-/// The results of all searches that come before the page.
+/// The results of the searches that run before the Explorer's web page is served.
 struct Results {
     report: Report,
     examples: Vec<(Mechanism, Found)>,
@@ -71,7 +71,7 @@ pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
         say(scenario.to_toml())?;
         return Ok(ExitCode::SUCCESS);
     }
-    // A taken port is reported before the search, which may take long.
+    // Bind the port first, so that a port in use is reported before the long search.
     let listener = listen(SocketAddr::from((Ipv4Addr::LOCALHOST, args.port)))?;
     heed_interruptions()?;
     let results = args.results(&scenario, saved)?;
@@ -86,7 +86,8 @@ pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
 }
 
 impl ExploreArgs {
-    /// The scenario, and the run if the command line names a trace file.
+    /// Loads the scenario to explore. If the command line names a trace file, also returns its
+    /// trace.
     fn input(&self) -> anyhow::Result<(Scenario, Option<Trace>)> {
         let Some(name) = &self.scenario else {
             let missing = "nothing to explore: name a scenario, or describe a cluster, as in --n 3";
@@ -120,13 +121,14 @@ impl ExploreArgs {
     }
 }
 
-/// The id of the museum's bug with this name, unless a file has the name.
+/// Returns the id of the museum bug called `name`. Returns `None` if there is no such bug, or if a
+/// file with that name exists.
 fn bug(name: &Path) -> Option<&'static str> {
     let word = name.to_str().filter(|_| !name.exists())?;
     CATALOGUE.iter().map(|(id, _)| *id).find(|id| id.eq_ignore_ascii_case(word))
 }
 
-/// The scenario in which the protocol has the bug.
+/// Returns the museum's scenario for `bug`, with the bug switched on.
 fn exhibit(bug: &str) -> anyhow::Result<Scenario> {
     match museum::asked(&[bug.into()])?.worlds.into_iter().next() {
         Some(exhibit) => Ok(exhibit.broken),

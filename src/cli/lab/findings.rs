@@ -11,7 +11,7 @@ use dynamo_models::explore::Progress;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 
-/// The options for the results.
+/// Command-line flags that control how results are printed and saved.
 #[derive(Args)]
 pub(super) struct Findings {
     /// Save results in this file, and reuse those that it already has
@@ -30,12 +30,13 @@ impl Findings {
         !self.json && !self.markdown
     }
 
-    /// Prints one result, unless a table of all was asked for.
+    /// With `--json`, prints one result as a line of JSON. Otherwise does nothing.
     pub(super) fn say_one(&self, record: &impl Serialize) -> Result<()> {
         if self.json { say(format_args!("{}\n", line(record)?)) } else { Ok(()) }
     }
 
-    /// Prints the table of all results, unless they were printed one by one.
+    /// Prints the table of all results and its legend. With `--json`, does nothing, because each
+    /// result was already printed.
     pub(super) fn say_all(&self, sheet: &Sheet, legend: &str) -> Result<()> {
         let table = match (self.json, self.markdown) {
             (true, _) => return Ok(()),
@@ -46,7 +47,7 @@ impl Findings {
     }
 }
 
-/// Pieces of work, each with a line of progress.
+/// A long job that is split into pieces. It shows each piece's progress and saves its result.
 pub(super) struct Work<R> {
     kept: Kept<R>,
     meters: Meters,
@@ -58,7 +59,8 @@ impl<R: Finding> Work<R> {
         Ok(Work { kept: Kept::open(path)?, meters: Meters::new(pieces) })
     }
 
-    /// The result for `key`: the saved one, or that of `work`. `None` after Ctrl-C.
+    /// Returns the saved result for `key`, or else runs `work` and saves its result. Returns `None`
+    /// after Ctrl-C.
     pub(super) fn find(
         &mut self,
         name: &str,

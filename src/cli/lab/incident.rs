@@ -23,14 +23,15 @@ const MAX_FAULTS: u64 = 8;
 /// The state limit of each scenario. At the limit, the search moves to the next scenario.
 const MAX_STATES: u64 = 300_000;
 
-/// A real cluster of `nodes` nodes, cut down to the nodes that can store one key.
+/// Shrinks a real cluster of `nodes` nodes to a model cluster. The model keeps only the nodes that
+/// may store a single key.
 pub(super) fn small(nodes: u32, settings: Settings) -> Cluster {
     let nodes = nodes.min(MAX_NODES.into()) as u8;
     without_bystanders(Cluster { nodes, settings, policy: Policy::default() })
 }
 
-/// An incident in a cluster of `nodes` nodes. `operations` says which kinds there were, and
-/// `faults` how often each kind has happened.
+/// Describes a violation of `property` in a long run, as input for the search for a shortest run.
+/// `operations` says whether each kind of operation occurred. `faults` counts each kind of fault.
 pub(super) fn incident(
     (nodes, settings): (u32, Settings),
     property: Property,
@@ -45,8 +46,9 @@ pub(super) fn incident(
     }
 }
 
-/// Writes the shortest run of the model that violates the incident's property to `file`, and shows
-/// it. Returns whether there is one within the limits, and says so if not.
+/// Searches the model for the shortest run that violates the incident's property, prints it, and
+/// writes it to `file`. If the search finds none within its limits, prints a note and returns
+/// false.
 pub(super) fn minimise(incident: &Incident, file: &Path) -> Result<bool> {
     let progress = ProgressBar::new_spinner();
     let limits = Limits { states: Some(MAX_STATES), ..interruptible() };

@@ -1,4 +1,5 @@
-//! `dynamo measure`: stale reads on real nodes, beside the estimate of PBS.
+//! `dynamo measure`: measures stale reads on real nodes, and compares them with the estimate of PBS
+//! (probabilistically bounded staleness).
 
 use super::pbs;
 use super::{columns, cores, fail, heed_interruptions, is_interrupted, say};
@@ -81,8 +82,8 @@ pub(crate) fn run(args: MeasureArgs) -> anyhow::Result<ExitCode> {
     Ok(if report.interrupted { 2.into() } else { ExitCode::SUCCESS })
 }
 
-/// Each time with what was measured and the probability that PBS expects; times without gets are
-/// left out.
+/// Returns a triple for each delay between a put and its get: the delay, the measured counts, and
+/// the probability of a consistent read that PBS predicts. Skips delays without any gets.
 fn measured<'a>(
     report: &'a Report,
     expected: &'a Outcome,

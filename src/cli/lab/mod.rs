@@ -95,8 +95,8 @@ impl Test {
 /// The exit code if a limit or Ctrl-C came first, or if a part could not be checked.
 const INCONCLUSIVE: u8 = 2;
 
-/// The exit code of a check: failure if something is wrong, else inconclusive unless it is
-/// complete.
+/// Returns the exit code of a check: 1 if it found a violation, otherwise 2 if it is incomplete,
+/// otherwise 0.
 fn judged(is_wrong: bool, is_whole: bool) -> ExitCode {
     match (is_wrong, is_whole) {
         (true, _) => ExitCode::FAILURE,
@@ -105,7 +105,7 @@ fn judged(is_wrong: bool, is_whole: bool) -> ExitCode {
     }
 }
 
-/// Limits of an exploration that Ctrl-C stops, with the default memory limit.
+/// Returns search limits that stop the search at Ctrl-C or at the default memory limit.
 fn interruptible() -> Limits {
     let process = ProcessMemory::by_default();
     Limits { stop: Some(&INTERRUPTED), process, ..Limits::default() }

@@ -81,7 +81,7 @@ pub(crate) fn run(args: MuseumArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(records.iter().any(is_different), is_whole))
 }
 
-/// What a single bug does, and the command that shows its run.
+/// Describes one museum bug, and names the command that shows its counterexample.
 fn about(record: &Record) -> String {
     let Record { bug, title, case, .. } = record;
     let sentences = paragraph("", &record.sentences().unwrap_or_default());
@@ -104,7 +104,8 @@ fn story(record: &Record) -> String {
     format!("{}\n  {why}\n", record.title)
 }
 
-/// The records of exhibits, from the file `resume` or from a search. `each` gets them one by one.
+/// Returns the result of each museum exhibit in `asked`. A result comes from the file `resume` if
+/// it is saved there, and otherwise from a search. Calls `each` as soon as a result is known.
 pub(super) fn gather(
     asked: &Museum,
     limits: Limits,

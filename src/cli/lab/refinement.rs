@@ -1,9 +1,10 @@
-//! Says how many steps of a long run are steps of the proved model, for `audit` and `simulate`.
+//! Reports how many steps of a long run conform to the proved model, for `audit` and `simulate`.
 
 use dynamo_models::numbers::grouped;
 use dynamo_proofs::refinement::Tally;
 
-/// One sentence for the steps within the model, and one for the others.
+/// Returns a sentence that says whether the checked steps follow the proved model. A second
+/// sentence counts the steps that the model does not cover, if there are any.
 pub(super) fn sentences<D>(tally: &Tally<D>) -> String {
     let steps = |count| format!("{} step{}", grouped(count), if count == 1 { "" } else { "s" });
     let model = "the model that `dynamo prove` proves";

@@ -61,7 +61,8 @@ struct Replayed {
     /// The command that repeats a random run.
     command: Option<String>,
     steps: usize,
-    /// The time that it took at each venue, or what differs there.
+    /// The result in each environment: the replay's duration, or an error that describes the
+    /// difference from the model.
     results: Vec<(Venue, anyhow::Result<Duration>)>,
 }
 
@@ -101,8 +102,8 @@ pub(crate) fn run(args: ReplayArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(!all.iter().all(Replayed::is_equal), all.len() == count))
 }
 
-/// A run to replay, with the command that repeats a random one. Random runs are made one by one:
-/// many do not fit into the memory.
+/// A run to replay: the command that repeats it (for random runs only), and a function that creates
+/// its trace. Traces are created lazily, because many random runs would not fit in memory.
 type Run = (Option<String>, Box<dyn FnOnce() -> TraceFile>);
 
 impl ReplayArgs {

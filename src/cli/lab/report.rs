@@ -77,8 +77,8 @@ pub(crate) fn run(args: ReportArgs) -> anyhow::Result<ExitCode> {
     Ok(if is_whole && !is_interrupted() { ExitCode::SUCCESS } else { 2.into() })
 }
 
-/// Writes the files of the checker's parts, unless Ctrl-C comes first. Returns whether they are
-/// complete.
+/// Runs the report parts that need the model checker, and writes their files, unless Ctrl-C comes
+/// first. Returns false if a limit stopped a search of the suite or the museum.
 fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     let started = Instant::now();
     let limits = Limits { states: args.max_states, time: args.timeout, ..interruptible() };
@@ -137,7 +137,7 @@ fn earlier_work(folder: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// The command, commit, machine and time that made the report.
+/// Returns the report's footer, which names the command, the commit, the machine and the run time.
 fn made(started: Instant) -> String {
     let commit = commit().map_or(String::new(), |commit| format!(" Commit {commit}."));
     let seconds = started.elapsed().as_secs();

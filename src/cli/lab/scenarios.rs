@@ -8,9 +8,9 @@ use dynamo_models::scenario::Scenario;
 use dynamo_protocol::names::nearest;
 use std::path::{Path, PathBuf};
 
-/// The files that `name` stands for: a file, the files of a folder, or a scenario or topic of the
-/// default suite by its name. If a scenario has the name of a topic, the name stands for the topic,
-/// and `TOPIC/NAME` for the scenario. [`load`] reads the files.
+/// Resolves `name` to scenario files, which [`load`] can read. `name` is a file, a folder, or the
+/// name of a scenario or topic in the default suite. If a scenario and a topic have the same name,
+/// the topic wins, and `TOPIC/NAME` selects the scenario.
 pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let files = match name.exists() {
         true => Scenario::files(name)?,
@@ -20,8 +20,8 @@ pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The one scenario that `name` stands for. Here a scenario takes precedence over the topic of the
-/// same name.
+/// Resolves `name` to exactly one scenario file. Unlike in [`files`], a scenario wins over a topic
+/// with the same name.
 pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
     let files = files(name)?;
     let is_named = |file: &&PathBuf| name.as_os_str().eq_ignore_ascii_case(Scenario::name_of(file));

@@ -1,8 +1,9 @@
 //! Splits work for an array job: `--shard` selects a share of the scenarios or configurations, and
 //! `dynamo merge` combines the results.
 //!
-//! With `--shard`, each line of `dynamo check --json` and `dynamo promises --json` names its place
-//! in the whole job. So a merge can report what is missing, and refuses results of another job.
+//! With `--shard`, each output line of `dynamo check --json` and `dynamo promises --json` records
+//! its position in the whole job. `dynamo merge` can therefore report missing results, and reject
+//! results from a different job.
 
 use super::{check, judged, promises, say, simulate};
 use anyhow::{Context as _, ensure};
@@ -45,8 +46,9 @@ pub(super) struct Part {
     shards: u64,
 }
 
-/// Selects the items of a shard: every n-th one, each with its [`Part`]. Without a shard, returns
-/// all items and no parts. `name` must return everything that an item's result depends on.
+/// Returns the items that belong to `shard` (every n-th item), each with its position in the whole
+/// job. Without a shard, returns all items without positions. The text that `name` returns must
+/// include everything that an item's result depends on, because it identifies the job.
 pub(super) fn share<T>(
     all: Vec<T>,
     shard: Option<Shard>,
@@ -99,8 +101,8 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
                 whole.get_or_insert_with(|| part.clone()).of == part.of,
                 "{file} has other scenarios or configurations than the files before it, or is of another version"
             );
-            // A shard may have run twice. Prefer a conclusive result, and of two conclusive ones
-            // the worse.
+            // If a shard ran twice, an item has two results. Prefer the conclusive result. If both
+            // are conclusive, keep the worse one.
             let weight = |outcome| (outcome != Outcome::Inconclusive, outcome);
             if answers.get(&part.place).is_none_or(|(old, _)| weight(*old) < weight(outcome)) {
                 answers.insert(part.place, (outcome, answer));

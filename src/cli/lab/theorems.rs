@@ -102,7 +102,8 @@ pub(crate) fn run(args: TheoremsArgs) -> anyhow::Result<ExitCode> {
     Ok(if is_complete { ExitCode::SUCCESS } else { 2.into() })
 }
 
-/// The table cell of a property, and a counterexample for each set of faults that breaks it.
+/// Formats the result for `property` in one configuration, followed by a counterexample for each
+/// minimal set of faults that breaks it.
 fn story(row: &Row, property: Property, faults: u8) -> anyhow::Result<String> {
     let configuration = &row.configuration;
     let theorem = row.theorem(property).context("the table has this property")?;

@@ -154,7 +154,8 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
 
 /// Describes the violated property and the faults of the run, as input for `--minimise`.
 fn incident_of(options: &Options, report: &Report) -> Incident {
-    // While copies differ, a read that misses a write does not mean that the write is lost.
+    // Report a lost write only if the replicas have converged. Before that, a read can miss a write
+    // that another replica still holds.
     let property = match report.wrongs.lost.is_empty() || report.rest_after_ms.is_none() {
         true => Property::Converges,
         false => Property::NoLostWrite,
@@ -162,7 +163,7 @@ fn incident_of(options: &Options, report: &Report) -> Incident {
     let operations = Op::ALL.iter().map(|op| (*op, true)).collect::<Vec<_>>();
     let outages = options.outages();
     let count = |kind| outages.iter().filter(|outage| outage.kind == kind).count() as u64;
-    // Messages are lost, repeated and late all the time.
+    // Message faults are not counted, so treat any fault with a probability above 0 as unlimited.
     let often = |chance: f64| if chance > 0.0 { u64::MAX } else { 0 };
     let faults = [
         (Fault::Crash, count(Kind::Kill)),

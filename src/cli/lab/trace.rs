@@ -129,8 +129,8 @@ impl TraceArgs {
         })?)
     }
 
-    /// The shortest run that reaches all mechanisms of the scenario. If there is none, a run to the
-    /// first reachable mechanism.
+    /// Searches for the shortest run that reaches all of the scenario's required mechanisms. If it
+    /// finds none, tries each mechanism alone, and returns the first run that it finds.
     fn run_that_succeeds(&self, scenario: &Scenario) -> anyhow::Result<Found> {
         let all = listed(&scenario.reaches);
         eprintln!("Searching a run that succeeds: the shortest that reaches {all}.");
@@ -141,7 +141,7 @@ impl TraceArgs {
             }
             eprintln!("Searching a run to {mechanism} alone; --reaches names another mechanism.");
             match self.example(scenario, &[mechanism])? {
-                // A search that a limit has stopped stays inconclusive.
+                // Keep the earlier result, so that an inconclusive search stays inconclusive.
                 Found::Holds => {}
                 other => found = other,
             }
@@ -224,7 +224,7 @@ impl TraceArgs {
 
 const ENDED_EARLY: &str = "inconclusive, the search stopped before the bounds were exhausted";
 
-/// Mechanisms as in `hint-kept, hint-delivered and hint-released`.
+/// Joins mechanism names into a phrase, such as `hint-kept, hint-delivered and hint-released`.
 fn listed(mechanisms: &[Mechanism]) -> String {
     let names = Vec::from_iter(mechanisms.iter().map(|mechanism| mechanism.name()));
     match names.split_last() {

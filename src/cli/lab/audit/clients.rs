@@ -20,19 +20,21 @@ use std::collections::BTreeMap;
 
 /// The history of all clients, built step by step from the merged journals.
 ///
-/// A client may have used a node without a journal, and a journal may start late. From that point
-/// on, answers cannot be checked: a value that was read may come from an unrecorded write.
+/// Checking stops at the first gap in the journals, such as a node without a journal or a journal
+/// that starts late. After a gap, a get may return the value of an unrecorded write.
 pub(super) struct Clients {
     judge: Judge,
     latest: BTreeMap<ClientId, Latest>,
-    /// The nodes with a journal, and whether the first start of each was seen.
+    /// Has an entry for each node with a journal. The value says whether the node's very first
+    /// start has appeared in the journal.
     nodes: BTreeMap<NodeId, bool>,
     /// The number of steps so far.
     steps: u64,
-    /// The number of restarts with the disk intact, and with the disk lost.
+    /// The number of node restarts with an intact disk. `losses` counts those with a lost disk.
     restarts: u64,
     losses: u64,
-    /// Why the history checker gets no further events, if it has stopped.
+    /// The reason why checking stopped early, such as a gap in a journal; `None` while it
+    /// continues.
     end: Option<String>,
 }
 
@@ -44,12 +46,12 @@ struct Latest {
 
 pub(super) struct ClientVerdicts {
     operations: u64,
-    /// Why no more operations were checked.
+    /// The reason why checking stopped early; `None` if all operations were checked.
     end: Option<String>,
     findings: Vec<Finding>,
     /// The number of nodes, and their settings.
     cluster: (u32, Settings),
-    /// The faults that the journals show, and those that they cannot rule out.
+    /// The number of faults of each kind. A kind that journals do not record counts as `u64::MAX`.
     faults: Vec<(Fault, u64)>,
 }
 
@@ -94,8 +96,8 @@ impl ClientVerdicts {
         broken.map(|finding| finding.property)
     }
 
-    /// Whether the settings of this cluster guarantee the property, as a sentence, if that is
-    /// known.
+    /// Returns a sentence that says how `property` is known to break under this cluster's settings.
+    /// Returns `None` if the property is guaranteed, or if nothing is known.
     fn known(&self, property: Property) -> Option<String> {
         let cluster = small(self.cluster.0, self.cluster.1);
         let promise = *Promise::ALL.iter().find(|promise| promise.property() == property)?;
@@ -200,16 +202,17 @@ impl Clients {
         };
         let is_get = matches!(request.operation, Asked::Get);
         let before = self.latest.insert(client, Latest { sequence, is_get, is_open: true });
-        // A session continues after an unanswered get. An unanswered put may still be applied, so
-        // the history checker treats the next call as the end of the session.
+        // If the client's previous get is unanswered, report it as refused, so that the session
+        // continues. An unanswered put stays open, because it may still be applied. The history
+        // checker then treats the client's next call as the end of the session.
         if before.is_some_and(|before| before.is_open && before.is_get) {
             self.tell(client, EventKind::Refused)?;
         }
         self.tell(client, EventKind::Call(request.key.to_string().into(), operation))
     }
 
-    /// Passes the first conclusive answer to the history checker. After any other answer the client
-    /// may try another node.
+    /// Passes a request's first successful answer to the history checker. Other answers are
+    /// ignored, because the client may then send the request to another node.
     fn end(&mut self, id: RequestId, answer: &Answer) -> Result<(), String> {
         let what = match answer {
             Answer::Stored { .. } => EventKind::Stored,

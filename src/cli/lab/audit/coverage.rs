@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// The situations that a run has reached, and those that the state space contains.
+/// Compares the situations that a real run reached with those in a scenario's state space. A
+/// situation classifies a node's step by its input and its effects.
 pub(super) struct Coverage {
     scenario: String,
     states: u64,
@@ -22,7 +23,8 @@ pub(super) struct Coverage {
 }
 
 impl Coverage {
-    /// Explores a scenario. `name` is as for `dynamo trace`.
+    /// Searches the scenario called `name`, and collects all situations in its state space. `name`
+    /// is resolved as in `dynamo trace`.
     pub(super) fn of(name: &Path) -> Result<Coverage> {
         let file = scenarios::file(name)?;
         let scenario = scenarios::load(&file)?;

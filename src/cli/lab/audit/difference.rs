@@ -1,4 +1,4 @@
-//! Describes a step at which a node and the core differ.
+//! Describes a step in which a real node behaved differently from the re-executed protocol core.
 
 use crate::lab::columns;
 use dynamo_journal::replay::{Difference, Mismatch};
@@ -10,7 +10,8 @@ use std::time::{Duration, UNIX_EPOCH};
 /// The longest text of a value or a record, in characters.
 const MAX_TEXT: usize = 300;
 
-/// Describes the step that differs. Each line has a label and a text.
+/// Describes the step in which node `name` differed from the protocol core. After a heading, each
+/// line has a label and a text.
 pub(super) fn told(name: &str, difference: &Difference) -> String {
     let Difference { step, .. } = difference;
     let mut lines = vec![format!("{name}, input {}, {} UTC", step.number, time(step.time_us))];

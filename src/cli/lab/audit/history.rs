@@ -105,7 +105,7 @@ fn judge(history: &mut History) -> Result<Judge> {
     Ok(judge)
 }
 
-/// The verdicts as a table, with the first violation of each.
+/// Formats the verdicts as a table, followed by the first violation of each property.
 pub(super) fn text(findings: &[Finding]) -> String {
     let mut table = table(["promise", "verdict", "violations"]);
     for finding in findings {

@@ -1,5 +1,5 @@
-//! `dynamo audit JOURNAL...`: re-executes nodes from their journals, and judges what their clients
-//! were told.
+//! `dynamo audit JOURNAL...`: re-executes nodes from their journals, and checks the answers that
+//! their clients received.
 
 use super::AuditArgs;
 use super::clients::{ClientVerdicts, Clients};
@@ -37,7 +37,7 @@ use std::process::ExitCode;
 const MAX_STEP_TEXT: usize = 10_000;
 
 struct Journal {
-    /// The header of one of its segments.
+    /// The header of one of the journal's segment files.
     header: Header,
     /// The segment files, by segment number.
     segments: BTreeMap<u64, PathBuf>,
@@ -47,7 +47,8 @@ struct Audit {
     nodes: Vec<Verdict>,
     clients: ClientVerdicts,
     coverage: Option<Coverage>,
-    /// The comparison with the proved model, if it was made.
+    /// The result of comparing each step with the proved abstract model; `None` if that was
+    /// skipped.
     refinement: Option<Tally<Deviation>>,
 }
 
@@ -55,7 +56,7 @@ struct Audit {
 struct Verdict {
     name: String,
     inputs: u64,
-    /// Microseconds since 1970 of the first and of the last input.
+    /// The times of the node's first and last input, in microseconds since 1970.
     span: Option<(u64, u64)>,
     skipped: Vec<Skipped>,
     difference: Option<Box<Difference>>,
@@ -88,7 +89,7 @@ pub(in crate::lab) fn conform(folder: &Path, json: bool) -> Result<(bool, Value)
     Ok((!audit.is_wrong(), if json { as_json(&audit) } else { as_text(&audit).into() }))
 }
 
-/// The files that are named, and the journals in the folders that are named.
+/// Expands `paths` to a list of journal files. A folder stands for all journal files in it.
 fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for path in paths {
@@ -112,7 +113,7 @@ fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The journals in these files and folders, one for each node.
+/// Groups the journal files under `paths` by node, and returns one journal for each node.
 fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
     let mut nodes: BTreeMap<NodeId, Journal> = BTreeMap::new();
     for file in files(paths)? {
@@ -142,9 +143,9 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
     Ok(nodes.into_values().collect())
 }
 
-/// Merges the events of all journals so that each message is sent before it is received. Each event
-/// comes with its node's index in `journals`. Shows a progress bar. `refiners` is empty, or has one
-/// for each journal.
+/// Merges the events of all journals, ordered so that each message is sent before it is received.
+/// Each event comes with its node's index in `journals`. Shows a progress bar. `refiners` compare
+/// the steps with the proved model: pass one for each journal, or none.
 fn joined<'a>(
     journals: &[Journal],
     refiners: &'a [RefCell<Refiner>],
@@ -178,7 +179,8 @@ fn joined<'a>(
     }))
 }
 
-/// Re-executes all nodes side by side. Prints the steps if asked to.
+/// Re-executes all nodes from their journals, and checks the answers to clients. With `steps`,
+/// prints each step. With `refines`, also compares each step with the proved model.
 fn judge(
     journals: &[Journal],
     steps: bool,
@@ -218,8 +220,8 @@ fn judge(
     Ok(Audit { nodes: verdicts, clients, coverage, refinement: refines.then_some(tally) })
 }
 
-/// Writes the nodes' copies of `key` after step `number` to `file`, as a scenario. Then checks what
-/// could follow with up to `faults` faults.
+/// Writes a scenario to `file` whose initial state is the nodes' copies of `key` after step
+/// `number`. Then model-checks that scenario with up to `faults` faults.
 fn from(
     journals: &[Journal],
     (number, key): (u64, &str),

@@ -9,19 +9,19 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::node::Node;
 use serde::Serialize;
 
-/// A step that the core takes too, but that the model forbids.
+/// A node's step that matches the protocol core, but that the proved abstract model forbids.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Deviation {
     time_us: u64,
     pub(super) node: String,
-    /// The number of the input since the start of the node's process.
+    /// The input's sequence number, counted from the start of the node's process.
     number: u64,
     input: String,
     what: String,
 }
 
-/// The check of one node.
+/// Compares the steps of one node with the proved abstract model.
 pub(super) struct Refiner {
     name: String,
     watcher: Watcher,

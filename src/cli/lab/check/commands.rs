@@ -1,4 +1,4 @@
-//! Commands that the output names, ready to be pasted into a shell.
+//! Builds the `dynamo` commands that the output suggests, quoted for pasting into a shell.
 
 use super::{CheckArgs, Encoding};
 use dynamo_lab::report::suite::Named;
@@ -8,8 +8,8 @@ pub(super) fn this_and(options: &str) -> String {
     format!("{} {options}", command(std::env::args().skip(1)))
 }
 
-/// The command line of this process with this seed, and without the flags that name a folder or a
-/// file for its results.
+/// Returns this process's command line with `--seed` set to `seed`. Drops the flags that name
+/// output files or folders.
 pub(in crate::lab) fn again(seed: u64) -> String {
     let words = ["--seed", "--data", "--history", "--minimise"]
         .iter()
@@ -19,7 +19,7 @@ pub(in crate::lab) fn again(seed: u64) -> String {
     format!("{} --seed {seed}", command(words.into_iter()))
 }
 
-/// The command that shows how a property of a scenario is refuted, step by step.
+/// Returns a command line that prints the counterexample to `property`, step by step.
 pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
     let encoding = if args.search.encoding == Encoding::Actor { " --encoding actor" } else { "" };
     match named.argument() {
@@ -52,7 +52,7 @@ pub(in crate::lab) fn quoted(word: &str) -> String {
     }
 }
 
-/// The words of a command line, except `FLAG VALUE` and `FLAG=VALUE`.
+/// Removes `flag` and its value from a command line, in both forms: `FLAG VALUE` and `FLAG=VALUE`.
 fn without(words: impl Iterator<Item = String>, flag: &str) -> impl Iterator<Item = String> {
     let mut is_value = false;
     words.filter(move |word| {

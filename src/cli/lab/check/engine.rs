@@ -69,7 +69,7 @@ impl Search {
         })
     }
 
-    /// Whether it is our breadth-first engine on the cluster model.
+    /// Whether this is the default search: our breadth-first engine on the cluster model.
     pub(super) fn is_usual(self) -> bool {
         (self.encoding, self.engine()) == (Encoding::Cluster, Engine::Dynamo)
     }
@@ -78,8 +78,9 @@ impl Search {
         matches!(self.engine(), Engine::StaterightBfs | Engine::StaterightDfs)
     }
 
-    /// Whether the counterexample of a property is known to be a shortest one. Stateright looks
-    /// only for runs that end, so a livelock may be shorter than its counterexample of `converges`.
+    /// Whether the counterexample to `property` is known to be a shortest one. That needs an
+    /// exhaustive breadth-first search. For `converges`, Stateright finds only finite runs, so it
+    /// may miss a shorter counterexample that loops forever.
     pub(super) fn is_shortest(self, report: &Report, property: Property) -> bool {
         let is_breadth_first = match self.engine() {
             Engine::Dynamo => true,
@@ -93,8 +94,8 @@ impl Search {
         check::Engine::from(self.engine()).can_judge(self.encoding.into(), property)
     }
 
-    /// Says which checker has decided which properties of the actor encoding; `None` for the
-    /// cluster model.
+    /// Returns a paragraph that says which checker decided which properties in the actor encoding.
+    /// Returns `None` if the search used the cluster model.
     pub(super) fn about_actors(self, properties: &[Property]) -> Option<String> {
         let has = |property| self.is_stateright() && properties.contains(&property);
         let ahead = properties.iter().filter(|it| it.is_about_continuations() && has(**it));

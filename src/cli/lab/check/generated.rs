@@ -1,4 +1,4 @@
-//! The generated scenarios of `dynamo check`: tries them, and prints what their runs have found.
+//! Tests generated scenarios with random runs for `dynamo check`, and prints the results.
 
 use super::{CheckArgs, json};
 use crate::lab::colour::say_findings;
@@ -45,7 +45,8 @@ pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>>
     Ok(tried)
 }
 
-/// Tries the scenarios of all families in turn, up to the first refuted property.
+/// Tests generated scenarios with random runs, alternating between the scenario families. Stops at
+/// the first scenario that refutes a property.
 fn tried(args: &CheckArgs) -> Tried {
     let first = args.seed.unwrap_or(0).wrapping_mul(SCENARIOS);
     let seeds = (0..SCENARIOS).map(|number| first.wrapping_add(number));
@@ -83,8 +84,8 @@ impl Tried {
         self.refuted.iter().map(|refuted| format!("{}\n", line(refuted))).collect()
     }
 
-    /// The counterexample with its scenario, if there is one. It is printed before all other
-    /// output.
+    /// Returns the text of the counterexample and its scenario; `None` if no property was refuted.
+    /// The command prints this text before all other output.
     pub(super) fn surprise(&self) -> Option<String> {
         let (name, report) = self.refuted.as_ref()?;
         let judgement = report.judgements.first()?;

@@ -11,7 +11,7 @@ use dynamo_models::trace::{Trace, TraceFile, model_for};
 use dynamo_models::world::Action;
 use serde_json::{Value, json};
 
-/// The run that refutes a property, as a file for `dynamo replay`.
+/// Converts the counterexample `actions` to JSON, in the format that `dynamo replay` reads.
 fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Value {
     let model = model_for(report.model_of(property).scenario(), Some(property));
     let trace = model.map(|model| TraceFile::of(&Trace::new(&model, Some(property), actions)));
@@ -66,7 +66,8 @@ pub(super) fn of(name: &str, report: &Report, search: Search) -> Value {
     })
 }
 
-/// The verdicts of many objects as text: the result, then each scenario that is not as expected.
+/// Summarises the `--json` results of many scenarios as text: first the overall result, then each
+/// scenario whose verdicts are not as expected.
 pub(in crate::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
     let (mut tally, mut surprises) = (Tally::default(), String::new());
     for object in objects {
@@ -96,7 +97,7 @@ pub(in crate::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
     format!("{headline} {}.\n{surprises}\n{}\n", tally.sentence(), paragraph("", &effort))
 }
 
-/// A verdict without its counterexample.
+/// Parses one property's verdict from JSON. The counterexample is not parsed.
 fn judgement(object: &Value) -> Option<Judgement> {
     let verdicts = [Verdict::Holds, Verdict::Refuted(Vec::new()), Verdict::Inconclusive];
     Some(Judgement {

@@ -1,5 +1,5 @@
-//! `--spill` and `--workers`: searches that keep their states on disk, by threads or by processes
-//! on many machines.
+//! `--spill` and `--workers`: searches that store their states on disk. Such a search is shared
+//! among threads, or among processes on many machines.
 
 use super::progress::Meters;
 use super::{CheckArgs, OnReport};
@@ -51,7 +51,8 @@ impl Large {
         self.spill.is_some() || self.workers.is_some()
     }
 
-    /// The processes that share this machine's memory, as far as this one knows.
+    /// The number of worker processes that share this machine's memory. It is 1 for workers from a
+    /// host file, because their placement is not known here.
     pub(super) fn processes_here(&self) -> u64 {
         if let Some(Workers::Here(count)) = self.workers { count as u64 } else { 1 }
     }
@@ -61,9 +62,9 @@ impl Large {
         self.worker.is_some_and(|index| index > 0)
     }
 
-    /// A lost worker, a full disk and Ctrl-C leave the verdicts inconclusive. Other errors are
-    /// those of bad input. Only worker 0 prints JSON, so the others print their errors on standard
-    /// error.
+    /// Handles the error of a search, and chooses the exit code. A lost worker, a full disk or
+    /// Ctrl-C makes the result inconclusive. Any other error counts as bad input. Only worker 0
+    /// prints JSON, so the other workers print their errors on standard error.
     pub(super) fn failed(&self, error: anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
         let again = match &self.spill {
             Some(_) => "the same command continues the search",
@@ -92,7 +93,7 @@ impl Large {
         Ok(code.into())
     }
 
-    /// Checks one scenario after the other, each by all workers.
+    /// Checks the scenarios one at a time. All workers share the search of each scenario.
     pub(super) fn check_all<'a>(
         &self,
         scenarios: &'a [Named],
@@ -121,8 +122,8 @@ impl Large {
                 let mut report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 tell(named, &mut report)?;
-                // Decide by the report, which all workers agree on. The Ctrl-C signal may not have
-                // reached all of them yet.
+                // Use the report to decide whether to stop, because all workers have the same
+                // report. The Ctrl-C signal itself may not have reached every worker yet.
                 let is_last = report.passes().any(|it| it.stopped == Some(Stopped::Interrupted));
                 reports.push((named, report));
                 if is_last {
@@ -146,8 +147,8 @@ impl Large {
     ) -> anyhow::Result<T> {
         use dynamo_workers::{Children, Hosts};
         let (mut team, children) = match (workers, self.worker) {
-            // The children use this process's temporary folder, so that one that is killed leaves
-            // nothing.
+            // The child processes use this process's temporary folder, so that a killed child
+            // leaves no files behind.
             (Workers::Here(count), None) => {
                 let spill = ["--spill".as_ref(), folder.as_os_str()];
                 Children::start(*count, if self.spill.is_none() { &spill } else { &[] })?
@@ -186,8 +187,8 @@ impl Large {
     }
 }
 
-/// Returns a callback that prints every ten seconds whom this worker waits for, and fails after
-/// Ctrl-C.
+/// Returns a callback for use while this worker waits for other workers. Every ten seconds it
+/// prints which workers are missing. After Ctrl-C it returns an error.
 #[cfg(feature = "workers")]
 fn waiting() -> impl FnMut(&str) -> anyhow::Result<()> {
     let mut told = std::time::Instant::now();

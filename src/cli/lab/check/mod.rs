@@ -137,7 +137,8 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// Gets each report as soon as it is done, and may add to it.
+/// A callback that receives each scenario's report as soon as its check ends. The callback may add
+/// to the report.
 type OnReport<'a> = dyn FnMut(&Named, &mut Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
@@ -197,9 +198,9 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(worst == Some(Outcome::Different) || is_refuted, is_whole))
 }
 
-/// Checks scenarios, several at a time. `tell` gets each report as soon as it is done; they are
-/// returned in the order of the scenarios. After Ctrl-C the scenarios that were not begun are left
-/// out.
+/// Checks several scenarios in parallel, and returns their reports in the order of `scenarios`.
+/// Calls `tell` with each report as soon as it is ready. After Ctrl-C, scenarios that have not
+/// started are skipped.
 pub(super) fn check_all<'a>(
     scenarios: &'a [Named],
     args: &CheckArgs,
@@ -209,7 +210,7 @@ pub(super) fn check_all<'a>(
     let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
     let tell = Mutex::new(tell);
     let how = |place: usize| {
-        // The last scenarios get the threads of those that are done.
+        // When fewer scenarios than jobs remain, each scenario gets more threads.
         let mut limits = args.limits(jobs, jobs.min(scenarios.len() - place));
         if args.tries_smaller(scenarios.len()) && args.checkpoint.is_none() {
             limits.time = limits.time.map(shrink::time_of_the_check);
@@ -240,7 +241,7 @@ pub(super) fn check_all<'a>(
             Ok((named, report))
         });
         if checked.is_err() {
-            // Bad input, or a closed standard output: do not begin another scenario.
+            // After an error (bad input, or a closed standard output), start no further scenario.
             failed.store(true, Ordering::Relaxed);
         }
         Some(checked)
@@ -260,8 +261,9 @@ impl CheckArgs {
         self
     }
 
-    /// Whether to try smaller scenarios after a limit has stopped the check. They would keep other
-    /// scenarios, shards and workers waiting.
+    /// Whether to try smaller variants of a scenario after a limit has stopped its check. This is
+    /// done only for a single scenario, because other scenarios, shards or workers would have to
+    /// wait.
     fn tries_smaller(&self, scenarios: usize) -> bool {
         scenarios == 1 && self.shard.is_none() && !self.large.is_asked()
     }
@@ -271,8 +273,8 @@ impl CheckArgs {
         Options { reductions, limits: self.limits(1, 1), checkpoints: self.checkpoint.clone() }
     }
 
-    /// The limits of a scenario, if `jobs` are checked at the same time and `sharing` of them share
-    /// the threads.
+    /// Returns the limits for the search of one scenario. The memory is divided among `jobs`
+    /// searches, and the threads among `sharing` searches.
     fn limits(&self, jobs: usize, sharing: usize) -> Limits {
         let threads = self.threads.unwrap_or_else(cores).get();
         Limits {
@@ -298,8 +300,8 @@ impl CheckArgs {
         Ok(())
     }
 
-    /// The verdicts as text. `asked` is the number of scenarios that the command was to check,
-    /// `elapsed` the time it took.
+    /// Formats the verdicts as text. `asked` is the number of scenarios that the user requested,
+    /// and `elapsed` is the duration of the whole check.
     fn text(
         &self,
         reports: &[Checked],
@@ -328,7 +330,8 @@ impl CheckArgs {
         bytes.map(ProcessMemory::limited_to)
     }
 
-    /// The limit of memory and how to raise it, if it stopped a search.
+    /// Returns a note that states the memory limit and how to raise it. Returns `None` if no search
+    /// reached that limit.
     fn about_memory(&self, reports: &[Checked]) -> Option<String> {
         let is_full = |(_, report): &Checked| report.limited_by() == Some(Stopped::Memory.reason());
         let memory = self.memory().filter(|_| reports.iter().any(is_full))?;
@@ -349,7 +352,7 @@ impl CheckArgs {
         Some(format!("The limit of memory is {limit}{origin}; --max-memory sets another.\n{disk}"))
     }
 
-    /// Says where an unfinished search is saved, or why it could not be.
+    /// For each unfinished search, prints where its progress was saved, or why saving failed.
     fn tell_what_is_kept(&self, reports: &[Checked]) {
         let folder = self.checkpoint.as_ref().or(self.large.spill.as_ref());
         let Some(folder) = folder.filter(|_| !self.large.is_silent()) else { return };

@@ -6,7 +6,7 @@ use dynamo_models::explore::Progress;
 use dynamo_models::numbers::grouped;
 use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// One line for all searches, and one for each that is under way.
+/// The progress bars of a command: one for the total, and one for each running search.
 pub(crate) struct Meters {
     lines: MultiProgress,
     total: ProgressBar,

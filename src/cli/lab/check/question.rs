@@ -96,8 +96,8 @@ impl Question {
         Ok(Some(scenario))
     }
 
-    /// The scenario file that `--print` prints, of the `named` ones. None if the flags describe the
-    /// scenario.
+    /// Returns the scenario file that `--print` should print. `named` holds the command's scenario
+    /// arguments. The result is empty if flags describe the scenario instead of a file.
     pub(super) fn file_to_print(&self, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
         match named {
             [] if self.scenario()?.is_some() => Ok(Vec::new()),
@@ -108,7 +108,8 @@ impl Question {
         }
     }
 
-    /// A line that says that quorums are assumed to be strict, if only the default has chosen that.
+    /// Returns a note that the check assumes strict quorums. The note is empty unless the user gave
+    /// `--n` without `--quorum` or `--config`.
     pub(super) fn assumption(&self) -> &'static str {
         let is_given = |setting| self.settings.keys().any(|key| key == setting);
         match self.config.is_none() && is_given("n") && !is_given("quorum") {
@@ -119,7 +120,8 @@ impl Question {
         }
     }
 
-    /// The members of `--config` that the scenario's nodes stand for; `None` if there are no zones.
+    /// Chooses which members of the `--config` file become the scenario's nodes. Returns `None` if
+    /// the members have no zones.
     fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
         let Some(file) = &self.config else { return Ok(None) };
         let members = members::of(&NodeConfig::read(file)?);
@@ -147,7 +149,8 @@ impl Question {
         if let Some(file) = &self.config {
             let config = NodeConfig::read(file)?;
             let settings = self.settings.over(config.cluster.settings, nodes)?;
-            // A node that is not an owner coordinates requests differently, and can be a fallback.
+            // Use N+1 nodes if the cluster is large enough. The extra node is not an owner, so it
+            // coordinates requests differently and can be a fallback.
             let members = config.nodes.len() + usize::from(config.joiner.is_some());
             let members = u8::try_from(members).unwrap_or(u8::MAX);
             return Ok(Some((
@@ -162,8 +165,8 @@ impl Question {
         Ok(Some((settings.least_nodes(), settings)))
     }
 
-    /// Keeps only the properties of `--property`, in the usual order. One that the scenario does
-    /// not ask is added without an expectation.
+    /// Restricts the scenario to the properties given with `--property`, in the standard order. A
+    /// property that the scenario does not list is added without an expected verdict.
     pub(crate) fn narrow(&self, scenario: &mut Scenario) {
         if self.property.is_empty() {
             return;
@@ -176,8 +179,9 @@ impl Question {
     }
 }
 
-/// The standard scenario. With strict quorums, a first get at a non-owner can violate properties
-/// that gets at owners keep. So if there is a non-owner, the reader starts at any node.
+/// Builds the standard scenario with one writer and one reader. If quorums are strict and some node
+/// is not an owner, the reader's first get may go to any node. A get at a non-owner can violate
+/// properties that hold for gets at owners.
 fn standard(cluster: Cluster, faults: Faults) -> Scenario {
     let mut scenario = Scenario::standard(cluster, faults);
     if cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n {
@@ -189,8 +193,8 @@ fn standard(cluster: Cluster, faults: Faults) -> Scenario {
     scenario
 }
 
-/// The zone of each member. If a member has none, or a name does not fit into a scenario, all zones
-/// get numbers.
+/// Returns the zone name of each member. If a member has no zone, or a name is not valid in a
+/// scenario file, all zones get numbered names such as `zone0` instead.
 fn zones(members: &[Member]) -> Vec<String> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     let fits =

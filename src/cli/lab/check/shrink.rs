@@ -14,17 +14,18 @@ use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// The longest time that the search may take.
+/// The maximum time spent searching for smaller scenarios.
 const LONGEST: Duration = Duration::from_secs(30);
-/// The shortest time that the search gets, even if the check itself was shorter.
+/// The minimum time allowed for finding smaller scenarios, even if the original check was shorter.
 const SHORTEST: Duration = Duration::from_secs(2);
-/// Each half of the search has enough time for this many scenarios that run into their time limit.
+/// Each candidate scenario may use at most `1 / TRIALS` of its search's time. This many candidates
+/// can therefore time out before the search must stop.
 const TRIALS: u32 = 5;
-/// Maximum number of costly parts that are printed.
+/// How many of the scenario parts that add the most states are printed.
 const TOLD: usize = 3;
 
-/// Smaller scenarios that can be explored completely. One keeps as many steps of clients as
-/// possible, the other as many faults and settings.
+/// Smaller variants of a scenario that can be searched completely. There are at most two: one keeps
+/// as many client steps as possible, and the other as many faults and settings as possible.
 pub(super) struct Answerable<'a> {
     asked: &'a Scenario,
     /// Whether smaller scenarios were searched for.
@@ -37,8 +38,9 @@ pub(super) fn time_of_the_check(timeout: Duration) -> Duration {
     timeout - (timeout / 5).min(LONGEST)
 }
 
-/// Searches for smaller scenarios if a limit has stopped the check that began at `began`: for about
-/// as long as the check took, and within `--timeout`. Their counterexamples go into the report.
+/// If a limit has stopped the check, searches for smaller scenarios that can be checked completely.
+/// This takes about as long as the check did, and stays within `--timeout`, counted from `began`.
+/// Counterexamples from the smaller scenarios are added to `report`.
 pub(super) fn answerable<'a>(
     args: &CheckArgs,
     named: &'a Named,
@@ -83,7 +85,8 @@ pub(super) fn answerable<'a>(
             let mut known = answerable.found.iter();
             !known.any(|old| answerable.without(old) == answerable.without(new))
         };
-        // Without a get, most properties hold vacuously.
+        // Reject a smaller scenario that has lost all its gets: most properties would hold
+        // vacuously.
         let reads =
             |scenario: &Scenario| scenario.clients.iter().flatten().any(|step| step.op == Op::Get);
         let still_asks = |new: &Smaller| {
@@ -168,7 +171,8 @@ impl Answerable<'_> {
         })
     }
 
-    /// The parts that were left out and measured, the most costly first.
+    /// Returns the removed scenario parts whose effect on the state count was measured. The part
+    /// that multiplies the states most comes first.
     fn costly(&self) -> Vec<Costly> {
         let left_out = self.found.iter().flat_map(|smaller| &smaller.left_out);
         let mut costly: Vec<Costly> = left_out.filter(|it| it.grew.is_some()).copied().collect();
@@ -183,8 +187,8 @@ impl Answerable<'_> {
         costly
     }
 
-    /// The parts to leave out, in an order that `--without` can apply one by one. Later steps and
-    /// clients come first, because removing one changes the numbers of those behind it.
+    /// Returns the parts that `smaller` omits, in an order in which `--without` can remove them one
+    /// by one. Later steps and clients come first, because removing one renumbers those after it.
     fn without(&self, smaller: &Smaller) -> Vec<Part> {
         let is_out = |part| smaller.left_out.iter().any(|costly| costly.part == part);
         let left_out = smaller.left_out.iter().map(|costly| costly.part);

@@ -20,7 +20,7 @@ const GOOD_NEWS: &str = "A property that is refuted on purpose is good news. Its
 const FAIRNESS: &str = "converges is about fair runs: faults end, scripts finish, messages arrive, and \
     timers that stay set fire.";
 
-/// The text for `reports`. `asked` is the number of scenarios that the command was to check.
+/// Formats the summary of `reports`. `asked` is the number of scenarios that the user requested.
 pub(super) fn text(
     args: &CheckArgs,
     reports: &[Checked],
@@ -74,8 +74,8 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     }
 }
 
-/// The unexpected verdicts of a scenario, and the mechanisms that it demands and did not reach;
-/// `None` if there are none.
+/// Describes what was unexpected in a scenario: wrong verdicts, and required mechanisms that no run
+/// reached. Returns `None` if everything was as expected.
 fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
     let different = report.judgements.iter().filter(|one| one.outcome() == Outcome::Different);
     let mut lines: Vec<String> =
@@ -88,7 +88,8 @@ fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
     (!lines.is_empty()).then(|| format!("{}: {title}{file}\n{}", named.name, lines.join("\n")))
 }
 
-/// The properties of a scenario without a verdict, because a limit or Ctrl-C stopped the search.
+/// Lists the scenario's properties that are undecided because a limit or Ctrl-C stopped the search.
+/// Returns `None` if the search finished.
 fn open((named, report): &Checked) -> Option<String> {
     let limit = report.limited_by()?;
     let inconclusive = report.judgements.iter().filter(|one| one.verdict == Verdict::Inconclusive);
@@ -110,7 +111,8 @@ fn topics(reports: &[Checked]) -> String {
         let tally = judgements.fold(Tally::default(), Tally::with);
         let topic = topic(folder);
         let title = topic.map_or(folder, |topic| topic.title);
-        // Print the lesson only if this run has refuted the example that shows it.
+        // Each topic has a lesson and an example scenario that demonstrates it. Print the lesson
+        // only if this check refuted the example's property, as expected.
         let is_shown = |topic: &&Topic| {
             let example = reports.iter().filter(|(named, _)| named.name == topic.example.0);
             example.flat_map(|(_, report)| &report.judgements).any(|one| {

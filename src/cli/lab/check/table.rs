@@ -16,7 +16,7 @@ struct Column {
     cells: Vec<String>,
 }
 
-/// The tables of all folders. A table that would be wider than [`WIDTH`] is split.
+/// Formats one table of verdicts for each scenario folder. A table wider than [`WIDTH`] is split.
 pub(super) fn text(reports: &[Checked]) -> String {
     let folder = |checked: &Checked| checked.0.folder().map(str::to_owned);
     let by_folder = reports.chunk_by(|one, next| folder(one) == folder(next));

@@ -13,7 +13,8 @@ use dynamo_models::trace::{Trace, text};
 use dynamo_models::world::Action;
 use std::time::Duration;
 
-/// The verdicts on one scenario: the result, each property, and what was checked.
+/// Formats the report on one scenario: the overall result, each property's verdict, and a
+/// description of the scenario.
 pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> String {
     let (named, report) = checked;
     let scenario = report.model.scenario();
@@ -101,8 +102,8 @@ fn headline(report: &Report) -> String {
     sentence
 }
 
-/// One verdict: `regular is refuted after 9 actions`, what the property means, and the command that
-/// shows the steps.
+/// Formats one verdict, such as `regular is refuted after 9 actions`. Adds the property's meaning,
+/// and the command that shows the counterexample.
 pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judgement) -> String {
     let Judgement { property, verdict, expected } = one;
     let verdict_text = match verdict {
@@ -127,7 +128,8 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
         (Outcome::Different, Some(Expectation::Holds)) => "; expected: it holds",
         (Outcome::Different, Some(Expectation::Refuted)) => "; expected: it is refuted",
     };
-    // The other groups say this in their headings.
+    // Name the search method only for an unexpected verdict. Expected verdicts are printed under
+    // headings that already name it.
     let method =
         report.method(*property).filter(|it| *it != Method::Exhaustive && !expected.is_empty());
     let how = method.map_or(String::new(), |method| format!(" ({})", place(method)));
@@ -149,7 +151,7 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
     lines.join("\n")
 }
 
-/// A verdict that is known while the check goes on.
+/// Formats a progress line for a verdict that is known before the whole check ends.
 pub(super) fn early(one: &Judgement, method: Method, elapsed: Duration) -> String {
     let verdict = if one.verdict == Verdict::Holds { "holds" } else { "is refuted" };
     format!("{:6.1} s  {} {verdict}, {}", elapsed.as_secs_f64(), one.property, place(method))
@@ -167,8 +169,8 @@ fn promise(property: Property) -> String {
     paragraph(&format!("  {property:22}"), property.meaning())
 }
 
-/// The mechanisms that the scenario demands and the exploration did not reach. Without them,
-/// `holds` proves little.
+/// Returns a warning that lists the scenario's required mechanisms that no run reached, or `None`
+/// if all were reached. A `holds` verdict proves little if those mechanisms never ran.
 pub(super) fn unreached(report: &Report) -> Option<String> {
     let unreached = names(report.unreached());
     let text = format!("{unreached}. The scenario demands it; without it, what holds says little.");
@@ -213,8 +215,8 @@ fn is_f_asked(report: &Report) -> bool {
     report.judgements.iter().any(|judgement| counted.contains(&judgement.property))
 }
 
-/// The number of states in which all replicas agree. It shows whether `converges` holds only
-/// because nothing is ever stored.
+/// Returns a line that counts the states in which all replicas agree, and those in which they agree
+/// on a write. The counts reveal whether `converges` holds only because nothing is stored.
 fn agreement(report: &Report) -> Option<String> {
     let is_asked = report.judgements.iter().any(|one| one.property.is_about_convergence());
     let Progress { agreed, agreed_on_something, .. } =

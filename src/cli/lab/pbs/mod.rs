@@ -16,10 +16,12 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The quantile that is printed of reads, writes and t-visibility.
+/// The quantile that is printed for read latency, write latency and t-visibility (the time until a
+/// write is visible to reads).
 const SHARE: f64 = 0.999;
 
-/// The values of k for which k-staleness is printed.
+/// The command prints the probability that a read returns one of the last k versions, for each of
+/// these values of k.
 const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 
 /// Estimate how stale reads are, and how long reads and writes take.

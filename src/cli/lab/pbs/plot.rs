@@ -6,8 +6,9 @@ use plotters::prelude::*;
 
 const SIZE: (u32, u32) = (800, 500);
 
-/// P(consistent) over t as SVG, up to the last of `times` or to the moment at which 99.9 % are
-/// consistent, whichever is later. Circles mark `times`.
+/// Plots the probability of a consistent read against the time t since the write, as SVG. The axis
+/// extends until it includes all of `times` and the probability reaches 99.9 %. Circles mark
+/// `times`.
 pub(super) fn svg(title: &str, times: &[f64], outcome: &Outcome) -> anyhow::Result<String> {
     plot::svg(SIZE, |area| draw(area, title, times, outcome))
 }

@@ -17,7 +17,8 @@ pub(super) enum Every {
     W,
 }
 
-/// All settings that differ from `base` in these only.
+/// Returns every combination of values for the settings named in `every`. All other settings keep
+/// their values from `base`.
 pub(super) fn settings(base: Settings, every: &[Every]) -> Vec<Settings> {
     let values = |every: Every, it: Settings| -> Vec<Settings> {
         match every {
@@ -45,7 +46,7 @@ const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Let
     -: not asked, because one fault loses a write. +: proved of the model for any size. *: by a rule. No mark: searched; \
     --search asks the checker for every answer.";
 
-/// The table of answers as `--json` prints them.
+/// Formats `answers` as a text table. Each answer is a JSON object as `--json` prints it.
 pub(in crate::lab) fn table(answers: &[Value]) -> String {
     let headings = Promise::ALL.iter().map(|promise| Sheet::stacked(promise.name()));
     let mut headings: Vec<String> = ["configuration".into()].into_iter().chain(headings).collect();
@@ -82,7 +83,8 @@ pub(in crate::lab) fn table(answers: &[Value]) -> String {
     format!("{table}\n{notes}\n{}\n\n{}\n", paragraph("", LEGEND), paragraph("", &bounds))
 }
 
-/// The text of one cell. The condition of a "Yes" is added to `conditions` and cited by number.
+/// Formats one table cell. If the guarantee holds only under a condition, the condition is added to
+/// the footnotes in `conditions`, and the cell cites its number.
 fn cell(promise: &Value, conditions: &mut Vec<String>) -> String {
     let letters = |way: &Value| -> String {
         let times = |name: &str| way[name].as_u64().unwrap_or(0).min(9) as usize;

@@ -1,4 +1,4 @@
-//! `dynamo promises`: the answers about consistency levels of single requests.
+//! `dynamo promises`: the guarantees of requests that choose their own consistency level.
 
 use crate::lab::columns::paragraph;
 use crate::lab::members;
@@ -23,7 +23,8 @@ pub(super) struct OwnerFlags {
 pub(super) struct Levels(Vec<LevelAnswer>);
 
 impl Levels {
-    /// The answers for the flags, and for the zones of a node's file.
+    /// Computes the guarantees of the consistency levels `--pr` and `--pw`. If the node
+    /// configuration `file` has zones, also computes those of the zone-based levels.
     pub(super) fn of(flags: &OwnerFlags, file: Option<&Path>, cluster: &Cluster) -> Result<Levels> {
         let mut answers = Vec::new();
         if let Some((pr, pw)) = flags.pr.zip(flags.pw) {

@@ -34,7 +34,7 @@ const RIAK: &[&str] = &[
 ];
 
 impl Like {
-    /// The store's defaults with `n` replicas of each key.
+    /// Returns this store's default settings, with `n` replicas of each key.
     pub(super) fn settings(self, n: u8) -> Settings {
         let majority = n / 2 + 1;
         let riak = Settings {

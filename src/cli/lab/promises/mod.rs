@@ -148,8 +148,8 @@ fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
 }
 
 impl PromisesArgs {
-    /// All answers about a cluster as JSON, and whether none is open. Prints the sentences, if they
-    /// are wanted.
+    /// Decides every guarantee for `cluster`. Returns the answers as JSON, and whether all are
+    /// conclusive. Also prints them as sentences, unless `--json` or `--every` was given.
     fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, bool)> {
         let has_sentences = !self.json && self.every.is_empty();
         let zones = Zones::of(self.config.as_deref(), cluster)?;
@@ -169,7 +169,8 @@ impl PromisesArgs {
         for promises in [known].into_iter().chain(open.into_iter().map(|promise| vec![promise])) {
             let before = answers.len();
             for promise in promises {
-                // If a single fault already loses a write, the loss of two disks does so, too.
+                // Skip `durable-f` if `no-lost-write` is already refuted: if a single fault loses a
+                // write, two lost disks do too.
                 let is_lost =
                     |it: &Answer| it.promise == Promise::NoLostWrite && it.holds() == Some(false);
                 if promise != Promise::DurableF || !answers.iter().any(is_lost) {
@@ -194,7 +195,8 @@ impl PromisesArgs {
         Ok((json, answers.iter().all(|it| it.broken_by.is_some())))
     }
 
-    /// The first lines: the cluster, and the quorum if nothing but the default has chosen it.
+    /// Returns the heading, which describes the cluster. If the user did not choose a kind of
+    /// quorum, a second line says that sloppy quorums are assumed.
     fn head(&self, cluster: &Cluster) -> String {
         let is_chosen = self.settings.keys().any(|key| key == "quorum")
             || self.config.is_some()
@@ -203,7 +205,8 @@ impl PromisesArgs {
         format!("{}\n{}", title(cluster), if is_chosen { "" } else { assumed })
     }
 
-    /// How the store of `--like` differs; empty without one.
+    /// Lists how the store named by `--like` differs from this implementation. Empty without
+    /// `--like`.
     fn differences(&self) -> String {
         let Some((store, differences)) = self.like.map(Like::differences) else {
             return String::new();
@@ -301,7 +304,7 @@ impl PromisesArgs {
         if self.search { bounds_of_searches(self.faults) } else { bounds(self.faults) }
     }
 
-    /// The command that shows a run.
+    /// Returns the command line that shows a counterexample to `promise`.
     fn show(&self, cluster: &Cluster, promise: Promise) -> String {
         let like =
             self.like.filter(|_| self.every.is_empty()).and_then(|it| it.to_possible_value());
@@ -315,8 +318,9 @@ impl PromisesArgs {
         format!("dynamo promises {cluster}{faults} --show {promise}")
     }
 
-    /// The answers: what holds, what does not, and what was not found out. `last` is the verdict
-    /// above them.
+    /// Formats `answers` in three groups: guarantees that hold, that break, and that are undecided.
+    /// `last` tracks the most recently printed verdict, so that consecutive "Yes" answers have no
+    /// blank line between them.
     fn list(
         &self,
         cluster: &Cluster,
@@ -373,7 +377,7 @@ impl PromisesArgs {
     }
 }
 
-/// The notes below the answers: nodes that may be down, and the bounds.
+/// Formats the notes that follow the answers: how many nodes may be down, and the search bounds.
 fn end(cluster: &Cluster, most: u8, bounds: &str, down: &str) -> String {
     let mut text = format!("\n{}\n", paragraph("", down));
     for note in notes(cluster) {

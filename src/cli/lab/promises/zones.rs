@@ -10,12 +10,13 @@ use dynamo_node::config::NodeConfig;
 use serde_json::Value;
 use std::path::Path;
 
-/// Empty without a file, or if its nodes have no zones.
+/// The guarantees that concern the loss of a whole zone. Empty if there is no `--config` file, or
+/// if its nodes have no zones.
 #[derive(Default)]
 pub(super) struct Zones {
     file: String,
     answers: Vec<ZoneAnswer>,
-    /// A note if the command asks about other nodes than those in the file.
+    /// A note that is printed if the queried cluster's size does not fit the nodes in the file.
     note: Option<String>,
 }
 
@@ -36,7 +37,8 @@ impl Zones {
         Ok(Zones { file, answers: answers(cluster, &cluster.layout(members)?), note })
     }
 
-    /// `flags` are the settings that differ from the file.
+    /// Formats the answers about zones. `flags` holds the command-line settings that override the
+    /// file; the suggested commands repeat them.
     pub(super) fn text(&self, flags: &str) -> String {
         let answer = |answer: &ZoneAnswer| {
             let sentence = visible(&answer.sentence());

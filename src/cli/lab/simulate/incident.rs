@@ -7,8 +7,9 @@ use dynamo_sim::{FaultKind, Setup};
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Writes the shortest run of the model that violates the same property as the run of `seed`. If
-/// there is none within the limits, writes a smaller setup beside `file`.
+/// Searches the model for the shortest run that violates the same property as the simulation of
+/// `seed`, and writes it to `file`. If the search finds none, writes a smaller simulation setup to
+/// a `.toml` file with the same name.
 pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<ExitCode> {
     let (outcome, property) = violated(setup, seed)?;
     let mix = &setup.load.mix;
@@ -26,7 +27,7 @@ pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<
             outcome.faults(FaultKind::Partition) + outcome.faults(FaultKind::OneWayPartition),
         ),
         (Fault::Timeout, outcome.faults(FaultKind::Clog) + outcome.faults(FaultKind::SlowNode)),
-        // The network repeats and loses messages all the time.
+        // If the setup loses or duplicates messages at all, treat these faults as unlimited.
         (Fault::Drop, if setup.network.loss > 0.0 { u64::MAX } else { 0 }),
         (Fault::Duplicate, if setup.network.duplicate > 0.0 { u64::MAX } else { 0 }),
     ];

@@ -120,7 +120,7 @@ fn tell(sum: &Sum, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
     }
 }
 
-/// The run of `seed`, and the first guaranteed property that it violates.
+/// Simulates `seed`. Returns the outcome, and the first guaranteed property that the run violates.
 fn violated(setup: &Setup, seed: u64) -> anyhow::Result<(Outcome, Property)> {
     let outcome = dynamo_sim::run(setup, seed)?;
     let broken = outcome.violations.keys().copied().find(|property| setup.must_hold(*property));

@@ -50,7 +50,8 @@ fn head(sum: &Sum) -> String {
 fn properties(sum: &Sum) -> String {
     let judged = Property::ALL.iter().copied();
     let judged = judged.filter(|property| judgement(*property) != Judgement::Unjudged);
-    // A setup may name `only-merges`, but no run evaluates it. Refinement covers it.
+    // Hide `only-merges`. A setup may list this property, but simulated runs do not evaluate it.
+    // The comparison with the proved model checks it instead.
     let judged = judged.filter(|property| *property != Property::OnlyMerges);
     let rows = judged.map(|property| {
         let violation = sum.outcome.violations.get(&property);
@@ -77,7 +78,8 @@ fn properties(sum: &Sum) -> String {
     }
 }
 
-/// The comparison with the proved model; empty if none was made.
+/// Describes how the simulated steps compare with the proved model. Empty if they were not
+/// compared.
 fn steps(sum: &Sum, file: Option<&Path>) -> String {
     let Some(Refinement { checked, steps }) = &sum.refinement else { return String::new() };
     let mut text = refinement::sentences(steps);
@@ -119,7 +121,7 @@ fn latencies(outcome: &Outcome) -> String {
     )
 }
 
-/// Stale gets, by the time since the last acknowledged put of the key.
+/// Formats a table of stale gets, grouped by the time since the key's last acknowledged put.
 fn staleness(outcome: &Outcome) -> String {
     let staleness = &outcome.staleness;
     let ends = AGES_MS.map(|end| format!("up to {end}"));
@@ -135,7 +137,7 @@ fn staleness(outcome: &Outcome) -> String {
     columns::print(presets::NOTHING, &head, 1..5, rows)
 }
 
-/// Gets that returned the last put, by the time between the two.
+/// Formats a table of how many gets returned the latest put, grouped by the delay after that put.
 fn probes(outcome: &Outcome) -> String {
     let rows = outcome.probes.iter().filter(|probe| probe.gets > 0).map(|probe| {
         let Proportion { p, low, high } = wilson(probe.fresh, probe.gets);
@@ -152,7 +154,8 @@ fn probes(outcome: &Outcome) -> String {
     )
 }
 
-/// The largest context, in actors.
+/// Returns a sentence that states the largest number of actors in any key's context, measured after
+/// the replicas have converged.
 fn contexts(outcome: &Outcome) -> String {
     match outcome.actors.0.len() {
         0 => String::new(),
@@ -184,7 +187,7 @@ fn again(sum: &Sum, file: Option<&Path>) -> Option<String> {
     ))
 }
 
-/// A share in percent. `0 %` and `100 %` are exact.
+/// Formats a fraction as a percentage. Only exactly 0 and 1 are shown as `0 %` and `100 %`.
 fn percent(share: f64) -> String {
     match format!("{:.2} %", 100.0 * share).as_str() {
         "0.00 %" if share > 0.0 => "< 0.01 %".into(),

@@ -11,7 +11,8 @@ pub(crate) fn build(root: &Path, target_folder: &Path) -> Result<PathBuf, String
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     cargo.args(["build", "--package", "dynamo-wasm", "--profile", "wasm", "--target", TARGET]);
     cargo.arg("--target-dir").arg(target_folder).current_dir(root);
-    // Flags and wrappers of an outer build are meant for this machine, not for WebAssembly.
+    // Clear the outer build's compiler flags and wrappers. They are meant for the host, not for
+    // WebAssembly.
     cargo.env_remove("CARGO_ENCODED_RUSTFLAGS").env_remove("RUSTC_WORKSPACE_WRAPPER");
     match cargo.status() {
         Ok(status) if status.success() => {

@@ -86,7 +86,7 @@ const ENGINE: Option<&[u8]> = Some(include_bytes!(env!("DYNAMO_ENGINE")));
 #[cfg(not(feature = "page"))]
 const ENGINE: Option<&[u8]> = None;
 
-/// Writes the page with its engine.
+/// Writes the web page to `file` with the WebAssembly engine embedded, so that it needs no server.
 fn write(file: &Path) -> anyhow::Result<ExitCode> {
     let module = match ENGINE {
         Some(module) => module.into(),
@@ -113,7 +113,7 @@ fn open(address: &str) {
     let program = if cfg!(target_os = "macos") { "open" } else { "xdg-open" };
     let mut command = Command::new(program);
     let silent = Stdio::null;
-    // Without such a program, the reader opens the address that the terminal shows.
+    // Ignore a failure: the user can still open the address that the terminal shows.
     let _ = command.arg(address).stdin(silent()).stdout(silent()).stderr(silent()).spawn();
 }
 
@@ -121,7 +121,8 @@ struct Site {
     address: SocketAddr,
     page: String,
     clusters: Clusters,
-    /// The latest navigation number of each open page. Queries with a lower number are obsolete.
+    /// The highest navigation number seen from each open browser page, by page id. A page raises
+    /// its number when the user navigates, which cancels its queries with lower numbers.
     turns: Mutex<BTreeMap<String, u64>>,
 }
 
@@ -133,7 +134,8 @@ impl Site {
         match (&request.method[..], &request.path[..]) {
             ("GET", "/" | "/index.html") => Response::html(self.page.clone()),
             ("POST", "/ask") => {
-                // This header blocks cross-site requests: pages of other sites cannot send it.
+                // Require the custom header `Dynamo-Page`, to block cross-site requests. Browsers
+                // do not let pages of other sites send it.
                 let Some(turn) = request.header("Dynamo-Page") else {
                     return Response::plain(403, "Only the page itself may ask.");
                 };
@@ -146,7 +148,8 @@ impl Site {
         }
     }
 
-    /// Answers a query. `turn` names the page and its navigation number, as in `k3v9.12`.
+    /// Answers a query from the web page. `turn` holds the page's id and a counter of the user's
+    /// navigations, as in `k3v9.12`. The search stops when that page sends a higher counter.
     fn answer(&self, question: &str, turn: &str) -> String {
         let (page, turn) = turn.split_once('.').unwrap_or((turn, "0"));
         let turn: u64 = turn.parse().unwrap_or(0);
@@ -159,7 +162,7 @@ impl Site {
             *latest = turn.max(*latest);
             *latest
         };
-        // The user has navigated on, so this page's earlier queries are obsolete.
+        // Record this query's navigation number, which cancels the page's earlier queries.
         latest(turn);
         let mut report = |_: &Progress| latest(turn) == turn;
         let limits = Limits { time: Some(PATIENCE), ..interruptible() };
