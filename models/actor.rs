@@ -34,13 +34,13 @@ pub struct NodeActor {
     pub(super) machine: Machine,
 }
 
-/// The source of the clock, of fresh epochs and of the kind of start. The deterministic core cannot
-/// produce these itself.
+/// Supplies the inputs that the deterministic core cannot produce itself: the time, fresh epochs,
+/// and whether a start is a first start or a restart.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Machine {
     /// The wall clock of a spawned actor.
     Real,
-    /// The model sets these before each step.
+    /// In a model, the checker sets these values before each step.
     Model(Ambient, Start),
 }
 

@@ -1,9 +1,6 @@
 //! A cluster of [`NodeActor`]s as a Stateright model: Stateright's `ActorModel`, in a thin wrapper.
 //!
-//! | part | task |
-//! |---|---|
-//! | `ActorModel` | runs every step of a node: it delivers messages, keeps timers and storage, crashes and restarts |
-//! | the wrapper | says which actions are within the scenario's bounds, plays the clients, loses messages and disks |
+//! X
 //!
 //! `ActorModel` alone has no fault budgets and no partitions, and its background work never ends.
 //! The wrapper takes these bounds, the clients and the property checks from the cluster model
@@ -46,8 +43,8 @@ type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
 pub struct ActorCluster {
     pub(super) cluster: ClusterModel,
     pub(super) claims: Vec<Claim>,
-    /// When searching for one run that exercises several mechanisms: those mechanisms. States
-    /// record which of them have been reached.
+    /// The mechanisms that one run must exercise together, if the search looks for such a run. Each
+    /// state records which of these mechanisms its run has exercised.
     pub(super) goal: Marks,
     actors: Actors,
 }
@@ -59,8 +56,8 @@ pub struct ActorState {
     /// The same state in the cluster model's form, with clients and spent faults. Properties are
     /// checked on this.
     pub(super) cluster: State,
-    /// The mechanisms of `reaches` that the last step exercised, and those of `goal` that any
-    /// earlier step did.
+    /// The mechanisms in the scenario's `reaches` that the last step exercised. Also includes the
+    /// mechanisms in `ActorCluster::goal` that any step of the run has exercised.
     pub(super) reached: Marks,
 }
 
@@ -72,7 +69,7 @@ impl ActorCluster {
         Ok(ActorCluster::new(ClusterModel::new(scenario)?))
     }
 
-    /// The actors of a cluster model, with its bounds and reductions.
+    /// Builds the actors of a cluster model. They use that model's bounds and reductions.
     pub fn new(cluster: ClusterModel) -> ActorCluster {
         let nodes = (0..cluster.scenario().cluster.nodes).map(|node| address(NodeId(node.into())));
         let actors = ActorModel::new((), Hashed::new(History::of(&cluster)))
@@ -86,7 +83,8 @@ impl ActorCluster {
         self.actors.init_history.answers.get_or_insert_default();
     }
 
-    /// The actors before the scenario's setup. Their disks hold the scenario's `[past]`.
+    /// Returns the actors' state before the scenario's setup runs. The disks hold the writes that
+    /// the scenario lists in `[past]`.
     fn founded(&self) -> ActorState {
         let cluster = self.cluster.founded();
         let (nodes, config) = (cluster.nodes.len(), self.cluster.config());
@@ -201,8 +199,8 @@ impl Hosts for Step<'_> {
 }
 
 impl Step<'_> {
-    /// Reads a node back from Stateright's state. A message or an answer counts only if it is in
-    /// Stateright's network.
+    /// Reads a node's state and effects from Stateright's state after a step. A sent message or
+    /// answer is kept among the effects only if it is in Stateright's network.
     fn result(&mut self, node: NodeId) -> Handled {
         let place = node.0 as usize;
         let timers = self.actors.timers_set[place].iter().map(|(_, timer)| *timer).collect();
@@ -305,7 +303,7 @@ impl Model for ActorCluster {
     }
 }
 
-/// Lets our own engine search the actors, for what Stateright's checker cannot decide.
+/// Lets our own engine search the actors, to decide properties that Stateright's checker cannot.
 impl Space for ActorCluster {
     type State = ActorState;
     type Action = Action;
@@ -369,13 +367,13 @@ impl Space for ActorCluster {
 }
 
 impl ActorState {
-    /// The state as the cluster model has it.
+    /// Returns this state in the cluster model's representation.
     pub fn cluster(&self) -> &State {
         &self.cluster
     }
 
-    /// The parts that distinguish states. Stateright's own hash would also include the stale memory
-    /// of a crashed actor.
+    /// Returns the fields that equality and hashing use. Stateright's own hash is not used, because
+    /// it includes the stale memory of crashed actors.
     fn identity(&self) -> impl Hash + PartialEq + '_ {
         let actors = self.actors.actor_states.iter().zip(&self.actors.crashed);
         let running = actors.filter(|(_, crashed)| !**crashed);

@@ -16,9 +16,9 @@
 //! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request; or the fault [`Action::LoseAnswer`] |
 //! | a node refuses a restored disk, and the operator empties it | [`Action::Wipe`] |
 //!
-//! A message may be lost without spending a fault if its receiver is down or cut off, or if its
-//! sender has crashed since. The second case also covers a crash between commit and send, which is
-//! not a separate step.
+//! Normally each lost message counts against the fault budget. A loss is free if the receiver is
+//! down or cut off, or if the sender crashed after it sent the message. The last rule also models a
+//! crash between commit and send, which is not a separate step.
 
 use super::client::Answers;
 use super::driver::Driver;
@@ -46,7 +46,7 @@ pub struct ClusterModel {
     pub(super) config: Arc<Config>,
     pub(super) plan: Arc<Plan>,
     pub(super) with_history: bool,
-    /// For each client, the one that must start first (symmetry reduction).
+    /// For each client, the other client that must start before it, if any (symmetry reduction).
     pub(super) begins_after: Vec<Option<usize>>,
     /// Whether pruning is off, so that messages that can no longer have an effect stay in flight.
     pub(super) is_unpruned: bool,
@@ -72,7 +72,7 @@ pub enum ModelError {
     /// A step of the setup is impossible, or does not lead to the state that it names.
     #[error("step `{0}` of the setup cannot happen at that point, or leads to no state")]
     Setup(String),
-    /// A past write is placed on a node where the protocol would never store it.
+    /// The scenario's `[past]` puts a write on a node where the protocol would never store it.
     #[error(
         "`{write}` of the past cannot be on node {node}: that node does not own the key, or is not a fallback"
     )]
@@ -90,7 +90,7 @@ impl ClusterModel {
         ClusterModel::varied(scenario, Variant::default())
     }
 
-    /// The cluster of a scenario, with a variant of the protocol on every node.
+    /// Builds the model of a scenario in which every node runs `variant` of the protocol.
     pub(crate) fn varied(
         scenario: &Scenario,
         variant: Variant,
@@ -163,8 +163,8 @@ impl ClusterModel {
         &self.plan
     }
 
-    /// The phrase on reductions for the description of a verdict's bounds. Empty in the default
-    /// case.
+    /// Returns the text that a verdict's bounds include about state-space reductions. It is empty
+    /// if pruning is on and symmetry reduction is off, which is the default.
     #[doc(hidden)]
     pub fn leaves_out(&self) -> &'static str {
         match (self.is_unpruned, self.is_symmetric()) {
@@ -174,22 +174,24 @@ impl ClusterModel {
         }
     }
 
-    /// The options that distinguish models of one scenario in a checkpoint key: history, symmetry
-    /// reduction, and no pruning.
+    /// Returns whether the history is recorded, whether symmetry reduction is on, and whether
+    /// pruning is off. A checkpoint's key includes these flags, to tell models of one scenario
+    /// apart.
     pub(crate) fn flags(&self) -> [bool; 3] {
         [self.has_history(), self.is_symmetric(), self.is_unpruned]
     }
 
-    /// The properties that this model checks: `linearizable` with a history, and otherwise the
-    /// scenario's other properties.
+    /// Returns the properties that this model checks. A model that records the history of
+    /// operations checks only `linearizable`. Any other model checks the scenario's remaining
+    /// properties.
     pub fn asked(&self) -> impl Iterator<Item = Property> + '_ {
         let judged = |p: &Property| (*p == Property::Linearizable) == self.with_history;
         self.scenario.expect.iter().map(|&(property, _)| property).filter(judged)
     }
 
-    /// The initial state of the exploration: the founded cluster, the state after the scenario's
-    /// setup, or that of [`ClusterModel::continued`]. If an answer or a step of the setup has
-    /// violated a property, the property is violated here.
+    /// Returns the state in which a search starts. This is the new cluster after the scenario's
+    /// setup, if any, or the state given to [`ClusterModel::continued`]. A property that an answer
+    /// or a step of the setup violated still counts as violated in this state.
     pub fn initial(&self) -> State {
         if let Some(state) = &self.reached {
             return State::clone(state);
@@ -197,7 +199,8 @@ impl ClusterModel {
         self.setup.iter().fold(self.founded(), |before, action| {
             let mut after = self.step(&before, action);
             if after.spent.total() > 0 {
-                // A setup request may fail once the setup has injected a fault.
+                // After the setup has injected a fault, its requests may fail without violating
+                // `no-false-failure`.
                 after.violated.judge(Property::NoFalseFailure, true);
             }
             const STORES: Violated = Violated::all_of(Subject::Stores);
@@ -241,8 +244,9 @@ impl ClusterModel {
         after
     }
 
-    /// The first half of a step: applies the action and checks its answers. `after` is overwritten;
-    /// it may be any state of this model, and parts that it shares with `before` are not copied.
+    /// Runs the first half of a step: applies the action and checks the answers to clients. The
+    /// result overwrites `after`, which may hold any state of this model. Parts that `after`
+    /// already shares with `before` are not copied.
     pub(super) fn act(
         &self,
         before: &State,
@@ -272,16 +276,17 @@ impl ClusterModel {
         }
     }
 
-    /// The second half of a step: prunes dead messages and checks `no-resurrection`. Store
-    /// invariants are left to [`ClusterModel::judge_stores`], which runs only for new states.
+    /// Runs the second half of a step: removes messages that can no longer have an effect, and
+    /// checks `no-resurrection`. The invariants on stored data are checked separately by
+    /// [`ClusterModel::judge_stores`], which runs only for new states.
     pub(super) fn tidy_up(&self, before: &State, after: &mut State) {
         self.prune(after);
         self.judge_resurrection(before, after);
     }
 
-    /// Applies what an action changes outside the nodes. If a node must then handle an event,
-    /// returns both for [`ClusterModel::handle`]. Crashes, restarts and flushes are applied here
-    /// completely.
+    /// Applies the part of an action that happens outside the nodes. If a node must then handle an
+    /// event, returns that node and the event for [`ClusterModel::handle`]. Crashes, restarts and
+    /// flushes are applied here completely.
     pub(super) fn tell(
         &self,
         after: &mut State,
@@ -312,8 +317,9 @@ impl ClusterModel {
             }
             Action::Flush(node) => {
                 self.apply_machine_event(after, *node, &Event::Flush, driver);
-                // With unnoticed rollbacks a flush is a backup. The node then raises its rollback
-                // counter, which makes the backup detectably old.
+                // If the scenario restores backups without telling the node, each flush models
+                // taking a backup. The node then raises its rollback counter, so that a restore of
+                // this backup can be detected.
                 return self.faults().unnoticed.then_some((*node, Event::Mark));
             }
             Action::Fill(node) => {
@@ -359,8 +365,8 @@ impl ClusterModel {
         self.answer_all(state, replies)
     }
 
-    /// The result of an event at a host, from the cache if it is there; `None` if the event is
-    /// impossible.
+    /// Returns the result of `event` at `host`, using the cache if possible. Returns `None` if the
+    /// event is impossible there.
     pub(super) fn handled(&self, host: &Hashed<Host>, event: &Event) -> Option<Arc<Handled>> {
         self.memo.handle(&self.config, host, event)
     }
@@ -374,8 +380,9 @@ impl ClusterModel {
         Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
     }
 
-    /// Marks the offered epoch as used if the node has stored a counter with it. An unused epoch is
-    /// offered again, because counting offers would only multiply the states.
+    /// Advances a node's epoch if the node has just stored a counter under the epoch that the model
+    /// offered it. An unused epoch is offered again at the next step, because a new epoch for every
+    /// offer would only multiply the states.
     fn count_epoch(&self, state: &mut State, node: NodeId, disk: &Disk, id: Option<RequestId>) {
         let Some(key) = id.and_then(|id| self.plan().key_of_put(id)) else { return };
         if let Some(Record::Counter { epoch, .. }) = disk.get(&RecordKey::Counter(key.clone()))
@@ -411,9 +418,9 @@ impl ClusterModel {
     }
 }
 
-/// The configuration of a scenario's cluster. Nodes are numbered so that the first key's preference
-/// list is n0, n1, n2, ... as long as there are no weights and zones. Then each node gets its
-/// weight and its zone, which may change the list.
+/// Builds the protocol configuration of a scenario's cluster. First it numbers the nodes so that,
+/// without weights and zones, the preference list of `first_key` is n0, n1, n2, ... Then it gives
+/// each node its weight and zone, which may change that list.
 fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
     let settings = &scenario.cluster.settings;
     let founders = u64::from(scenario.founders());
@@ -427,7 +434,7 @@ fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
     Ok(if scenario.membership.is_some() { config } else { config.without_gossip() })
 }
 
-/// A layout with members named A, B, ..., which have the given numbers.
+/// Builds a layout with one member for each node id in `ids`. The members are named A, B, ...
 fn layout(
     settings: &Settings,
     ids: Vec<u64>,

@@ -20,7 +20,8 @@ pub(crate) mod check {
     #[deprecated(note = "use `check::Options`")]
     pub type How = crate::check::Options;
 
-    /// The abstraction now covers background repair, also under faults.
+    /// Deprecated helpers that turned background repair off. The checker's abstraction covers
+    /// background repair, also under faults.
     pub mod repair {
         use crate::scenario::{ReadRepair, Scenario, Versioning};
         use dynamo_protocol::policy::Policy;
@@ -28,8 +29,9 @@ pub(crate) mod check {
         #[deprecated(note = "see `Strategy::first_states`")]
         pub const WHOLE_STATES: u64 = 250_000;
 
-        /// A fault-free scenario with its background repair turned off. `None` if it has no such
-        /// repair, or if repair could deliver something that a put's own messages do not.
+        /// Returns a copy of a fault-free scenario with background repair turned off. Returns
+        /// `None` if the scenario has no background repair, or if repair could deliver data that a
+        /// put's own messages do not.
         #[deprecated(note = "`check` abstracts repair by itself")]
         pub fn without_repair(scenario: &Scenario) -> Option<Scenario> {
             let cluster = &scenario.cluster;

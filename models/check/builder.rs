@@ -263,8 +263,8 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    /// Checks the scenario for one placement of its keys. `is_only` is true if there is no other
-    /// placement.
+    /// Checks the scenario for one placement of its keys on the ring. `is_only` is true if the
+    /// scenario has no other placement.
     fn run_placed(
         &mut self,
         scenario: &Scenario,

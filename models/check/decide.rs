@@ -61,9 +61,10 @@ pub struct Strategy {
 }
 
 impl Strategy {
-    /// The strategy for a scenario. Anti-entropy makes the whole model large, so it shortens the
-    /// first stage. A scenario with expected verdicts keeps the long first stage: it tests the
-    /// core, and should not rely on the abstraction's premises.
+    /// Chooses the strategy for a scenario. With anti-entropy the whole model is large, so the
+    /// first stage (the exhaustive search) gets a lower state limit. A scenario with expected
+    /// verdicts keeps the normal limit: it tests the core, so its verdicts should not rely on the
+    /// abstraction.
     pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
         let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
         match scenario.cluster.anti_entropy && !is_test {
@@ -83,8 +84,8 @@ impl From<Limits> for Strategy {
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Decision {
-    /// The counterexamples and the summed statistics of all stages. Marks and coverage come from
-    /// the whole model only.
+    /// The counterexamples and the summed statistics of all stages. The exercised mechanisms and
+    /// the action coverage come only from searches of the whole model.
     pub exploration: Exploration<Action>,
     /// The decided properties, each with the search that decided it.
     pub methods: Vec<(Property, Method)>,
@@ -93,7 +94,7 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// The decision of a single search of the whole model.
+    /// Builds the decision from one exhaustive search of the whole model.
     pub(crate) fn of(exploration: Exploration<Action>, asked: &[Property]) -> Decision {
         let is_decided =
             |it: &&Property| !exploration.hit_limit() || exploration.trace(**it).is_some();

@@ -31,7 +31,7 @@ pub enum Status {
     /// No run within the bounds reaches the goal.
     Unreachable,
     /// The search hit a limit. A user-defined property is also inconclusive if a protocol variant
-    /// violates `only-merges`, because the reductions assume it.
+    /// violates the property `only-merges`, because the state-space reductions rely on it.
     Inconclusive,
 }
 

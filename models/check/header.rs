@@ -66,7 +66,7 @@ impl Report {
         text
     }
 
-    /// The fault budget that remains after the setup, as text.
+    /// Describes the faults that may still happen after the scenario's setup, as text.
     fn budgets_left(&self) -> String {
         let (faults, spent) = (self.model.scenario().faults, self.model.initial().spent);
         let left = faults.left(spent);

@@ -78,8 +78,8 @@ pub struct Report {
     /// The verdicts, in the scenario's order. Properties that the chosen engine cannot check are
     /// left out.
     pub judgements: Vec<Judgement>,
-    /// Whether some `holds` comes from the abstraction, which replaces anti-entropy and read repair
-    /// by arbitrary merges.
+    /// True if the abstraction gave at least one `holds` verdict. The abstraction does not run
+    /// anti-entropy and read repair; it allows arbitrary merges between replicas instead.
     pub omits_repair: bool,
     /// The search that decided each property.
     pub methods: Vec<(Property, Method)>,
@@ -97,7 +97,8 @@ pub struct Options {
     /// ([`ClusterModel::up_to_symmetry`]), pruning of messages that can no longer have an effect
     /// (see [`ClusterModel::without_pruning`]) and, for large scenarios, an abstraction.
     pub reductions: Switch,
-    /// The limits of each pass. The time limit is shared by both passes.
+    /// The limits that apply to the main pass and to the history pass separately. Only the time
+    /// limit is shared between the two passes.
     pub limits: Limits,
     /// The folder for checkpoints. Without one, no checkpoint is written.
     pub checkpoints: Option<PathBuf>,
@@ -137,7 +138,8 @@ pub enum CheckError {
     Unsupported(&'static str),
 }
 
-/// How a check ended. If several variants apply, the last one decides the exit code.
+/// How a check ended. The variants are ordered from best to worst, and the worst one that applies
+/// decides the exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Outcome {
     /// Every verdict is the expected one, or the scenario expects none.
@@ -202,8 +204,8 @@ pub fn can_judge_depth_first(property: Property) -> bool {
     !property.is_about_convergence()
 }
 
-/// The key of a checkpoint: everything that the results of a search depend on. If something is
-/// missing here, a check can resume from the checkpoint of a different search.
+/// Returns the key that identifies a checkpoint. The key must include everything that affects the
+/// results of a search. Otherwise a check could resume from the checkpoint of a different search.
 fn key(model: &ClusterModel, asked: &[Property]) -> String {
     let (scenario, flags) = (model.scenario().content_hash(), model.flags());
     format!("{SOURCES} {scenario} {asked:?} {flags:?}")
@@ -270,8 +272,8 @@ impl Report {
         self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)
     }
 
-    /// Reuses the counterexamples of a smaller scenario for inconclusive properties, if they replay
-    /// in this scenario.
+    /// Tries to refute this report's inconclusive properties with the counterexamples of a smaller
+    /// scenario. A counterexample is adopted only if it also replays in this scenario.
     #[doc(hidden)]
     pub fn adopt(&mut self, smaller: &Report) {
         for place in 0..self.judgements.len() {
@@ -304,8 +306,9 @@ impl Report {
         Mechanism::ALL.iter().copied().filter(move |&it| marks.has(it as u32))
     }
 
-    /// The mechanisms that the scenario lists in `reaches` but that no step exercised. Empty if
-    /// every property was refuted: the search then stopped early, and no `holds` can be vacuous.
+    /// Returns the mechanisms that the scenario lists in `reaches` but that no step exercised.
+    /// Returns none if every property was refuted: the search then stopped early, and there is no
+    /// `holds` verdict that a missing mechanism could weaken.
     pub fn unreached(&self) -> impl Iterator<Item = Mechanism> {
         let marks = self.marks();
         let claims = self.passes().any(|pass| pass.stopped != Some(Stopped::AllRefuted));
@@ -373,14 +376,15 @@ impl Report {
     }
 }
 
-/// A sentence on what the model cannot express, and so no verdict covers. `docs/check.md` has the
-/// whole list.
+/// The text that lists what the model cannot express. No verdict covers these things.
+/// `docs/check.md` has the whole list.
 #[doc(hidden)]
 pub const NEVER_COVERED: &str = "requests that are lost or late on the way to a node, real time, limits of size, and all that lies outside the protocol core (docs/check.md has the whole list)";
 
 impl Report {
-    /// The model on which a property was checked, and on which its counterexample replays. It can
-    /// differ from [`Report::model`] in the history and in the placement of the keys.
+    /// Returns the model on which `property` was checked, and on which its counterexample replays.
+    /// Unlike [`Report::model`], this model may record the history of operations, or place the keys
+    /// differently on the ring.
     pub fn model_of(&self, property: Property) -> ClusterModel {
         let model = self.placed_model(property).clone();
         match property {
@@ -391,7 +395,7 @@ impl Report {
     }
 }
 
-/// The same cluster, configured to check `property`.
+/// Builds a model with the scenario and protocol variant of `model`, set up to check `property`.
 fn asking(model: &ClusterModel, property: Property) -> Result<ClusterModel, ModelError> {
     varied_model_for(model.scenario(), model.variant().clone(), Some(property))
 }

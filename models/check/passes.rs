@@ -20,8 +20,8 @@ pub(super) fn models(
     Ok([model.clone(), model.with_history()])
 }
 
-/// Runs each stage for both passes before the next stage, so that a long search does not use up the
-/// time of a short one.
+/// Checks the properties in stages. Both passes (main and history) finish a stage before either
+/// starts the next, so that a long search does not use up the time of a short one.
 pub(super) fn in_stages(
     models: &[ClusterModel; 2],
     options: &Options,
@@ -66,8 +66,8 @@ pub(super) fn in_stages(
     Ok(report_of(&passes).with_premise(options.limits, report))
 }
 
-/// Runs one search for each pass. `pass` explores a model for the given properties; `can_judge`
-/// says which properties it supports.
+/// Runs one search for the main pass and one for the history pass. The closure `pass` searches a
+/// model for the given properties. `can_judge` says which properties that closure can check.
 pub(super) fn one_by_one(
     models: &[ClusterModel; 2],
     options: &Options,

@@ -16,14 +16,17 @@ pub(super) struct Placed {
     count: usize,
     /// The number of placements that were skipped, because no key was found that hashes to them.
     missed: usize,
-    /// The model of each counterexample that was found in a placement other than the first.
+    /// Each property that was refuted in a placement other than the first, with that placement's
+    /// model.
     refuting: Vec<(Property, ClusterModel)>,
 }
 
-/// Checks one placement. The last argument is true if there is no other placement.
+/// A function that checks one placement of the keys. Its last argument is true if the scenario has
+/// no other placement.
 type Check<'a> = dyn FnMut(&Scenario, &Options, bool) -> Result<Report, CheckError> + 'a;
 
-/// Checks every placement. All of them share the limits.
+/// Runs `check` for every placement of the keys on the ring, and merges the reports. The limits
+/// apply to all placements together.
 pub(super) fn in_each(
     scenario: &Scenario,
     options: &Options,
@@ -56,8 +59,8 @@ impl Report {
         self.judgements.iter().any(|it| it.property == property && it.verdict == Verdict::Holds)
     }
 
-    /// Merges in the report of another placement, which checked only the properties that held so
-    /// far.
+    /// Merges the report of another key placement into this report. `other` covers only the
+    /// properties that held in all earlier placements.
     fn add(&mut self, other: Report) {
         for judgement @ Judgement { property, verdict, .. } in &other.judgements {
             let method = other.method(*property);
@@ -68,8 +71,8 @@ impl Report {
             if let Verdict::Refuted(_) = verdict {
                 self.placed.refuting.push((*property, other.model.clone()));
             }
-            // A verdict of `premise.rs` may appear for the first time in this
-            // placement.
+            // The property may be new to this report: `premise.rs` adds a verdict for `only-merges`
+            // or `refines` only in a placement that violates it.
             if self.judgements.iter().all(|it| it.property != *property) {
                 self.judgements.push(judgement.clone());
             }
@@ -85,14 +88,15 @@ impl Report {
         }
     }
 
-    /// The model of the placement that refutes a property; else that of the first placement.
+    /// Returns the model of the key placement in which `property` was refuted. If it was not
+    /// refuted, returns the model of the first placement.
     pub(super) fn placed_model(&self, property: Property) -> &ClusterModel {
         let refuting = self.placed.refuting.iter().find(|(refuted, _)| *refuted == property);
         refuting.map_or(&self.model, |(_, model)| model)
     }
 
-    /// The phrase on placements in [`Report::bounds`]. Empty if the cluster has no zones or
-    /// weights.
+    /// Returns the part of [`Report::bounds`] that says how many key placements were checked. It is
+    /// empty if the cluster has no zones or weights.
     pub(super) fn placements(&self) -> String {
         let Placed { count, missed, .. } = self.placed;
         let scenario = self.model.scenario();

@@ -1,6 +1,6 @@
-//! Reports violations of the two properties that every search checks at each step, even if the
-//! scenario does not ask for them. Pruning messages is sound only under `only-merges`. The theorems
-//! of `models/proofs/` apply to the core only under `refines`.
+//! Reports violations of `only-merges` and `refines`. Every search checks these two properties at
+//! each step, even if the scenario does not ask for them. Pruning messages is sound only if
+//! `only-merges` holds. The theorems of `models/proofs/` apply to the core only if `refines` holds.
 
 use super::{Judgement, Method, Report, Verdict, asking, decide};
 use crate::explore::{Limits, Progress, Space as _};
@@ -9,23 +9,26 @@ use crate::world::DEVIATED;
 pub use dynamo_proofs::refinement::Outside;
 use std::fmt;
 
-/// Whether the steps of a check are steps of the proved model.
+/// Whether the protocol core refines the abstract model of the proofs: each step that a check
+/// explores must be a step that this proved model allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Refinement {
-    /// Every step of the searches of the whole model is. This says nothing of steps that were not
-    /// explored.
+    /// The proved model allows every step that the exhaustive searches explored. Unexplored steps
+    /// are not covered.
     Holds,
-    /// Some step is not. The report has a verdict for `refines`.
+    /// The proved model does not allow some explored step. The report has a verdict for `refines`.
     Refuted,
     /// The proved model does not describe the scenario.
     Outside(Outside),
-    /// Not checked: the nodes run a bug of the museum or a variant, and are meant to deviate.
+    /// Refinement was not checked. The nodes run a museum bug or a protocol variant, so they are
+    /// expected to differ from the proved model.
     OtherProtocol,
 }
 
 impl Report {
-    /// Whether the explored steps are steps of the proved model (`docs/proofs.md`).
+    /// Returns whether the abstract model of the proofs (`docs/proofs.md`) allows all explored
+    /// steps.
     pub fn refinement(&self) -> Refinement {
         match (self.model.scenario().outside_the_proof(), self.finding(Property::Refines.name())) {
             (Some(outside), _) => Refinement::Outside(outside),
@@ -36,8 +39,8 @@ impl Report {
         }
     }
 
-    /// For each of the two properties that some step has violated, searches for a counterexample
-    /// and adds the verdict as an unexpected one.
+    /// Adds a verdict for `only-merges` or `refines` if some explored step violated that property.
+    /// An extra search finds the counterexample. The verdict counts as unexpected.
     pub(super) fn with_premise(
         mut self,
         limits: Limits,

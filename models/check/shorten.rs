@@ -7,7 +7,7 @@ use crate::scenario::Property;
 use crate::world::{Action, ClusterModel, MOST_STATES_AHEAD, State};
 
 impl Report {
-    /// The report on a run that refutes one property.
+    /// Builds a report from one run that refutes `property`. The run is shortened first.
     pub(crate) fn of_run(model: &ClusterModel, property: Property, run: Vec<Action>) -> Report {
         let refuted = vec![(property, shortened(model, property, run, &|| true))];
         let stopped = Some(Stopped::AllRefuted);
@@ -49,8 +49,9 @@ pub(super) fn shortened(
     trace
 }
 
-/// Whether these actions are possible in this order, and end in a state that violates the property.
-/// False if deciding a liveness property from that state takes too many states.
+/// Returns true if the actions of `trace` are possible in this order, and end in a state that
+/// violates `property`. A liveness property needs a further search from that state. If that search
+/// hits its state limit, the result is false.
 pub fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bool {
     let mut states: Vec<State> = vec![model.initial()];
     for action in trace {

@@ -88,8 +88,8 @@ impl Storage<'_> {
                     .map_err(|error| error.to_string())
             });
         match on_disk {
-            // The search on disk stopped with fewer states than the one in memory, so report the
-            // latter.
+            // The search on disk hit a limit before it had visited as many states as the search in
+            // memory. So report the results of the search in memory.
             Ok(more) if more.hit_limit() && more.progress.unique < found.progress.unique => {
                 Exploration { stopped: more.stopped, elapsed: began.elapsed(), ..found }
             }

@@ -2,5 +2,6 @@
 
 #![warn(missing_docs)]
 
-// A glob, so that `stateright` is here whenever any crate enables that feature of `dynamo-models`.
+// Re-export with a glob, so that the module `stateright` is included whenever any crate enables the
+// `stateright` feature of `dynamo-models`.
 pub use dynamo_models::*;

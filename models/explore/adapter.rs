@@ -1,4 +1,5 @@
-//! Translates Dynamo's properties, faults and agreement into the numbers of the engine, and back.
+//! Translates between Dynamo's types (properties, faults, replica agreement) and the generic ones
+//! of the search engine, which identifies properties and faults by number.
 
 use super::{Agreement, Duty, Exploration, Known, Marks, Space};
 use crate::scenario::{Fault, Property};
@@ -18,8 +19,8 @@ pub(super) fn numbered(asked: &[Property]) -> Vec<engine::Property> {
     asked.iter().map(|&property| engine::Property::new(property as u8, kind(property))).collect()
 }
 
-/// Converts all properties to invariants, for searches that keep no state graph. These refute only
-/// what the space itself reports as violated.
+/// Passes every property to the engine as an invariant, for searches that keep no state graph. Such
+/// a search refutes a property only if `Space` reports a state that violates it.
 pub(super) fn invariants(asked: &[Property]) -> Vec<engine::Property> {
     asked.iter().map(|&property| engine::Property::invariant(property as u8)).collect()
 }

@@ -121,8 +121,8 @@ pub(crate) fn explore_walks<S: Space>(
     named(Search::space(&space, &asked).limits(limits).progress(report).random_walks(steps))
 }
 
-/// Searches for agreement from `state` without further faults. Returns `None` if it is reachable,
-/// and otherwise the number of states that the search visited, `state` included.
+/// Checks whether the replicas can still come to agree from `state`, without further faults.
+/// Returns `None` if they can. Otherwise returns the number of states visited, including `state`.
 #[doc(hidden)]
 pub fn cut_off<S: Space>(space: &S, state: &S::State) -> Option<usize> {
     cut_off_within(space, state, usize::MAX)

@@ -8,7 +8,8 @@ use crate::world::Violated;
 use std::hash::Hash;
 
 /// A state space with Dynamo's properties and faults. The methods mean the same as those of
-/// [`dynamo_engine::Space`]. The goal is that the replicas agree, and the marks are mechanisms.
+/// [`dynamo_engine::Space`]. Here the engine's liveness goal is that the replicas agree, and its
+/// `Marks` record which protocol mechanisms a step exercised.
 #[doc(hidden)]
 pub trait Space: Sync {
     type State: Clone + Hash + Send + Sync;

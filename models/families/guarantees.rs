@@ -5,8 +5,8 @@ use crate::scenario::{
     Durability, Expectation, Fault, Property, Quorum, ReadRepair, Scenario, Versioning,
 };
 
-/// Sets the scenario's expectations to the guaranteed properties, and `f` to the largest value that
-/// they allow.
+/// Makes the scenario expect `holds` for each property that its settings guarantee. Also sets `f`,
+/// the number of failures to tolerate, to W - 1 minus the copies that faults can destroy.
 pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let (cluster, faults) = (scenario.cluster, scenario.faults);
     let is_dotted = cluster.versioning == Versioning::Dotted;
@@ -19,11 +19,13 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         && faults[Fault::DiskLoss] == 0;
     let keeps_writes = is_dotted && (losses < cluster.w || has_durable_copy);
     let has_only = |kinds: &[Fault]| faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault));
-    // A node detects a rolled-back disk only if all its neighbours answer.
+    // A node detects that its disk was rolled back only if all its neighbours answer. So detection
+    // is certain only if there is at most one rollback, and no other fault can silence a neighbour.
     let is_told = losses == 0
         || (losses == 1 && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
-    // Quorums still intersect only if nodes refill what they lose. A refill skips nodes that are
-    // declared down, and a lost buffer triggers none.
+    // Read and write quorums intersect only if a node that loses data fetches it again (a refill).
+    // That fails in two cases: a refill skips nodes that are declared down, and losing buffered
+    // writes starts no refill.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
         && (!faults.unnoticed || is_told);

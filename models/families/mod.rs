@@ -22,7 +22,8 @@ pub const SCENARIOS: u64 = 160;
 /// A generator of scenarios. Each field lists choices that are equally likely.
 pub struct Family {
     pub name: &'static str,
-    /// Lines of `[cluster]`, without N, R and W.
+    /// Choices of extra lines for the scenario's `[cluster]` table. N, R and W are chosen
+    /// separately.
     settings: &'static [&'static str],
     repairs: &'static [&'static str],
     /// The kinds from which most faults are drawn.

@@ -1,10 +1,10 @@
 //! Tests a generated scenario by seeded random runs. A run has three parts: random steps with
 //! faults, a fair run to the end, and a check of `available-*` in the last state.
 //!
-//! Choosing actions uniformly would spend the faults at once and delay nothing for long. So a run
-//! has phases, each of which slows down some nodes, messages and kinds of action, as in swarm
-//! testing. Half of the faults hit the node that has just acted, because that is where unfinished
-//! work is.
+//! A uniform choice of actions would use up the faults at once, and would never delay anything for
+//! long. So a run has phases, as in swarm testing. Each phase slows down some nodes, messages and
+//! kinds of action. About half of the faults hit the node that has just acted, because that node
+//! has unfinished work.
 
 use super::{Family, Rng};
 use crate::check::Report;
@@ -31,8 +31,8 @@ pub struct Sample {
 }
 
 impl Family {
-    /// Tests the scenario for `seed`. Every fourth seed runs without pruning, which tests the
-    /// assumptions of `world/idle.rs`.
+    /// Generates the scenario for `seed` and tests it by random runs. Every fourth seed runs
+    /// without pruning messages, to test the assumptions that pruning makes (`world/idle.rs`).
     pub fn sample(&self, seed: u64) -> Sample {
         let model = model_of(&self.scenario(seed));
         runs_of(&if seed % 4 == 3 { model.without_pruning() } else { model }, seed)
@@ -109,7 +109,8 @@ impl Run<'_> {
         rng.weighted(&faults, |action| if Some(action.node) == last { others } else { 1 })
     }
 
-    /// The random weight of a non-fault action in this run and phase.
+    /// Returns the weight with which a non-fault action is chosen: a lower weight delays the
+    /// action. The weight is pseudo-random, and depends on the seeds `run` and `phase`.
     fn speed(&self, action: PackedAction, run: u64, phase: u64) -> usize {
         let by = |time: u64, name: u64, speeds: [usize; 4]| {
             speeds[(mixed([time, name]) >> 32) as usize % 4]

@@ -1,6 +1,6 @@
-//! The museum: known bugs of Dynamo-like databases, each re-created by one setting or one protocol
-//! decision. The checker must find a counterexample within a stated length. The safe protocol must
-//! satisfy the same property in the same scenario.
+//! The museum: known bugs of Dynamo-like databases. Each bug is re-created by changing one setting
+//! or one protocol decision. With the bug, the checker must find a counterexample within a stated
+//! length. Without the bug, the same property must hold in the same scenario.
 
 mod placement;
 mod reconcile;
@@ -25,8 +25,8 @@ pub struct Tried {
     pub safe: Found,
 }
 
-/// An enumeration of small cases: its name in exhibit files, and the function that tests the
-/// historical rule and ours.
+/// A test of one museum bug on a list of small cases. It consists of the name that exhibit files
+/// use, and a function that tries both the buggy rule and our rule on the cases.
 pub type Enumeration = (&'static str, fn() -> Tried);
 
 pub const ENUMERATIONS: &[Enumeration] = &[
@@ -50,7 +50,8 @@ fn look<C>(cases: impl IntoIterator<Item = C>, wrong: impl Fn(&C) -> Option<Stri
     found
 }
 
-/// The result of checking an exhibit. Each report has one verdict.
+/// The result of checking one museum bug (an exhibit), with the bug and without it. Each of the two
+/// reports has one verdict.
 #[derive(Clone)]
 pub struct Shown {
     pub counterexample: Option<Trace>,
@@ -58,8 +59,8 @@ pub struct Shown {
     pub safe: Report,
 }
 
-/// Checks an exhibit: searches the broken scenario for a counterexample, then the safe one
-/// exhaustively.
+/// Checks one museum bug. Searches for a counterexample in the scenario with the bug, and then
+/// searches the scenario without the bug exhaustively.
 pub fn show(
     exhibit: &Exhibit,
     limits: Limits,
@@ -75,8 +76,9 @@ pub fn show(
         }
         _ => None,
     };
-    // Prefer the lasso with the earliest point of no return, which shows the bug best. A livelock
-    // has no such point.
+    // For `converges`, prefer the run that first reaches a state from which the replicas can never
+    // agree, because it shows the bug best. A livelock has no such state, and keeps the
+    // counterexample found above.
     let weaker = Some(Property::CanConverge);
     if exhibit.property == Property::Converges
         && counterexample.is_some()
@@ -104,8 +106,9 @@ impl Tried {
 }
 
 impl Shown {
-    /// The length of the counterexample: client operations, faults and background exchanges. A
-    /// lasso counts up to its point of no return.
+    /// Returns the number of client operations, faults and background exchanges in the
+    /// counterexample. A run that ends in a cycle is counted only up to the step that makes the
+    /// violation unavoidable.
     pub fn length(&self) -> Option<usize> {
         let mut trace = self.counterexample.clone()?;
         if let Some(step) = trace.lasso().and_then(|_| trace.point_of_no_return()) {

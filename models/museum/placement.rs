@@ -1,5 +1,5 @@
-//! Rules that place copies badly: two copies of a key on one machine, or a quorum that depends on
-//! one machine.
+//! Museum bugs in replica placement: two copies of a key on one machine, or a quorum that depends
+//! on one machine.
 
 use super::{Tried, look};
 use dynamo_protocol::ids::NodeId;
@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 /// Number of partitions, of nodes, and of copies (N).
 type Claim = (u32, u32, u8);
 
-/// Bug E12: the historical rule assigns partitions round-robin, and the owners of N consecutive
-/// partitions hold a key's copies. Where the ring wraps around, the same node can appear twice.
+/// Museum bug E12: partitions are assigned round-robin, and the owners of N consecutive partitions
+/// hold a key's copies. Where the ring wraps around, the same node can appear twice among them.
 pub(super) fn claim_tail() -> Tried {
     let claims = || {
         let rings = [8, 16, 32, 64].into_iter().flat_map(|q| (1..=8).map(move |nodes| (q, nodes)));
@@ -30,8 +30,9 @@ fn dealt_out(&(partitions, nodes, n): &Claim) -> Option<String> {
     })
 }
 
-/// Tests our rule on a cluster, and on the same cluster after each possible leave: copies must be
-/// on distinct nodes, and the numbers of partitions must differ by at most one.
+/// Tests our placement rule on a cluster, and again after each single node leaves it. A key's
+/// copies must be on distinct nodes, and no node may own two partitions more than another. Returns
+/// a description of the first violation.
 fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
     let zones = vec![None; nodes as usize];
     let layout = cluster(partitions, n, &zones);
@@ -51,12 +52,13 @@ fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
     })
 }
 
-/// One node per rack. Each token is held by some of the racks.
+/// The number of racks in the cases for museum bug E13. Each rack has one node, and holds some of
+/// the tokens.
 const RACKS: usize = 3;
 const TOKENS: usize = 6;
 
-/// Bug E13: each rack holds the tokens that it was given, and a quorum is two of three racks. A
-/// token that only two racks hold has no quorum when one of them is down.
+/// Museum bug E13: each rack holds the tokens that it was given, and a quorum is two of three
+/// racks. A token that only two racks hold has no quorum when one of them is down.
 pub(super) fn rack_tokens() -> Tried {
     let all: [&[usize]; 4] = [&[0, 1, 2], &[0, 1], &[0, 2], &[1, 2]];
     let given = (0..all.len().pow(TOKENS as u32)).map(|case| {

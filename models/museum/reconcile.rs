@@ -1,5 +1,5 @@
-//! Historical rules for merging two views of a cluster's membership. Their result depends on the
-//! order of the messages, or on which node receives which.
+//! Museum bugs in merging two nodes' views of the cluster's membership. With each buggy rule, the
+//! result depends on the order of the messages, or on which node receives which message.
 
 use super::placement::cluster;
 use super::{Found, Tried, look};
@@ -29,7 +29,8 @@ impl OldRing {
         OldRing { clock, owner: edit.owner }
     }
 
-    /// The newer ring. If neither is newer, the one with the larger owner wins.
+    /// Merges two rings by keeping the one with the newer clock. For equal clocks it keeps `self`,
+    /// and for concurrent clocks the larger owner wins.
     fn reconcile(self, heard: OldRing) -> OldRing {
         let clock = [0, 1].map(|node| self.clock[node].max(heard.clock[node]));
         match (clock == self.clock, clock == heard.clock) {
@@ -40,8 +41,8 @@ impl OldRing {
     }
 }
 
-/// Bug E10: a ring that is replaced by force keeps its version. So two different rings have the
-/// same version, and a node that has one never accepts the other.
+/// Museum bug E10: a ring that is replaced by force keeps its version. So two different rings have
+/// the same version, and a node that has one never accepts the other.
 pub(super) fn unversioned_ring() -> Tried {
     let edits = || {
         let edit = |kind: u8| Edit { owner: kind % 2, by_force: kind / 2 == 1 };
@@ -94,7 +95,8 @@ fn can_meet(a: &Membership, b: &Membership) -> bool {
     a.version() != b.version() || (a.current() == b.current() && meet)
 }
 
-/// All memberships that at most `steps` commands and stages lead to, in a cluster of two nodes.
+/// Returns all memberships that a cluster of two nodes can reach in at most `steps` steps. A step
+/// is an operator's command, or the start of the next stage of a layout change.
 fn reachable(steps: usize) -> Vec<Membership> {
     let mut states = vec![founding()];
     let mut layer = states.clone();
@@ -132,8 +134,8 @@ fn founding() -> Membership {
 /// The owner of each of three partitions.
 type Owners = [u8; 3];
 
-/// Bug E9: where two rings differ, each node picks one of the two owners at random. Two nodes can
-/// swap their rings and stay as different as before, for ever.
+/// Museum bug E9: where two rings differ, each node picks one of the two owners at random. Two
+/// nodes can swap their rings and stay as different as before, for ever.
 pub(super) fn random_ring() -> Tried {
     let ring = |case: u8| -> Owners { [0, 1, 2].map(|partition| case >> partition & 1) };
     let rings = || (0..8).map(ring);
@@ -177,8 +179,9 @@ fn told(run: &[Since]) -> String {
     format!("{}: there it is again", told.join(", "))
 }
 
-/// Bug F1: each node forgets the removal of a member at its own time. If a node that still
-/// remembers it mentions the member, a node that has forgotten it adds it as a new one.
+/// Museum bug F1: each node forgets the removal of a member after its own timeout. A node that
+/// still remembers the removal may then mention the member. A node that has forgotten adds the
+/// member again.
 pub(super) fn forgotten_member() -> Tried {
     let kinds = [Since::Forgets(0), Since::Forgets(1), Since::Hears(0), Since::Hears(1)];
     let old = [Since::HearsOld(0), Since::HearsOld(1), Since::Hears(0), Since::Hears(1)];
@@ -227,8 +230,8 @@ fn remembered(runs: impl Iterator<Item = Vec<Since>>) -> Found {
 /// A rumour about one member: its incarnation number, and whether it is dead.
 type Rumour = (u8, bool);
 
-/// Bug F2: a node that believes a member dead ignores a newer rumour of its death, and so misses
-/// the newer incarnation. An older rumour that the member is alive then looks newer.
+/// Museum bug F2: a node that believes a member dead ignores a newer rumour of its death, and so
+/// misses the newer incarnation number. An older rumour that the member is alive then looks newer.
 pub(super) fn dead_twice() -> Tried {
     let rumours = (0..3usize.pow(4)).map(|case| {
         let kind = |number: u8| case / 3usize.pow(u32::from(number)) % 3;

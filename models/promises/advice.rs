@@ -45,10 +45,12 @@ fn cost(key: &str, value: &Given) -> Option<&'static str> {
     })
 }
 
-/// Up to two suggested changes. The first makes the guarantee hold, and tolerates the most nodes
-/// being down. The second applies if the guarantee now breaks without any fault: it keeps R and W,
-/// and makes a violation need a fault. No suggestion breaks a guarantee that the cluster already
-/// has.
+/// Suggests up to two changes of settings for a guarantee that the cluster lacks. `now` lists the
+/// sets of faults that break the guarantee at present.
+///
+/// The first suggestion makes the guarantee hold, while tolerating as many down nodes as possible.
+/// The second is made only if the guarantee breaks even without faults. It keeps R and W, and
+/// ensures that a violation needs a fault. No suggestion breaks a guarantee that the cluster has.
 pub fn remedies(
     cluster: &Cluster,
     promise: Promise,
@@ -57,8 +59,8 @@ pub fn remedies(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Vec<Remedy> {
     let holds = |cluster: &Cluster, promise| Some(settled(cluster, promise)?.by.is_empty());
-    // One exception: for linearizability, suggest last-writer-wins although it loses concurrent
-    // writes.
+    // A suggestion must keep the cluster's other guarantees, with one exception: for
+    // linearizability we may suggest last-writer-wins, although it loses concurrent writes.
     let is_cost = |other| promise == Promise::Linearizable && other == Promise::ConcurrentWrites;
     let kept = Promise::ALL.iter().copied();
     let kept = kept.filter(|other| !is_cost(*other) && holds(cluster, *other) == Some(true));
@@ -70,7 +72,8 @@ pub fn remedies(
         }
         let (broken_by, is_example) = broken_by(&other, promise, limits, report)?;
         let sizes = other.r.abs_diff(cluster.r) + other.w.abs_diff(cluster.w);
-        // With W = N a single node that is down stops all writes: majorities are better advice.
+        // Rank suggestions by how many nodes must answer, so that majorities come first. With W =
+        // N, a single node that is down would stop all writes.
         let answering = other.r.max(other.w);
         Some(((answering, changes.len(), sizes), Remedy { changes, broken_by, is_example }))
     };

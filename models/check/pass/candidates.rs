@@ -16,8 +16,9 @@ enum Search {
     Walks,
 }
 
-/// The attempts to find a real counterexample, in order: the kind of search, the interleavings it
-/// tries, and whether clients contact the same nodes as in the candidate.
+/// The attempts to find a real run for an abstract counterexample, in the order in which they are
+/// tried. Each entry gives the kind of search, the orders of events that it explores, and whether
+/// clients must contact the same nodes as in the abstract counterexample.
 const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::Prompt, true),
     (Search::Walks, Orders::Prompt, false),
@@ -39,7 +40,8 @@ impl Pass<'_> {
         let (open, storage, every_way) = (self.open.clone(), self.storage, self.strategy.every_way);
         abstraction.judge_only(&open);
         let mut limits = self.limits(states);
-        // Leave some time for confirming candidates, or for the resumable exhaustive search.
+        // Do not give the abstraction all the remaining time. Later searches need some: those that
+        // confirm its counterexamples, or an exhaustive search that can be resumed.
         limits.time =
             limits.time.map(|time| time - time / if storage.continues() { 2 } else { 10 });
         let asked = BTreeSet::from_iter(open.iter().copied().map(Abstraction::stand_in));
@@ -62,8 +64,9 @@ impl Pass<'_> {
         self.conclude(&abstraction, &doubtful);
     }
 
-    /// Decides the open properties that have no unconfirmed candidate, provided that the core meets
-    /// the abstraction's premises.
+    /// Records that the undecided properties hold, provided that the core meets the abstraction's
+    /// premises. Skips the properties in `doubtful`: they have an abstract counterexample for which
+    /// no real run was found.
     fn conclude(&mut self, abstraction: &Abstraction, doubtful: &[Property]) {
         let sure: Vec<Property> =
             self.open.iter().copied().filter(|it| !doubtful.contains(it)).collect();
@@ -85,8 +88,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Searches for a real counterexample within a candidate's faults. Returns whether one is known
-    /// afterwards.
+    /// Searches for a real counterexample that needs no more faults than an abstract counterexample
+    /// did. Returns true if such a run is found or was already known.
     fn realise(
         &mut self,
         abstraction: &Abstraction,
@@ -94,8 +97,9 @@ impl Pass<'_> {
         (outline, faults): (Vec<Action>, FaultCounts),
         report: Report<'_>,
     ) -> bool {
-        // Skip hopeless attempts. With `every_way`, one unconfirmed candidate already forces an
-        // exhaustive search.
+        // Do not search if an earlier attempt failed for this property and these faults. With
+        // `every_way`, any failed attempt for the property is enough to skip the search, because an
+        // exhaustive search must then run anyway.
         let is_vain = |it: &(Property, FaultCounts)| {
             it.0 == property && (self.strategy.every_way || it.1 == faults)
         };

@@ -14,16 +14,18 @@ use crate::world::{Abstraction, Action, ClusterModel};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     First,
-    /// Searches the abstraction, up to this many states.
+    /// Searches the abstraction. The number, if given, is the state limit.
     Abstraction(Option<u64>),
     Narrowed,
-    /// Like `Last`, but with half of the remaining time, because the other pass needs the rest.
+    /// Searches the whole model like `Last`, but uses only half of the remaining time. The
+    /// scenario's other pass needs the other half.
     Half,
     Last,
 }
 
-/// The stages in order. The brief search of the abstraction finds most violations. The long one
-/// skips the refuted properties, and so needs fewer states.
+/// The stages of a pass, in order. The abstraction is searched twice. The first search is brief and
+/// finds most violations. The second is complete, and needs fewer states because it skips the
+/// properties that are already refuted.
 pub(super) const STAGES: &[Stage] = &[
     Stage::First,
     Stage::Abstraction(Some(30_000)),
@@ -32,20 +34,22 @@ pub(super) const STAGES: &[Stage] = &[
     Stage::Last,
 ];
 
-/// Multiplies the state limit of the first stage if no abstraction applies. Stopping early would
-/// then only waste work, because the last stage starts over.
+/// The factor by which the first stage's state limit grows if the scenario has no abstraction.
+/// Stopping the first stage early would then waste work, because the last stage repeats the same
+/// search from the start.
 const WITHOUT_ABSTRACTION: u64 = 8;
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
-/// The searches on one model.
+/// One pass of a check: a sequence of searches on one model, and their results so far.
 pub(super) struct Pass<'a> {
     model: &'a ClusterModel,
     asked: &'a [Property],
     strategy: Strategy,
     storage: Storage<'a>,
     began: Instant,
-    /// `None` once the abstraction has been searched, or if it does not apply.
+    /// The abstraction that is still to be searched. `None` if it has been searched or does not
+    /// apply.
     abstraction: Option<Abstraction>,
     no_abstraction: Option<String>,
     /// The properties that still need searching.
@@ -54,8 +58,8 @@ pub(super) struct Pass<'a> {
     unreal: Vec<(Property, FaultCounts)>,
     found: Exploration<Action>,
     methods: Vec<(Property, Method)>,
-    /// The share of `found.progress` from the last exhaustive search. The next one revisits those
-    /// states, so this is subtracted first.
+    /// The part of `found.progress` that the last exhaustive search contributed. The next
+    /// exhaustive search visits those states again, so it first subtracts this part from the total.
     exhausted: Progress,
     /// Whether one of the caller's limits was hit. No further stage runs then.
     has_ended: bool,
@@ -146,8 +150,8 @@ impl<'a> Pass<'a> {
         Limits { states: left.into_iter().chain(states).min(), time, ..all }
     }
 
-    /// A closure that returns false once time is up or the user interrupts. For long work outside a
-    /// search.
+    /// Returns a closure that is true until the time is up or the user interrupts. Long
+    /// computations outside a search call it to know when to stop.
     fn goes_on(&self) -> impl Fn() -> bool + Sync + use<> {
         let (Limits { time, stop, .. }, began) = (self.strategy.limits, self.began);
         let limits = Limits { time, stop, ..Limits::default() };
@@ -190,16 +194,16 @@ impl<'a> Pass<'a> {
         self.found.progress.generated -= self.exhausted.generated;
         limits.states = limits.states.map(|states| states + self.exhausted.unique);
         let (model, storage, every_way) = (self.model, self.storage, self.strategy.every_way);
-        // The properties are part of the checkpoint key, so a resumable search always checks all of
-        // them.
+        // A resumable search checks all properties, even those already decided, because the list of
+        // properties is part of the checkpoint's key.
         let asked = if storage.continues() || self.open.is_empty() {
             self.asked.to_vec()
         } else {
             self.open.clone()
         };
         if storage.continues() {
-            // Reserve a quarter of the time, so that each resumed run makes progress however long
-            // the earlier stages took.
+            // Give this search at least a quarter of the total time limit. Each resumed run then
+            // makes progress, even if the earlier stages used up the time.
             limits.time =
                 self.strategy.limits.time.map(|all| limits.time.unwrap_or(all).max(all / 4));
         }
@@ -226,7 +230,9 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Whether a known counterexample makes one with these faults redundant.
+    /// Returns true if a counterexample with these `faults` would add nothing. Normally any known
+    /// counterexample of `property` is enough. With `every_way`, the known one must need no more
+    /// than `faults`.
     fn is_covered(&self, property: Property, faults: FaultCounts) -> bool {
         let mut known = self.found.refuted.iter().filter(|(refuted, _)| *refuted == property);
         known.any(|(_, trace)| !self.strategy.every_way || self.spent(trace).is_within(faults))
