@@ -1,6 +1,9 @@
 //! A cluster of [`NodeActor`]s as a Stateright model: Stateright's `ActorModel`, in a thin wrapper.
 //!
-//! X
+//! | part | task |
+//! |---|---|
+//! | `ActorModel` | runs every step of a node: it delivers messages, keeps timers and storage, crashes and restarts |
+//! | the wrapper | says which actions are within the scenario's bounds, plays the clients, loses messages and disks |
 //!
 //! `ActorModel` alone has no fault budgets and no partitions, and its background work never ends.
 //! The wrapper takes these bounds, the clients and the property checks from the cluster model
