@@ -1,5 +1,5 @@
-//! The actor encoding has the runs and the verdicts of the cluster model, and `Check` takes
-//! variants and properties of users.
+//! Tests that the actor encoding has the same runs and verdicts as the cluster model. Also tests
+//! that `Check` accepts user-defined protocol variants and properties.
 
 use crate::{SCENARIOS, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
@@ -26,7 +26,8 @@ fn as_actors(scenario: &Scenario) -> Report {
     Check::new(scenario).encoding(Encoding::Actor).run().unwrap()
 }
 
-/// Seeded runs of every scenario, however large. Together they take every kind of action.
+/// Compares the two encodings along seeded random runs of every scenario, however large. Together,
+/// the runs take every kind of action.
 #[test]
 fn the_actors_take_the_steps_of_the_cluster_model() {
     let (mut random, mut kinds) = (Xoshiro256PlusPlus::seed_from_u64(0), BTreeSet::new());
@@ -124,7 +125,8 @@ fn each_demanded_mechanism_is_a_sometimes_property() {
     assert_eq!(as_actors(&scenario).unreached().count(), 2);
 }
 
-/// A node that takes no repair and no hint.
+/// A protocol variant that ignores each peer message that belongs to no client request, such as a
+/// repair or a handoff.
 fn deaf(node: &mut Node<Disk>, input: Input) -> Effects {
     match &input {
         Input::Peer { message, .. } if message.request().is_none() => Effects::default(),
@@ -154,8 +156,8 @@ fn parsed(text: &str) -> Scenario {
     Scenario::parse(&format!("format = 1\ntitle = 't'\n{text}"), "test.toml").unwrap()
 }
 
-/// The variant sends its copies to n0 when it restarts. That repairs a message which a crash has
-/// lost.
+/// The protocol variant in this test sends its copies to n0 when it restarts. These copies make up
+/// for a message that the crash has lost.
 #[test]
 fn a_message_that_a_variant_sends_at_its_start_arrives() {
     let scenario = parsed(
@@ -186,8 +188,8 @@ fn a_message_that_a_variant_sends_at_its_start_arrives() {
     );
 }
 
-/// The reductions rely on `only-merges`. So if a variant violates it, user-defined properties are
-/// inconclusive.
+/// The state-space reductions assume the property `only-merges`. If a protocol variant violates
+/// that property, the verdict on user-defined properties is inconclusive.
 #[test]
 fn own_properties_are_inconclusive_if_a_variant_forgets() {
     let scenario = named("hint");
@@ -202,7 +204,7 @@ fn own_properties_are_inconclusive_if_a_variant_forgets() {
     assert_eq!((status("only-merges"), status("true")), (Status::Refuted, Status::Inconclusive));
 }
 
-/// A get may miss a tombstone only if that is reaped.
+/// A get may miss a tombstone only if the tombstone was reaped (garbage-collected).
 #[test]
 fn the_linearizability_tester_notices_a_lost_tombstone() {
     let scenario = |faults| {

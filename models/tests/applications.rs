@@ -55,8 +55,8 @@ fn a_cart_that_cannot_be_checked_is_refused() {
     assert!(refusal(without_cart).contains("no step changes a cart"));
 }
 
-/// The union keeps an item that was added again. Only the history can tell that from an item that
-/// returns.
+/// A cart that merges by union keeps an item that a client removed and then added again. Only the
+/// history can distinguish this case from a removed item that wrongly comes back.
 #[test]
 fn an_item_that_is_added_again_has_not_returned() {
     let steps = ["add a to k@0", "get k@0", "remove a from k@0", "get k@0", "add a to k@0"];

@@ -40,15 +40,15 @@ fn passes(scenario: &Scenario) -> impl Iterator<Item = ClusterModel> {
     both.into_iter().filter(|model| model.asked().next().is_some())
 }
 
-/// The parts of a result that an interruption must not change. Only the memory may differ.
+/// Formats the parts of a result that an interruption must not change: all but the memory use.
 fn told<A: Debug>(found: &Exploration<A>) -> String {
     let Exploration { progress, stopped, refuted, marks, coverage, .. } = found;
     let progress = Progress { memory_bytes: 0, visited_bytes: 0, ..*progress };
     format!("{progress:?} {stopped:?} {refuted:?} {marks:?} {coverage:?}")
 }
 
-/// Explores until the progress was reported `looks` times. Unless `before` is 0, the first report
-/// must show `before` states.
+/// Explores until the search has reported its progress `looks` times. If `before` is not 0, asserts
+/// that the first report shows `before` states.
 fn a_while(
     model: &ClusterModel,
     checkpoint: &Checkpoint,
@@ -82,8 +82,8 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
             let whole = explore(&model, &asked, Limits::default(), &mut |_| true);
             let folder = TempDir::new().expect("a folder");
             let checkpoint = Checkpoint::new(folder.path(), name);
-            // Resuming takes progress reports too: about one for each layer. So each attempt gets
-            // more of them.
+            // Resuming from a checkpoint uses up about one progress report for each layer of the
+            // search. Each attempt is therefore allowed more reports than the previous one.
             let (mut looks, mut before) = (3, 0);
             let found = loop {
                 let found = a_while(&model, &checkpoint, looks, 1 + looks as usize % 3, before);
@@ -161,8 +161,8 @@ fn what_is_not_as_it_was_written_is_refused() {
         fs::write(&file, flipped).expect("a file");
         is_refused(&checkpoint);
     }
-    // A valid checkpoint of another exploration: it has another name, or its actions lead to other
-    // states.
+    // A valid checkpoint of a different exploration must be refused. Such a checkpoint has a
+    // different name, or its actions lead to different states.
     let other = Checkpoint::new(folder.path(), "other");
     fs::write(&file, &written).expect("a file");
     a_while(&model, &other, 20, 1, 0);
@@ -187,8 +187,8 @@ fn what_cannot_be_kept_is_found_all_the_same() {
     fs::write(&file, "no folder").expect("a file");
     let checkpoint = Checkpoint::new(&file, "it");
     let found = explore_kept(&model, &asked, Limits::default(), &checkpoint, &mut |_| true);
-    // Reading a checkpoint below a file fails at once. In the second case the file appears during
-    // the exploration, so only writing fails.
+    // The checkpoint's folder is a regular file, so reading fails at once. In the next case that
+    // file appears during the exploration, so only writing fails.
     assert!(found.expect_err("no folder").to_string().starts_with("cannot read"));
     let late = Checkpoint::new(&folder.path().join("late"), "it");
     let mut block = |_: &Progress| fs::write(folder.path().join("late"), "no folder").is_ok();
@@ -241,19 +241,20 @@ fn it_is_kept_on_the_way() {
 /// A state space that is a tree of numbers. Numbers above 20,000 are states of agreement. [`LOST`]
 /// and [`WRONG`] violate a property, and [`LONG`] has a long look-ahead search.
 struct Tree {
-    /// The numbers whose look-ahead searches visit `long` configurations, unless their answers are
-    /// known. The others visit ten.
+    /// The states with a slow look-ahead search. Each of these searches visits `long`
+    /// configurations, unless its answer is already known. The search of any other state visits
+    /// ten.
     slow: RangeInclusive<u32>,
     long: usize,
 }
 
-/// A number in the middle of its layer, with a long look-ahead search.
+/// A state of the test tree that has a long look-ahead search. It lies in the middle of its layer.
 const LONG: u32 = 14_000;
 
-/// A number in the same batch as [`LONG`]. It violates `no-lost-write`.
+/// A state that violates `no-lost-write`. It is explored in the same batch as [`LONG`].
 const LOST: u32 = 13_000;
 
-/// A number in a later batch. It violates `available-writes`.
+/// A state that violates `available-writes`. It is explored in a later batch than `LONG`.
 const WRONG: u32 = 20_000;
 
 /// Set when the look-ahead search of [`LONG`] begins.

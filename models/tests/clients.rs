@@ -3,8 +3,8 @@
 use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::scenario::Scenario;
 
-/// If the client forgot the context of its first get, its put would be blind after the second get
-/// has failed, and the oracle would blame the store for two siblings.
+/// A client keeps the context of its first get when its second get fails. Otherwise its next put
+/// would be blind, and the history checker would blame the store for the two siblings.
 #[test]
 fn a_get_that_fails_leaves_the_context_of_the_one_before() {
     let text = r#"

@@ -53,11 +53,12 @@ fn replicas_converge_until_a_copy_gets_lost() {
         (three, &["put k@0|get k@1"], "", None),
         // The final read waits for both copies, so it repairs the missing one.
         ("nodes=2 n=2 r=2 w=1", &["put k@0"], "drops=1", None),
-        // put, drop
+        // The counterexample has two steps: the put, and the drop of its message.
         (&two("off"), &["put k@0"], "drops=1", Some(2)),
-        // put, drop, then the final read, which does not wait for the other copy
+        // The counterexample: the put, the drop, then a final read that does not wait for the other
+        // copy.
         (&two("async"), &["put k@0"], "drops=1", Some(4)),
-        // put, crash of the receiver, the message to it is lost
+        // The counterexample: the put, a crash of the receiver, and the loss of the message to it.
         (&two("off"), &["put k@0"], "crashes=1", Some(3)),
     ];
     for (cluster, scripts, faults, expected) in cases {
@@ -71,8 +72,8 @@ fn replicas_converge_until_a_copy_gets_lost() {
     }
 }
 
-/// Explores in layers, with a separate search for agreement from each state. The engine must find
-/// the same first state.
+/// Finds the first state from which the replicas cannot converge, by a naive breadth-first search
+/// with a separate search from each state. The engine must find the same state.
 #[test]
 fn the_first_state_that_is_cut_off_is_found() {
     let mut refuted = 0;
@@ -102,7 +103,8 @@ fn the_first_state_that_is_cut_off_is_found() {
         assert_eq!(trace.map(<[_]>::len), first, "{cluster}");
         refuted += usize::from(first.is_some());
     }
-    // A read of both replicas repairs what a drop has left behind.
+    // The other scenarios converge, because a get that reads both replicas repairs the copy that a
+    // dropped message left stale.
     assert_eq!(refuted, 2);
 }
 
@@ -141,8 +143,8 @@ fn as_many_nodes_may_be_down_as_the_quorums_spare() {
     }
 }
 
-/// A limit leaves `converges` and `available-reads` open. A property that was refuted before the
-/// limit stays refuted.
+/// If a limit stops the search, `converges` and `available-reads` are inconclusive. A property that
+/// was refuted before the limit stays refuted.
 #[test]
 fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
     let mut scenario =
@@ -194,7 +196,7 @@ fn a_limit_ends_a_search_ahead() {
     }
 }
 
-/// A search that a limit has stopped found no answer, and is not remembered as answered.
+/// When a limit stops a look-ahead search, the search must not be cached as successful.
 #[test]
 fn what_was_given_up_is_not_known() {
     let model = ClusterModel::new(&long()).expect("a model");
@@ -220,8 +222,8 @@ fn what_was_given_up_is_not_known() {
     assert!(given_up > 0);
 }
 
-/// A state that can answer reads may still refuse writes. So asking for both a second time must
-/// give the same result.
+/// A state that can answer reads may still refuse writes. The cache of look-ahead searches must not
+/// confuse the two, so a repeated query for both properties must give the same result.
 #[test]
 fn what_answers_one_question_is_not_known_to_answer_both() {
     let scenario = scenario("nodes=3 n=3 r=1 w=3", &["put k@0"], 1, "");
@@ -277,8 +279,9 @@ fn traces_of_continuations_are_told_and_replayed() {
     }
 }
 
-/// An independent oracle for `available-*`. Its scenario has one more client, which makes the fresh
-/// request once for each node, and a large enough budget of crashes.
+/// An independent check of `available-writes` and `available-reads`. Its scenario has an extra
+/// client, which sends the probe (the "fresh" request) once to each node. The scenario also allows
+/// enough crashes to take the required nodes down.
 struct Oracle {
     model: ClusterModel,
     fresh: usize,
@@ -286,7 +289,8 @@ struct Oracle {
 }
 
 impl Oracle {
-    /// The first set of down nodes with which the fresh request is never answered.
+    /// Returns the first set of down nodes with which the extra client's probe request is never
+    /// answered.
     fn unanswered(&self, state: &State) -> Option<Vec<NodeId>> {
         let nodes = state.nodes.len() as u64;
         let is_up = |node: u64| state.up(NodeId(node)).is_some();
@@ -327,7 +331,8 @@ impl Oracle {
         false
     }
 
-    /// All states that can be reached before the fresh request, with at most `crashes` crashes.
+    /// Returns all states that are reachable with at most `crashes` crashes, before the extra
+    /// client sends its probe request.
     fn states(&self, crashes: u8) -> Vec<State> {
         let mut states = vec![self.model.initial()];
         let mut seen: HashSet<u64> = states.iter().map(fingerprint).collect();

@@ -9,7 +9,7 @@ use dynamo_models::world::{ClusterModel, Violated};
 use std::num::NonZero;
 use std::time::Duration;
 
-/// Name, cluster, scripts, faults.
+/// The test scenarios. Each entry has a name, cluster settings, client scripts and fault budgets.
 const SCENARIOS: &[(&str, &str, &[&str], &str)] = &[
     ("crash", "nodes=2 n=2 r=1 w=2", &["put k@0", "get k@1"], "crashes=1"),
     ("drop", "nodes=2 n=2 r=2 w=1", &["put k@0|get k@0", "get k@1"], "drops=1"),
@@ -96,14 +96,14 @@ fn stateright_count(model: ClusterModel) -> usize {
     model.checker().spawn_dfs().join().unique_state_count()
 }
 
-/// The engine refutes exactly those properties that some state violates. Each trace leads to a
-/// violation and is as short as the layer of the first such state allows.
+/// The engine refutes exactly those properties that some state violates. Each counterexample ends
+/// in a violation, and is as short as the one that an exact breadth-first search finds.
 #[test]
 fn traces_are_the_shortest() {
     let mut refuted = Vec::new();
     for (name, model) in models() {
         let exact = explore_exactly(&model);
-        // `tests/continuations.rs` tests the others.
+        // `tests/continuations.rs` tests the properties about the future of a state.
         for property in asked(&model).into_iter().filter(|p| !p.is_about_continuations()) {
             let ours = model.search(&[property], Limits::default(), &mut |_| true);
             let trace = ours.trace(property);
@@ -225,7 +225,8 @@ fn limits_stop_it() {
     assert!(found.hit_limit());
 }
 
-/// A property that a limit leaves open is never reported as `holds`.
+/// If a limit stops the search before a property is decided, the property is never reported as
+/// `holds`.
 #[test]
 fn a_limit_is_never_a_pass() {
     let scripts = ["get k@0|put k@0", "get k@1|get k@1"];

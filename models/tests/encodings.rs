@@ -1,6 +1,6 @@
-//! The cluster model and Stateright's actors are two networks around the same protocol, and only
-//! one of them is ours. Without timers both reach exactly the same node states and the same answers
-//! to clients.
+//! Compares the cluster model with Stateright's actor model. Both run the same protocol, but
+//! Stateright supplies its own network. Without timers, both must reach exactly the same node
+//! states and give clients the same answers.
 
 use crate::exact::explore_exactly;
 use dynamo_models::explore::{Limits, Marks, Space, explore};
@@ -96,7 +96,8 @@ fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
     Scenario::parse(&text, "test.toml").unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-/// Name, cluster, scripts, and another W that leads to other states.
+/// The test scenarios. Each entry has a name, cluster settings, client scripts, and a different W
+/// with which the scenario reaches different states.
 const WORLDS: &[(&str, &str, &[&str], &str)] = &[
     (
         "strict quorums",
@@ -197,7 +198,7 @@ fn both_encodings_judge_alike() {
     assert!(sessions.iter().all(|property| refuted.contains(property)), "{refuted:?}");
 }
 
-/// Stateright counts as many states of the actors as an exact search.
+/// Stateright and an exact search count the same number of states in the actor model.
 #[test]
 fn stateright_counts_the_actors() {
     let world = scenario("nodes=2 n=2 r=2 w=2", &["put k@0", "get k@1"], "");
@@ -213,7 +214,8 @@ fn stateright_counts_the_actors() {
     }
 }
 
-/// After a crash a node has its disk and a client its answers, and the space stays finite.
+/// After a crash, a node still has its disk and a client still has its answers. The state space
+/// stays finite.
 #[test]
 fn crashed_actors_come_back_with_what_they_saved() {
     let mut world = scenario("nodes=2 n=2 r=1 w=2", &["put k@0", "get k@1"], "");

@@ -21,7 +21,8 @@ fn whole(model: &ClusterModel) -> Option<Exploration<Action>> {
     (!found.hit_limit()).then_some(found)
 }
 
-/// Both passes of every small scenario, with a complete exploration of each.
+/// Returns two models of every small scenario, one without and one with the history of operations.
+/// Each model comes with its complete exploration.
 fn passes() -> impl Iterator<Item = (String, ClusterModel, Exploration<Action>)> {
     suite_up_to(SMALL).into_iter().flat_map(|(name, scenario)| {
         let model = ClusterModel::new(&scenario).expect("a model");
@@ -35,8 +36,8 @@ fn passes() -> impl Iterator<Item = (String, ClusterModel, Exploration<Action>)>
     })
 }
 
-/// Every step is counted once, every state except the first is new in exactly one step, and no
-/// scenario takes an action that it does not allow.
+/// Checks the coverage counts. Every step is counted once, and every state except the first is
+/// discovered by exactly one step. No scenario takes a kind of action that it does not allow.
 #[test]
 fn coverage_adds_up_and_keeps_to_the_budgets() {
     let mut taken = Vec::new();
@@ -163,7 +164,7 @@ mod stateright {
     use dynamo_models::scenario::Switch;
     use dynamo_models::stateright::{Order, can_judge, check as check_by, run};
 
-    /// A verdict without its trace.
+    /// Returns the names of the property and of its verdict, without the trace.
     fn name(judgement: &Judgement) -> (String, &'static str) {
         (judgement.property.to_string(), judgement.verdict.name())
     }
@@ -191,8 +192,8 @@ mod stateright {
         assert!(compared > 80, "only {compared} passes are small");
     }
 
-    /// Equal verdicts. Each of Stateright's traces leads to a violation, and none is shorter than
-    /// ours.
+    /// Stateright's checkers give the same verdicts as our engine. Each of Stateright's traces
+    /// leads to a violation, and none is shorter than our trace.
     #[test]
     fn both_of_stateright_s_checkers_judge_as_ours_does() {
         let small = passes().map(|(name, ..)| name).collect::<Vec<_>>();
@@ -262,8 +263,8 @@ mod stateright {
         }
     }
 
-    /// Stateright is not asked about properties about the future of a state, and the report has no
-    /// verdict on them.
+    /// Stateright cannot check properties that concern the future of a state, such as availability.
+    /// Its report therefore has no verdict on them.
     #[test]
     fn what_stateright_cannot_judge_is_left_out() {
         let file = format!("{}/scenarios/quorums/available-322.toml", env!("CARGO_MANIFEST_DIR"));

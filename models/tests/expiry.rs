@@ -10,7 +10,8 @@ fn named(name: &str) -> Scenario {
     Scenario::load(Scenario::find(SCENARIOS, name).unwrap()).unwrap()
 }
 
-/// The counterexample of `no-resurrection`, if n2 can miss a delete and is then asked for the key.
+/// Checks a scenario in which n2 can miss a delete and then coordinates a get. Returns the
+/// counterexample to `no-resurrection`, if there is one.
 fn missed_delete(settings: &str, rest: &str) -> Option<Trace> {
     let text = format!(
         "format = 1\ntitle = 't'\nexpect.no-resurrection = 'holds'\nfaults.drops = 1\n{rest}\n\

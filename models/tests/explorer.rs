@@ -74,7 +74,8 @@ impl Model for Broken {
 
 impl Explorable for Broken {}
 
-/// A free address. Its connection keeps the system from giving the port to another test.
+/// Returns a free address, and both ends of a connection to it. While that connection is open, the
+/// operating system does not give the port to another test.
 fn reserved() -> (SocketAddr, [TcpStream; 2]) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let address = listener.local_addr().expect("an address");

@@ -10,8 +10,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
 
-/// A graph that starts at state 0. Each state has its steps and whether it is a state of agreement;
-/// each step has its target and whether it is a fault.
+/// A graph that starts at state 0. Each state is a pair: its steps, and whether the replicas agree
+/// in this state. Each step is a pair too: its target state, and whether the step is a fault.
 #[derive(Clone, Debug)]
 struct Graph(Vec<(Vec<(usize, bool)>, bool)>);
 
@@ -50,7 +50,7 @@ impl Space for Graph {
 }
 
 impl Graph {
-    /// The layer of each reachable state.
+    /// Returns the distance from state 0 to each reachable state.
     fn layers(&self) -> BTreeMap<usize, usize> {
         let mut layers = BTreeMap::from([(0, 0)]);
         let mut queue = VecDeque::from([0]);
@@ -134,8 +134,8 @@ fn known_graphs() {
         (&["*"], None),
         (&[""], Some(0)),
         (&["1", "2", "*"], None),
-        // Agreement that needs a fault does not count. A state behind a fault is checked like any
-        // other.
+        // A path to agreement does not count if it needs a fault. But a state that is reached by a
+        // fault must itself be able to reach agreement.
         (&["!1", "*"], Some(0)),
         (&["!1 2", "", "*"], Some(1)),
         (&["1 2", "3", "*", "0"], None),
@@ -160,7 +160,8 @@ fn the_marks_of_all_steps_come_together() {
     assert_eq!(converge(&graph(&["*"])).marks, Marks::default());
 }
 
-/// A limit leaves `can-converge` open, even if no state seen so far can reach agreement.
+/// If a limit stops the search, `can-converge` is inconclusive, even if no state seen so far can
+/// reach agreement.
 #[test]
 fn before_the_end_nothing_is_said() {
     let mut line: Vec<String> = (1..5_000).map(|next| next.to_string()).collect();

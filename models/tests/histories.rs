@@ -14,8 +14,9 @@ const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
 /// The maximum number of steps from the end of a counterexample to the final read.
 const MOST_STEPS: usize = 300;
 
-/// The property by which clients observe a violation of `property`. `None` if they cannot: an
-/// answer comes from a quorum, so it shows neither each replica's copy nor what could still follow.
+/// Returns the property that clients see violated when `property` is violated. Returns `None` if
+/// clients cannot see the violation: an answer comes from a quorum, so it shows neither a single
+/// replica's copy nor what could happen later.
 fn shows_as(property: Property) -> Option<Property> {
     match property {
         Property::ReadYourWrites
@@ -53,8 +54,8 @@ fn refuted(trace: &Trace, is_final: bool) -> Vec<Property> {
     findings.filter(|it| it.verdict == Verdict::Refuted).map(|it| it.property).collect()
 }
 
-/// All runs that continue a counterexample without faults until the scripts have ended, and then
-/// read a key through a node.
+/// Continues `trace` without new faults until the scripts end. Returns one run for each possible
+/// final read, that is, for each choice of key and coordinator.
 fn with_final_reads(trace: &Trace) -> Vec<Trace> {
     let mut trace = trace.clone();
     let is_read = |action: &Action| matches!(action, Action::FinalRead { .. });
@@ -70,7 +71,7 @@ fn with_final_reads(trace: &Trace) -> Vec<Trace> {
     vec![]
 }
 
-/// The run after its final read has an answer.
+/// Appends the final read `read` to `trace`, and continues the run until the read is answered.
 fn answered(mut trace: Trace, read: Action) -> Trace {
     let reader = trace.model.plan().clients();
     let waits = |state: &State| state.run.clients[reader].done == 0;
@@ -85,7 +86,8 @@ fn answered(mut trace: Trace, read: Action) -> Trace {
     trace
 }
 
-/// The next step towards the end: nodes recover, then messages arrive, then the rest happens.
+/// Picks the next action that is not a fault. Recoveries come first, then messages in flight, then
+/// client requests, then all other actions.
 fn next(actions: Vec<Action>) -> Option<Action> {
     let rank = |action: &Action| match action {
         Action::Recover(_) | Action::Heal => 0,
@@ -102,8 +104,8 @@ fn is_seen(trace: &Trace, property: Property) -> bool {
         || with_final_reads(trace).iter().any(|trace| refuted(trace, true).contains(&property))
 }
 
-/// Why the clients of a run see nothing. A write that was lost from all disks can still come back
-/// with a message.
+/// Explains why the clients in `trace` do not observe the violation. For example, a write that no
+/// disk holds can still come back with a message in flight.
 fn why_unseen(trace: &Trace) -> &'static str {
     let reads = with_final_reads(trace);
     let is_lost = |trace: &Trace| !trace.model.lost(trace.last(), 0).is_empty();
@@ -175,7 +177,7 @@ fn where_the_checker_finds_nothing_the_judge_finds_nothing() {
     let mut worlds = Scenario::load_all(SCENARIOS).expect("scenarios");
     let museum = Museum::load(MUSEUM).expect("a museum").worlds.into_iter();
     worlds.extend(museum.map(|exhibit| (exhibit.bug, exhibit.safe)));
-    // A history must have every write from the empty store on.
+    // Skip scenarios that start with data: the history checker must see every write.
     worlds.retain(|(_, scenario)| scenario.past.is_empty());
     for (name, scenario) in worlds {
         let model = model_for(&scenario, None).expect("a cluster");

@@ -1,6 +1,6 @@
-//! Tests the search for the shortest run that explains an incident. The incidents are bugs of the
-//! museum, of which the search only knows the settings, the operations and the kinds of faults. It
-//! must find a run that is no longer than the museum's.
+//! Tests the search for the shortest run that explains an incident. Each incident is a museum bug.
+//! The search is given only the bug's settings, operations and kinds of faults. It must find a run
+//! that is no longer than the museum's run.
 
 use dynamo_models::explore::Limits;
 use dynamo_models::incident::{Incident, minimise};
@@ -34,7 +34,7 @@ fn a_bug_of_the_museum_is_found_in_no_more_steps() {
     }
 }
 
-/// The opposite case: a property that the protocol guarantees has no counterexample.
+/// If the protocol guarantees the property, the search for a shortest run finds no counterexample.
 #[test]
 fn a_promise_that_holds_has_no_shortest_run() {
     let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).unwrap();

@@ -67,7 +67,7 @@ impl Space for Graph {
 }
 
 impl Graph {
-    /// The states that one or more steps lead to, along the steps that `may` allows.
+    /// Returns the states that are reachable from `from` in one or more steps that `may` allows.
     fn after(&self, from: usize, may: &dyn Fn(&Step) -> bool) -> BTreeSet<usize> {
         let (mut seen, mut work) = (BTreeSet::new(), vec![from]);
         while let Some(state) = work.pop() {
@@ -77,8 +77,9 @@ impl Graph {
         seen
     }
 
-    /// The definition of a counterexample: a run that visits `states` and takes `duties` for ever
-    /// is fair, and never stays in agreement.
+    /// Returns whether a cycle is a counterexample to `converges`. The cycle visits `states` and
+    /// fulfils the fairness obligations `duties` forever. It is a counterexample if it is fair and
+    /// has a state without agreement.
     fn diverges(&self, states: &BTreeSet<usize>, duties: &BTreeSet<u64>) -> bool {
         let all = || states.iter().map(|state| &self.0[*state]);
         let is_starved = |duty: u64| {
@@ -90,7 +91,8 @@ impl Graph {
         all().any(|state| !state.agrees) && !(1..=3).any(is_starved)
     }
 
-    /// Tries every set of reachable states as the one in which a run stays.
+    /// Returns whether the graph has a counterexample to `converges`. Tries every set of reachable
+    /// states as the set in which a run stays forever.
     fn has_lasso(&self) -> bool {
         let reachable = Vec::from_iter(self.after(0, &|_| true).into_iter().chain([0]));
         (1..1_u32 << reachable.len()).any(|set| {
@@ -143,8 +145,8 @@ proptest! {
     }
 }
 
-/// Two timers. If they take turns, 0 and 1 follow each other for ever; twice the same one ends in
-/// agreement.
+/// The graph models two timers. If they fire alternately, the run cycles between states 0 and 1
+/// forever. If one timer fires twice in a row, the run ends in agreement.
 #[test]
 fn a_livelock_refutes_only_the_strong_property_in_memory_and_on_disk() {
     let state =
@@ -188,7 +190,8 @@ fn every_format_shows_the_cycle_of_a_livelock() {
     assert!(replay_on_core(&file).is_err());
 }
 
-/// Earlier versions saved the run up to its point of no return.
+/// A trace file may end at the run's point of no return, as files from earlier versions do. Such a
+/// file must still replay as a counterexample.
 #[test]
 fn a_run_that_ends_apart_has_a_point_of_no_return_and_replays_from_there() {
     let mut trace = lasso_of("commit-crash-send-exchange-off");

@@ -1,7 +1,7 @@
-//! Tests of the checker, as one program.
+//! The tests of the checker, compiled as one program.
 //!
-//! Tests that explore many scenarios take a sample of them. `WHOLE=1 cargo test --test models`
-//! takes all; CONTRIBUTING.md says when that is due.
+//! Tests that explore many scenarios use only a sample. `WHOLE=1 cargo test --test models` uses all
+//! scenarios; CONTRIBUTING.md says when to run it.
 
 mod actors;
 mod answers;
@@ -65,8 +65,8 @@ fn sampled<T>(worlds: impl IntoIterator<Item = T>, n: usize) -> impl Iterator<It
     worlds.into_iter().step_by(stride(n))
 }
 
-/// The scenarios of the suite that have at most this many states according to the golden file; all
-/// of them with `WHOLE=1`.
+/// Returns the suite's scenarios that have at most `states` states, according to the golden file.
+/// With `WHOLE=1`, returns all scenarios.
 fn suite_up_to(states: u64) -> Vec<(String, Scenario)> {
     let mut suite = Scenario::load_all(SCENARIOS).unwrap_or_else(|error| panic!("{error}"));
     let is_small = |name: &str| {

@@ -5,7 +5,8 @@ use std::fs::{create_dir_all, write};
 
 const MIB: u64 = 1 << 20;
 
-/// The default limit on a machine with 8 GiB available, where the process is in this control group.
+/// Returns the default memory limit on a simulated machine with 8 GiB available. The process is in
+/// the control group `group`, and `files` are additional system files.
 fn machine(group: &str, files: &[(&str, String)]) -> Option<u64> {
     let root = tempfile::tempdir().expect("a folder");
     let meminfo = format!("MemTotal: 99 kB\nMemAvailable:    {} kB\n", 8 * MIB);

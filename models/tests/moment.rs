@@ -30,7 +30,7 @@ fn names() -> BTreeMap<NodeId, String> {
     (0..2).map(|id| (NodeId(id), format!("n{id}"))).collect()
 }
 
-/// Steps of two nodes that hold the same copy of `cart`.
+/// A hand-made run of two nodes that hold the same copy of the key `cart`.
 struct Run {
     moment: Moment,
     copy: Object,
@@ -44,7 +44,7 @@ impl Run {
         Run { moment, copy }
     }
 
-    /// A client that has read the copy writes over it.
+    /// Records a put by a client that has read the current copy, so the put replaces that copy.
     fn put(&mut self, client: u64, value: Option<&str>, is_answered: bool) {
         let (by, value) = (RequestId { client: ClientId(client), sequence: 1 }, value);
         let (value, context) = (value.map(Value::from), self.copy.context());
@@ -84,7 +84,8 @@ fn take(
     moment.take(NodeId(node), &input, &Effects(effects), &writes).unwrap();
 }
 
-/// If the last write was never acknowledged, the one before it must still not be lost.
+/// If the last write was never acknowledged, the acknowledged write before it must still not be
+/// lost.
 #[test]
 fn a_promised_write_stays_until_a_promised_one_replaces_it() {
     let mut run = Run::new();

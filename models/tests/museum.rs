@@ -97,7 +97,8 @@ fn what_is_no_exhibit_is_refused() {
     }
 }
 
-/// Every change of an exhibit is necessary: without any one of them, the bug does not show.
+/// An exhibit needs each of its changes to the protocol: if any one is undone, the bug does not
+/// show.
 #[test]
 fn no_change_of_an_exhibit_is_for_nothing() {
     let mut tried = 0;

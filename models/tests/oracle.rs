@@ -27,7 +27,8 @@ struct World {
     r: u8,
     w: u8,
     waits: bool,
-    /// Whether a node that is not an owner coordinates gets, too. It does not fail.
+    /// Whether an additional node, which is not an owner, also coordinates gets. This node never
+    /// fails.
     has_bystander: bool,
     fault: Option<Fault>,
     /// The number of clients that put once, and the gets of each other client.
@@ -53,19 +54,20 @@ struct State {
 
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
 struct Put {
-    /// The coordinator, until it forgets the put.
+    /// The put's coordinator. `None` once the coordinator has forgotten the put.
     by: Option<usize>,
     has_begun: bool,
     /// The owners to which the put is in flight, and those that have stored it.
     to: Set,
     stored: Set,
-    /// The operations that had ended before it began.
+    /// The operations that had ended before this put began.
     after: Set,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
 struct Reader {
-    /// The result of each get, and the operations that had ended before it began.
+    /// One pair for each finished get: the puts that it returned, and the operations that had ended
+    /// before it began.
     returned: Vec<(Set, Set)>,
     open: Option<Get>,
     is_lost: bool,
@@ -76,9 +78,9 @@ struct Get {
     by: usize,
     answered: Set,
     merged: Set,
-    /// Owners that hold what was merged, once R have answered.
+    /// The owners that hold the merged result of the get. `None` until R owners have answered.
     holders: Option<Set>,
-    /// The copies that the answers contained.
+    /// For each owner, the copy that it sent in its answer to the get.
     told: Vec<Set>,
     acknowledged: Set,
     after: Set,
@@ -178,7 +180,8 @@ impl World {
         self.acknowledge(state, put);
     }
 
-    /// The put reaches an owner, which answers. An owner that is down does not hear of it.
+    /// Delivers a put to the owner `node`, which stores and acknowledges it. If the owner is down,
+    /// the message is lost.
     fn store(&self, state: &mut State, put: usize, node: usize) {
         state.puts[put].to &= !(1 << node);
         if state.down >> node & 1 == 0 {
@@ -205,7 +208,8 @@ impl World {
         }
     }
 
-    /// The coordinator of a get hears from an owner: its copy, or that it holds what was merged.
+    /// Delivers an owner's answer to the coordinator of a get. The answer is the owner's copy or,
+    /// during blocking read repair, a confirmation that the owner holds the merged result.
     fn hear(&self, state: &mut State, reader: usize, node: usize) {
         let is_whole = state.refill.as_ref().is_none_or(|(lost, ..)| *lost != node);
         let copy = state.copies[node];
@@ -249,14 +253,14 @@ impl World {
         }
     }
 
-    /// The acknowledged puts that are on no disk outside `without`.
+    /// Returns the acknowledged puts that would be lost if the nodes in `without` lost their disks.
     fn missing(&self, state: &State, without: Set) -> Set {
         let left = (0..usize::from(self.n)).filter(|node| without >> node & 1 == 0);
         state.acknowledged & !left.fold(0, |all, node| all | state.copies[node])
     }
 
-    /// Whether the gets fit one order of all operations. Puts without a context replace nothing, so
-    /// the key is a set that grows.
+    /// Returns whether one total order of all operations explains the results of the gets. Puts
+    /// without a context replace nothing, so the key's value is a set that only grows.
     fn has_order(&self, state: &State, placed: Set, held: Set) -> bool {
         let gets = state.readers.iter().enumerate().flat_map(|(reader, it)| {
             let first = self.puts + self.gets[..reader].iter().sum::<u8>() as usize;
@@ -278,7 +282,8 @@ impl World {
     }
 }
 
-/// The owner `lost` asks another one for its copy, or receives it.
+/// Takes one step in the refill of the owner `lost`. Without a `page`, `lost` asks the owner `from`
+/// for its copy. With a `page`, `lost` receives that copy.
 fn refill(state: &mut State, lost: usize, from: usize, page: Option<Set>) {
     let copy = state.copies[from];
     let Some((_, heard, pages)) = &mut state.refill else { return };
@@ -297,17 +302,19 @@ fn refill(state: &mut State, lost: usize, from: usize, page: Option<Set>) {
     }
 }
 
-/// The number of clients that put, and the gets of each other client.
+/// The clients of a scenario: the number of writers, and the number of gets of each reader.
 type Clients = (usize, &'static [u8]);
 
-/// Whether a state breaks a promise.
+/// A function that returns whether a state violates a guarantee.
 type Violation = fn(&World, &State) -> bool;
 
-/// The clients with which a guarantee can break, and the test for its violation.
+/// Returns the sets of clients that can expose a violation of `promise`, and a function that
+/// detects the violation.
 fn question(promise: Promise) -> (&'static [Clients], Violation) {
     fn stale(state: &State) -> bool {
         let open = state.readers.iter().flat_map(|reader| &reader.returned);
-        // The number of a put is also that of its operation.
+        // A put has the same number in sets of puts and in sets of operations. Bit 0 is the only
+        // put.
         open.into_iter().any(|(returned, after)| after & 1 & !returned != 0)
     }
     match promise {
@@ -328,8 +335,8 @@ fn question(promise: Promise) -> (&'static [Clients], Violation) {
     }
 }
 
-/// Compares all answers for one N, R and W, on N nodes or one more. Returns their number, and how
-/// many of them are refuted.
+/// Compares the oracle with `dynamo promises` for one N, R and W. The cluster has N nodes, or N+1
+/// with `has_bystander`. Returns the number of answers compared, and the number refuted.
 fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
     let (mut compared, mut broken, mut known) = (0, 0, HashMap::new());
     for &read_repair in ReadRepair::ALL {

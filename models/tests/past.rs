@@ -32,7 +32,7 @@ fn with_past(steps: &str, writes: &str, faults: &str) -> Scenario {
     scenario("", steps, &format!("[past]\nwrites = [{writes}]\n[faults]\n{faults}"))
 }
 
-/// The result for each property: whether it holds, or is refuted.
+/// Checks `scenario`. Returns each property with `true` if it holds, and `false` if it is refuted.
 fn verdicts(scenario: &Scenario) -> Vec<(Property, bool)> {
     let report = check(scenario, &Options::default(), &mut |_| true).expect("a cluster");
     assert_eq!(report.limited_by(), None);

@@ -13,7 +13,7 @@ fn checked(scenario: &Scenario) -> Report {
     check(scenario, &Options::default(), &mut |_| true).expect("a cluster")
 }
 
-/// Four copies on five nodes in two zones. Some keys have three copies in zone a.
+/// Builds a scenario with N=4 on five nodes in two zones. Some keys have three copies in zone a.
 fn two_zones(zones: &str, expect: &str) -> Scenario {
     let zones = Vec::from_iter(zones.chars().map(|zone| format!("'{zone}'"))).join(",");
     let cluster = format!("nodes=5 n=4 r=2 w=3 read-repair='off' zones=[{zones}]");
@@ -64,7 +64,7 @@ fn with_key(scenario: &Scenario, key: &str) -> Scenario {
     scenario
 }
 
-/// A key for each preference list of the ring, without any symmetry.
+/// Returns one key for each distinct preference list of the ring. Symmetric lists are not merged.
 fn lists(scenario: &Scenario) -> Vec<String> {
     let model = ClusterModel::new(scenario).expect("a cluster");
     let list = |key: &str| Vec::from_iter(model.config().ring().preference_list(&key.into()).all());

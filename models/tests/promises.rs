@@ -145,8 +145,8 @@ fn the_last_writer_gives_a_single_copy_where_reads_are_right() {
     assert!(holds >= 1 && breaks >= 2, "{holds} hold, {breaks} break");
 }
 
-/// The table has no rows for these settings. Their rules say what a search finds, and each "No" has
-/// a run.
+/// Tests settings for which the precomputed table has no rows. The answers from the rules must
+/// agree with a search, and each "No" must have a counterexample.
 #[test]
 fn rules_beyond_the_table_say_what_a_search_finds() {
     let variants: [fn(&mut Cluster); 6] = [
@@ -195,7 +195,8 @@ fn with_anti_entropy_replicas_agree_again() {
     }
 }
 
-/// With other versioning schemes, the answers assume one writer at a time.
+/// With last-writer-wins or plain vector clocks, the answers of `dynamo promises` assume one writer
+/// at a time.
 #[test]
 fn other_versions_keep_their_promises_to_one_writer_at_a_time() {
     let (put, get) = (|node| Step::at(Op::Put, Some(node)), || Step::at(Op::Get, None));
@@ -218,8 +219,8 @@ fn other_versions_keep_their_promises_to_one_writer_at_a_time() {
     }
 }
 
-/// A guarantee that holds in the standard scenarios also holds where more clients do more and the
-/// cluster has another node. The largest of these scenarios are searched in part.
+/// A guarantee that holds in the standard scenarios must also hold with more client requests and
+/// one more node. The largest of these scenarios are only partly searched.
 #[test]
 fn freer_worlds_break_no_more() {
     let (put, get) = (|| Step::at(Op::Put, None), || Step::at(Op::Get, None));
@@ -278,7 +279,7 @@ fn advice_comes_from_the_neighbours() {
         remedies.iter().map(|one| (changes(&one.changes), one.broken_by.is_empty())).collect()
     };
     let (whole, partly) = (true, false);
-    // No R or W is enough with any single fault.
+    // No choice of R or W makes reads monotonic under every single fault.
     assert_eq!(
         advice("322-strict-async", Promise::MonotonicReads),
         [("read-repair=blocking".into(), partly)]

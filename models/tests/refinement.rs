@@ -1,4 +1,5 @@
-//! The core follows the proved model, and the check of that notices the museum's bugs.
+//! Tests that the core refines the proved abstract model, and that the refinement check detects the
+//! museum's bugs.
 
 use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
@@ -34,7 +35,8 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     }
 }
 
-/// The exhibits that the proved model covers, but allows: no theorem is about their faults.
+/// The museum bugs that the refinement check does not detect, grouped by the reason. The proved
+/// model covers their scenarios, but no theorem forbids what goes wrong in them.
 const ALLOWED: [(&str, &[&str]); 4] = [
     ("one request has two coordinators, which make two writes", &["A10"]),
     ("a put that was refused takes effect", &["C2"]),

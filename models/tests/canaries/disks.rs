@@ -10,7 +10,8 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Incarnation;
 
-/// Both nodes have every acknowledged write, and a get waits for one answer.
+/// A scenario in which a node loses its disk. With N=2, W=2 and R=1, both nodes have every
+/// acknowledged write, and a get waits for only one answer.
 const LOST_DISK: &str = r#"
 format = 1
 title = "A node returns without its disk"
@@ -50,8 +51,8 @@ fn same_incarnation(model: &ClusterModel, state: &State, action: &Action) -> Sta
     }
 }
 
-/// A2: a node accepts a refill page that was meant for it before its disk loss, because its
-/// incarnation is unchanged.
+/// Museum bug A2: a node keeps its incarnation after a disk loss. It therefore accepts a refill
+/// page that was sent to it before the loss.
 #[test]
 fn a_page_for_an_earlier_life_hides_a_write() {
     let toml = LOST_DISK.edit("losses = 1", "losses = 2");
@@ -75,8 +76,8 @@ fn one_page_is_enough(model: &ClusterModel, state: &State, action: &Action) -> S
     }
 }
 
-/// One page, N-W+1, is not enough: the lost disk had accepted a put that otherwise only its
-/// coordinator holds so far.
+/// A refill from N-W+1 nodes (here, one node) is not enough. The lost disk may have accepted a put
+/// that so far only the put's coordinator also holds.
 #[test]
 fn a_lost_disk_that_hears_n_minus_w_plus_one_hides_a_write() {
     let toml = LOST_DISK
@@ -85,7 +86,8 @@ fn a_lost_disk_that_hears_n_minus_w_plus_one_hides_a_write() {
     World::new(&toml).canary(one_page_is_enough);
 }
 
-/// n1 loses its disk first, then n0. The get at n1 comes after both losses.
+/// Allows only the runs in which n1 loses its disk first and n0 second. The get at n1 comes after
+/// both losses.
 fn first_n1_then_n0(state: &State, action: &Action) -> bool {
     match action {
         Action::LoseDisk(lost) => *lost == node(1 - u64::from(state.spent[Fault::DiskLoss])),
@@ -143,7 +145,7 @@ fn keep_no_sessions(model: &ClusterModel, state: &State, action: &Action) -> Sta
     }
 }
 
-/// A9: a repeated put arrives at a coordinator that has lost its disk.
+/// Museum bug A9: a duplicate of a put arrives at a coordinator that has lost its disk.
 #[test]
 fn a_put_of_a_session_from_before_the_disk_was_lost_is_coordinated_twice() {
     let toml = r#"
@@ -169,8 +171,8 @@ no-false-concurrency = "holds"
     World::new(toml).canary(keep_no_sessions);
 }
 
-/// Broken mechanism: a node that has lost its buffer continues the counters that it finds on its
-/// disk.
+/// Broken mechanism: a node that has lost its buffered writes in a crash keeps using the dot
+/// counters on its disk.
 fn trust_counters(model: &ClusterModel, state: &State, action: &Action) -> State {
     let Action::Recover(node) = action else { return model.step(state, action) };
     let unbuffered = with_disk(state, *node, |disk| {
@@ -185,8 +187,8 @@ fn trust_counters(model: &ClusterModel, state: &State, action: &Action) -> State
     model.step(&unbuffered, action)
 }
 
-/// A2: the counter on disk is older than the last dots, because they were lost with the buffer. So
-/// a dot is used twice.
+/// Museum bug A2: a crash loses the buffered writes with the latest dots. The counter on disk is
+/// then too low, so the node uses a dot twice.
 #[test]
 fn a_counter_from_before_the_buffer_was_lost_names_two_values_alike() {
     let toml = r#"

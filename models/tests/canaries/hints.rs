@@ -5,7 +5,7 @@ use dynamo_models::world::{Action, ClusterModel, State};
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::store::{Durability, RecordKey, Store};
 
-/// n1 suspects the owner n0, so it keeps hints for it.
+/// A scenario in which the fallback n1 suspects that the owner n0 is down, and keeps hints for n0.
 const HINTS: &str = r#"
 format = 1
 title = "A fallback takes puts"
@@ -37,7 +37,7 @@ fn acknowledge_too_early(model: &ClusterModel, state: &State, action: &Action) -
     }
 }
 
-/// D1: a fallback releases a hint that the owner does not have on disk yet.
+/// Museum bug D1: a fallback deletes a hint before the owner has the value on disk.
 #[test]
 fn a_hint_acknowledged_before_it_is_durable_is_lost_in_a_crash() {
     let toml = HINTS
@@ -69,7 +69,7 @@ fn overwrite(model: &ClusterModel, state: &State, action: &Action) -> State {
     model.step(state, action)
 }
 
-/// D4: a replica overwrites an object instead of merging.
+/// Museum bug D4: a replica overwrites an object instead of merging.
 #[test]
 fn a_replica_that_overwrites_loses_its_copy_of_a_write() {
     let toml = r#"

@@ -23,7 +23,8 @@ fn has_reached(state: &State, version: u64) -> bool {
     nodes.filter_map(|node| known(state, node)).any(|m| m.version() >= version)
 }
 
-/// The key moves from n0 to n1. n1 learns of the change first, while n0 still accepts a put.
+/// A scenario in which the key moves from n0 to n1. n1 learns of the layout change first, while n0
+/// still accepts a put.
 const MOVE: &str = r#"
 format = 1
 title = "A put while its key moves"
@@ -49,20 +50,21 @@ regular = "holds"
 converges = "holds"
 "#;
 
-/// The same scenario with only these properties.
+/// Returns the scenario `toml` with a new `[expect]` table, in which only `properties` must hold.
 fn asking(toml: &str, properties: &[&str]) -> String {
     let (world, _) = toml.split_once("[expect]").expect("the scenario expects something");
     let lines = properties.iter().map(|property| format!("{property} = \"holds\"\n"));
     lines.fold(format!("{world}[expect]\n"), |toml, line| toml + &line)
 }
 
-/// Broken mechanism: a node serves messages that were sent under another view, even if they depend
-/// on who owns a key.
+/// Broken mechanism: a node handles messages that depend on key ownership, even if the sender used
+/// a different layout (view).
 fn serve_any_view(model: &ClusterModel, state: &State, action: &Action) -> State {
     relabel(model, state, action, Message::is_bound)
 }
 
-/// Takes the action, but delivers a `chosen` message as if it was sent under the receiver's view.
+/// Takes `action`. If the action delivers a message for which `chosen` is true, the message is
+/// first relabelled with the receiver's view of the layout.
 fn relabel(
     model: &ClusterModel,
     state: &State,
@@ -81,8 +83,8 @@ fn relabel(
     model.step(state, action)
 }
 
-/// E6: a coordinator that has not heard of the new layout accepts a put that the new owner never
-/// fetches.
+/// Museum bug E6: a coordinator that has not heard of the new layout accepts a put. The new owner
+/// never fetches that put.
 #[test]
 fn a_node_that_serves_other_views_loses_what_it_takes_later() {
     let toml =
@@ -90,8 +92,8 @@ fn a_node_that_serves_other_views_loses_what_it_takes_later() {
     World::new(&toml).canary(serve_any_view);
 }
 
-/// Broken mechanism: the copies of a new owner count before it has fetched those of the other
-/// owners.
+/// Broken mechanism: a new owner counts towards read quorums before it has fetched the copies of
+/// the other owners.
 fn count_at_once(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     let nodes = 0..after.nodes.len() as u64;
@@ -106,7 +108,8 @@ fn count_at_once(model: &ClusterModel, state: &State, action: &Action) -> State 
     })
 }
 
-/// n2 agrees to join and then receives no more messages. When it returns it is an owner.
+/// A scenario in which n2 agrees to join and then receives no more messages. When n2 is reachable
+/// again, it is already an owner.
 const FORGOTTEN: &str = r#"
 format = 1
 title = "A node that has not heard how its join went on returns"
@@ -135,8 +138,8 @@ fn is_proposed(known: &Membership) -> bool {
     known.change().is_some_and(|change| change.stage == Stage::Proposed)
 }
 
-/// The put comes first. n2 hears that the change is proposed, and nothing more until the new layout
-/// is in force.
+/// Allows only the runs in which the put comes before the layout change. n2 hears that the change
+/// is proposed, and then hears nothing until the new layout is in force.
 fn without_telling_n2(state: &State, action: &Action) -> bool {
     match action {
         Action::Order { .. } => state.run.clients[0].done == 1,
@@ -155,13 +158,15 @@ fn without_telling_n2(state: &State, action: &Action) -> bool {
     }
 }
 
-/// E3 (CASSANDRA-15439): a joiner that was declared down returns, and its copies count at once.
+/// Museum bug E3 (CASSANDRA-15439): a joining node is declared down and later returns. It counts
+/// towards quorums at once, before it has fetched any data.
 #[test]
 fn a_joiner_that_was_given_up_and_counts_at_once_hides_a_write() {
     World::new(FORGOTTEN).only(without_telling_n2).canary(count_at_once);
 }
 
-/// n0 is declared down, is removed without hearing of it, and returns after the change.
+/// A scenario in which n0 is declared down and removed, without learning of its removal. n0 returns
+/// after the layout change.
 const RETURN: &str = r#"
 format = 1
 title = "A node that was removed returns"
@@ -185,7 +190,8 @@ steps = ["put a@1"]
 converges = "holds"
 "#;
 
-/// The put waits until the new layout is in force. n0 hears and says nothing before that.
+/// Allows only the runs in which the put starts after the new layout is in force. Until then, n0 is
+/// cut off from gossip and anti-entropy.
 fn hears_nothing(state: &State, action: &Action) -> bool {
     match action {
         Action::Fire { node: n, timer: Timer::Gossip(_), .. } if *n == node(0) => {
@@ -198,8 +204,8 @@ fn hears_nothing(state: &State, action: &Action) -> bool {
     }
 }
 
-/// Broken mechanism, once the put is answered: if a message passes between two nodes with different
-/// layouts, the older layout wins.
+/// Broken mechanism: when a message passes between two nodes with different layouts, the older
+/// layout wins. The bug is active only after the put has been answered.
 fn the_older_wins(model: &ClusterModel, state: &State, action: &Action) -> State {
     let Action::Deliver(envelope) = action else { return model.step(state, action) };
     let (older, newer) = (known(state, envelope.from), known(state, envelope.to));
@@ -232,13 +238,14 @@ fn restarted(model: &ClusterModel, mut state: State, node: NodeId) -> State {
     state
 }
 
-/// F1, F4: a removed node returns with its old layout, and the others go back to it.
+/// Museum bugs F1 and F4: a removed node returns with its old layout, and the other nodes go back
+/// to that layout.
 #[test]
 fn a_node_that_brings_back_an_old_layout_takes_its_place_again_without_the_data() {
     World::new(RETURN).only(hears_nothing).canary(the_older_wins);
 }
 
-/// n1 suspects n0 and keeps a hint for it. Then one of them leaves.
+/// A scenario in which n1 suspects n0 and keeps a hint for n0. Then one of the two nodes leaves.
 const HINT: &str = r#"
 format = 1
 title = "A fallback keeps a hint while NODE leaves"
@@ -283,7 +290,7 @@ fn keep_hints(model: &ClusterModel, state: &State, action: &Action) -> State {
     }
 }
 
-/// D5: a node leaves with hints that it has not delivered.
+/// Museum bug D5: a node leaves with hints that it has not delivered.
 #[test]
 fn a_node_that_leaves_with_its_hints_takes_a_write_along() {
     let toml = HINT.edit("LEAVES", "1@0").replace("NODE", "it");
@@ -319,7 +326,7 @@ no-lost-write = "holds"
 regular = "holds"
 "#;
 
-/// The put comes before the change, and the get after it.
+/// Allows only the runs in which the put comes before the layout change, and the get after it.
 fn before_and_after(state: &State, action: &Action) -> bool {
     match action {
         Action::Order { .. } => state.run.clients[0].done == 1,
@@ -343,8 +350,9 @@ fn fetch_from_one(model: &ClusterModel, state: &State, action: &Action) -> State
     }
 }
 
-/// E2: a new owner fetches from only one of the old owners. The museum's scenario for this bug is
-/// too large for a test. Here the put comes before the change, and the get after it.
+/// Museum bug E2: a new owner fetches from only one of the old owners. The museum's scenario for
+/// this bug is too large for a test. This test therefore runs the put before the layout change, and
+/// the get after it.
 #[test]
 fn a_new_owner_that_fetches_from_one_old_owner_loses_a_write() {
     World::new(REPLACE).only(before_and_after).canary(fetch_from_one);
@@ -354,7 +362,8 @@ const READ_ONE: &str = include_str!("../../scenarios/membership/resize-read-one.
 const LOWER: &str = include_str!("../../scenarios/membership/resize-lower.toml");
 const RESTARTED_GET: &str = include_str!("../../scenarios/membership/resize-restarted-get.toml");
 
-/// R falls, and the owners keep their keys. They must fetch all the same.
+/// A layout change lowers R and moves no key. The owners must still fetch each other's copies, or a
+/// get with the lower R can miss a write.
 #[test]
 fn an_owner_that_does_not_fetch_under_a_lower_r_hides_a_write() {
     World::new(&asking(READ_ONE, &["regular"])).canary(count_at_once);
@@ -365,7 +374,7 @@ fn an_owner_that_does_not_fetch_under_a_lower_n_loses_a_write() {
     World::new(&asking(LOWER, &["no-lost-write"])).canary(count_at_once);
 }
 
-/// Broken mechanism: a get counts a copy whatever view it was served under.
+/// Broken mechanism: a get counts a replica's copy even if the replica used a different layout.
 fn count_any_copy(model: &ClusterModel, state: &State, action: &Action) -> State {
     relabel(model, state, action, |it| matches!(it, Message::AnyLayout(AnyLayout::Copy { .. })))
 }

@@ -20,12 +20,12 @@ use dynamo_models::world::{Disk, Envelope, State};
 use dynamo_protocol::store::{Durability, Store};
 use world::*;
 
-/// The messages that a step has sent.
+/// Returns the messages that were sent in the step from `before` to `after`.
 fn sent<'a>(before: &'a State, after: &'a State) -> impl Iterator<Item = Hashed<Envelope>> + 'a {
     after.network.iter().filter(|envelope| !before.network.contains(envelope)).cloned()
 }
 
-/// The same state, but the writes of the last step are not durable yet.
+/// Returns `after`, changed so that the writes made since `before` are not durable yet.
 fn uncommitted(before: &State, after: &State) -> State {
     let nodes = (0..).zip(before.nodes.iter().zip(&after.nodes));
     let wrote = nodes.filter(|(_, (a, b))| !a.disk().untouched_since(b.disk()));
@@ -34,7 +34,7 @@ fn uncommitted(before: &State, after: &State) -> State {
     })
 }
 
-/// A disk whose present content is that of `visible`. A crash takes it back to `durable`.
+/// Returns a disk that reads like `visible`, but reverts to `durable` in a crash.
 fn layered(durable: Disk, visible: &Disk) -> Disk {
     let mut disk = durable.clone();
     for (name, _) in durable.records().filter(|(name, _)| visible.get(name).is_none()) {

@@ -25,7 +25,8 @@ steps = ["put k@0", "get k@0", "delete k@0"]
 no-resurrection = "holds"
 "#;
 
-/// Broken mechanism: a reaper does not wait until older messages have arrived or are lost.
+/// Broken mechanism: a node removes a tombstone without waiting until older messages have arrived
+/// or are lost.
 fn never_wait(model: &ClusterModel, state: &State, action: &Action) -> State {
     let mut after = model.step(state, action);
     for sealed in std::mem::take(&mut after.network) {
@@ -34,14 +35,14 @@ fn never_wait(model: &ClusterModel, state: &State, action: &Action) -> State {
     after
 }
 
-/// B4: a tombstone is removed while an older copy is still in flight.
+/// Museum bug B4: a tombstone is removed while an older copy is still in flight.
 #[test]
 fn a_value_still_in_flight_returns_when_the_tombstone_is_gone() {
     World::new(DELETED).canary(never_wait);
 }
 
-/// Broken mechanism: only the first round counts. Every request of a later round is answered with
-/// yes at once.
+/// Broken mechanism: only the first of the three confirmation rounds before a tombstone's removal
+/// is real. Every request of a later round is answered with yes at once.
 fn ask_once(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     let asks: Vec<_> = sent(state, &after).collect();
@@ -64,7 +65,8 @@ fn ask_once(model: &ClusterModel, state: &State, action: &Action) -> State {
     }
 }
 
-/// n1 misses the tombstone. n2 may read the old copy of n1 while n0 asks its first round.
+/// A scenario in which n1 misses the tombstone. n2 may read the old copy from n1 while n0 runs the
+/// first confirmation round for removing the tombstone.
 const MISSED: &str = r#"
 format = 1
 title = "An owner misses the tombstone, and another node reads its copy"
@@ -88,7 +90,8 @@ drops = 1
 no-resurrection = "holds"
 "#;
 
-/// Only the tombstone for n1 is dropped, and n2 reads after that.
+/// Allows only one message to be dropped: the tombstone for n1. The get at n2 starts after the
+/// drop.
 fn misses_the_tombstone(state: &State, action: &Action) -> bool {
     match action {
         Action::Drop(envelope) => match &envelope.message {
@@ -102,14 +105,15 @@ fn misses_the_tombstone(state: &State, action: &Action) -> bool {
     }
 }
 
-/// B2: a tombstone is removed after every node has said yes once, at different times.
+/// Museum bug B2: a tombstone is removed after only one confirmation round. Every node has
+/// confirmed, but at a different time.
 #[test]
 fn a_tombstone_reaped_after_one_round_lets_a_value_return() {
     World::new(MISSED).only(misses_the_tombstone).canary(ask_once);
 }
 
-/// Keeps the space small: only n2 may suspect a node, and messages that do not matter here are
-/// delivered at once.
+/// Restricts the actions to keep the state space small. Only n2 may suspect a node, and messages
+/// that do not matter to the test are delivered at once.
 fn reads_between(state: &State, action: &Action) -> bool {
     let at_once = |sent: &Envelope| match sent.message {
         Message::SameLayout(SameLayout::ReapYes { .. })
@@ -131,12 +135,13 @@ fn reads_between(state: &State, action: &Action) -> bool {
     }
 }
 
-/// B3: an older copy passes through a node between its first and its second yes. The node has
-/// noticed this and says no.
+/// Guards against museum bug B3. Before a tombstone is removed, every node must confirm in three
+/// rounds that it holds no older copy. Here an older copy passes through a node between the first
+/// two rounds. The node notices the copy and refuses to confirm.
 ///
-/// This rule has no canary here. Without it, the copy would have to move twice in each round to
-/// escape all three, and that scenario is too large to explore. `src/protocol/tests/node/reap.rs`
-/// tests the rule alone.
+/// This rule has no canary here. Without the rule, the copy would have to move twice in each round
+/// to escape all three rounds, and that scenario is too large to explore.
+/// `src/protocol/tests/node/reap.rs` tests the rule alone.
 #[test]
 fn a_value_that_moves_between_the_rounds_does_not_return() {
     let toml = MISSED
@@ -146,7 +151,8 @@ fn a_value_that_moves_between_the_rounds_does_not_return() {
     World::new(&toml).only(reads_between).holds();
 }
 
-/// Broken mechanism: a node says yes before its tombstone is durable.
+/// Broken mechanism: a node agrees to the removal of a tombstone before its own copy of the
+/// tombstone is durable.
 fn promise_too_early(model: &ClusterModel, state: &State, action: &Action) -> State {
     match action {
         Action::Deliver(ask)
@@ -158,7 +164,8 @@ fn promise_too_early(model: &ClusterModel, state: &State, action: &Action) -> St
     }
 }
 
-/// B2: a node has said yes, and then a crash takes back its tombstone.
+/// Museum bug B2: a node agrees to the removal of a tombstone. Then a crash undoes the node's write
+/// of that tombstone.
 #[test]
 fn a_crash_takes_back_a_tombstone_that_was_promised() {
     let toml = DELETED

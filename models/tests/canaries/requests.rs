@@ -39,7 +39,7 @@ bounded-siblings = "holds"
 no-resurrection = "holds"
 "#;
 
-/// A9: a forwarded put arrives twice, and is coordinated again after it was overwritten.
+/// Museum bug A9: a forwarded put arrives twice, and is coordinated again after it was overwritten.
 #[test]
 fn a_put_coordinated_twice_brings_back_what_was_overwritten() {
     World::new(TWICE).canary(coordinate_again);

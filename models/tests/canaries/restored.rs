@@ -28,14 +28,16 @@ fn goes_on_as_before(model: &ClusterModel, state: &State, action: &Action) -> St
     after
 }
 
-/// Runs the canary in a scenario of the suite, with only these properties.
+/// Checks that `properties` hold in the scenario `toml`, and are refuted if a node with a restored
+/// disk keeps its old incarnation.
 fn canary(toml: &str, properties: &[&str]) {
     let (world, _) = toml.split_once("[expect]").expect("a scenario with expectations");
     let expect: String = properties.iter().map(|name| format!("{name} = \"holds\"\n")).collect();
     World::new(&format!("{world}[expect]\n{expect}")).canary(goes_on_as_before);
 }
 
-/// Messages for an earlier incarnation are recognised by its number, so that number must be unique.
+/// Each incarnation of a node must have a unique number, because the node uses this number to
+/// recognise messages that were meant for an earlier incarnation.
 #[test]
 fn no_two_lives_of_a_node_have_the_same_number() {
     let toml = include_str!("../../scenarios/disks/restored-replica.toml");
@@ -64,7 +66,8 @@ fn a_coordinator_that_has_forgotten_its_dots_gives_them_twice() {
     canary(toml, &["no-lost-write", "unique-dots"]);
 }
 
-/// Here the restore is unnoticed, so the node has to ask its neighbours for its rollback counter.
+/// Nothing on the disk shows that it was restored from a backup. To find out, the node must ask its
+/// neighbours for its rollback counter.
 #[test]
 fn a_node_that_does_not_ask_for_its_mark_goes_on_with_an_old_disk() {
     let replica = include_str!("../../scenarios/disks/unnoticed-replica.toml");

@@ -24,7 +24,7 @@ impl World {
         World { model, may: |_, _| true }
     }
 
-    /// The same scenario with only those actions that `may` allows.
+    /// Restricts the scenario to the actions that `may` allows.
     pub(crate) fn only(self, may: fn(&State, &Action) -> bool) -> World {
         World { may, ..self }
     }
@@ -35,8 +35,8 @@ impl World {
         explore(&Stepped { world: self, step }, &asked, limits, &mut |_| true)
     }
 
-    /// Asserts that the protocol keeps every property in the whole space, and reaches every
-    /// demanded mechanism.
+    /// Asserts that every property holds in all reachable states, and that each mechanism in the
+    /// scenario's `reaches` list occurs.
     pub(crate) fn holds(&self) {
         let done = self.explore(None);
         let title = &self.model.scenario().title;
@@ -116,9 +116,10 @@ impl Space for Stepped<'_> {
     }
 }
 
-/// A text that a canary changes.
+/// Lets a canary edit the text of a scenario.
 pub(crate) trait Edit {
-    /// Replaces `old` and fails if there is none: a canary that changes nothing shows nothing.
+    /// Replaces `old` with `new`. Panics if `old` does not occur, so that a canary cannot silently
+    /// test the unchanged scenario.
     fn edit(&self, old: &str, new: &str) -> String;
 }
 
@@ -133,7 +134,7 @@ pub(crate) fn node(id: u64) -> NodeId {
     NodeId(id)
 }
 
-/// A message from `from`, under its present view.
+/// Wraps `message` in an envelope that carries the sender's current view of the layout.
 pub(crate) fn envelope(state: &State, from: NodeId, to: NodeId, message: Message) -> Envelope {
     let view = state.up(from).map(|node| node.view()).unwrap_or_default();
     Envelope { from, to, view, message, orphan: false, dying: 0 }
@@ -163,7 +164,7 @@ pub(crate) fn swap(
     model.step(&state, &Action::Deliver(Hashed::new(envelope)))
 }
 
-/// The same state after an edit of a node's disk.
+/// Returns a copy of `state` in which `edit` has been applied to the disk of `node`.
 pub(crate) fn with_disk(state: &State, node: NodeId, edit: impl FnOnce(&mut Disk)) -> State {
     let mut host = (**state.host(node)).clone();
     match &mut host.process {

@@ -9,7 +9,7 @@ use std::hash::Hash;
 pub(crate) struct Exact<T> {
     /// Every reachable state.
     pub(crate) states: HashSet<T>,
-    /// For each property that some state violates: the layer of the first such state.
+    /// For each violated property, the depth of the first state that violates it.
     pub(crate) first_violation: BTreeMap<Property, usize>,
     /// The deepest layer.
     pub(crate) depth: usize,

@@ -13,13 +13,14 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 pub(super) use rand_xoshiro::Xoshiro256PlusPlus as Rng;
 
-/// The state limit of each search for an answer that neither the table nor a rule gives.
+/// The maximum number of states in a search for an answer. A search is needed only if neither the
+/// precomputed table nor a rule has the answer.
 const MAX_ANSWER_STATES: u64 = 10_000;
 
-/// The maximum number of answers that are searched for one claim.
+/// The maximum number of searches that may run while one claim is drawn.
 const MAX_SEARCHES: u8 = 2;
 
-/// A property that is said to hold.
+/// A claim by `dynamo promises` that a property holds for a cluster, under the conditions `terms`.
 #[derive(Clone, Debug)]
 pub(super) struct Claim {
     pub(super) cluster: Cluster,
@@ -51,8 +52,8 @@ pub(super) fn cluster(rng: &mut Rng) -> Cluster {
     Cluster { nodes, settings, policy: Policy::default() }
 }
 
-/// A claim about a random cluster. The kind of claim is drawn first, so that a rare "Yes" is tried
-/// as often as others.
+/// Draws a claim about a random cluster. The kind of claim is drawn first, so that guarantees which
+/// rarely hold are tested as often as the others.
 pub(super) fn claim(rng: &mut Rng) -> Claim {
     if rng.random_bool(0.05) {
         let cluster = cluster(rng);
@@ -65,7 +66,8 @@ pub(super) fn claim(rng: &mut Rng) -> Claim {
     let mut most = one_of(rng, &[0, 1, 1, 1, 1, 1, 1, 2]);
     let mut searches = if most == 2 || rng.random_bool(0.15) { MAX_SEARCHES } else { 0 };
     loop {
-        // Only a search gives a "Yes" for two faults.
+        // Only a search can show that a property holds with two faults. With no search left, allow
+        // one.
         most = if searches == 0 { most.min(1) } else { most };
         let cluster = cluster(rng);
         let is_settled = is_settled(&cluster, promise, most);
@@ -79,8 +81,8 @@ pub(super) fn claim(rng: &mut Rng) -> Claim {
     }
 }
 
-/// The conditions under which the guarantee holds. A "No" that lists all faults which break it
-/// counts as a "Yes" for the other faults.
+/// Returns the conditions under which `promise` holds, if any. If the answer is "No" and lists all
+/// faults that break the guarantee, the guarantee holds for the remaining faults.
 fn kept(cluster: &Cluster, promise: Promise, most: u8) -> Option<Terms> {
     let limits = super::limits(MAX_ANSWER_STATES);
     // The suggested remedies are not needed here, so their searches are stopped at once.
@@ -101,7 +103,7 @@ fn kept(cluster: &Cluster, promise: Promise, most: u8) -> Option<Terms> {
     Some(terms)
 }
 
-/// A scenario within the terms of the claim.
+/// Draws a random scenario that meets the conditions of `claim`.
 pub(super) fn scenario(claim: &Claim, rng: &mut Rng) -> Scenario {
     let Claim { mut cluster, property, ref terms, f } = *claim;
     let more = cluster.nodes + one_of(rng, &[0, 0, 1]);
@@ -119,7 +121,8 @@ pub(super) fn scenario(claim: &Claim, rng: &mut Rng) -> Scenario {
     (scenario.schedule, scenario.f, scenario.expect) = (schedule, f, vec![(property, None)]);
     if key != "k" {
         scenario.placement.weights = (0..cluster.nodes).map(|_| rng.random_range(1..=3)).collect();
-        // With zones, `f` would count zones.
+        // Zones are added only for properties that do not use `f`: with zones, `f` would count
+        // zones and not nodes.
         if property.subject() == Subject::Answer || property == Property::NoLostWrite {
             scenario.placement.zones = zones(cluster.nodes, rng);
         }
@@ -131,12 +134,13 @@ pub(super) fn zones(nodes: u8, rng: &mut Rng) -> Vec<String> {
     (0..nodes).map(|_| one_of(rng, &["a", "b", "c"]).into()).collect()
 }
 
-/// One to three puts by one or two writers, and as many gets as the property needs to break.
+/// Draws the clients' scripts: one to three puts by one or two writers, and enough gets to expose a
+/// violation of the property.
 fn scripts(claim: &Claim, rng: &mut Rng) -> (Vec<Vec<Step>>, Schedule) {
     let has = |condition| claim.terms.has(condition);
     let step = |op| Step::at(op, None);
     let mut clients = vec![Vec::new(); rng.random_range(1..=2)];
-    // Each put may have another coordinator.
+    // Each put may have a different coordinator, so a limit on coordinators also limits the puts.
     let most = (1..3).find(|&most| has(Condition::FewCoordinators(most))).unwrap_or(3);
     for put in 0..usize::from(one_of(rng, &[1, 1, 1, 1, 2, 2, 2, 3]).min(most)) {
         let writer = put % clients.len();
@@ -160,7 +164,8 @@ fn scripts(claim: &Claim, rng: &mut Rng) -> (Vec<Vec<Step>>, Schedule) {
     (clients, if takes_turns { Schedule::Sequential } else { Schedule::Concurrent })
 }
 
-/// All faults of the terms, or some kinds of them, which makes a smaller space.
+/// Draws the faults of a scenario: either all faults that `terms` allows, or only one or two kinds,
+/// which gives a smaller state space.
 fn faults(terms: &Terms, rng: &mut Rng) -> Faults {
     let mut faults = terms.faults;
     let kinds: Vec<(Fault, u8)> = faults.budgets.iter().collect();

@@ -8,7 +8,8 @@ use dynamo_models::scenario::Scenario;
 use dynamo_models::world::ClusterModel;
 use dynamo_protocol::level::Count;
 
-/// One client with these steps. R is N, so that the model's final read is never stale.
+/// Builds a scenario in which one client runs `steps`. Callers set R to N, so that the model's
+/// final read is never stale.
 fn scenario(cluster: &str, steps: &[String], faults: &str) -> Scenario {
     let text = format!(
         "format = 1\ntitle = 'Levels'\nclient = [{{ steps = {steps:?} }}]\nfaults = {{ {faults} }}\n\
@@ -25,7 +26,7 @@ fn holds(answer: &LevelAnswer, mut scenario: Scenario) -> bool {
     *verdict == Verdict::Holds
 }
 
-/// The scripts that ask a question, one for each choice of nodes.
+/// Returns the client scripts that test `question`, one for each choice of coordinators.
 fn scripts(question: Question, zones: &[char]) -> Vec<Vec<String>> {
     match question {
         Question::UsualWritesWhenCut | Question::Owners { .. } => vec![vec!["put k".into()]],
@@ -70,8 +71,8 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
         {
             let mut scripts = scripts(answer.question, &zones).into_iter();
             let found = scripts.all(|steps| holds(&answer, scenario(&cluster, &steps, "")));
-            // `available-writes` asks for less than the answer: that some zone goes on while one is
-            // down.
+            // The property `available-writes` is weaker than the answer: it requires only that some
+            // zone still accepts writes while one zone is down.
             let is_weaker =
                 matches!(answer.question, Question::UsualWritesWhenCut | Question::Available(_));
             assert!(answer.holds() == found || (is_weaker && found), "{answer:?}\n{cluster}");
@@ -85,7 +86,8 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
 fn owners_overlap_if_and_only_if_the_check_says_so() {
     for (pr, pw) in [(1, 1), (1, 2), (2, 1)] {
         let answer = of_owners(2, Count::Number(pr), Count::Number(pw)).expect("an answer");
-        // Only the script is sloppy: the model's final read has no `pr`.
+        // Only the script's requests are sloppy. The cluster is strict, because the model's final
+        // read has no `pr` (minimum number of owners).
         let steps = [format!("put k@0 w=2 pw={pw} sloppy"), format!("get k@1 r=1 pr={pr} sloppy")];
         let cluster = "nodes = 3\nn = 2\nr = 2\nw = 2\nquorum = 'strict'";
         let scenario = scenario(cluster, &steps, "timeouts = 1");

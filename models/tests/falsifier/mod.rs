@@ -39,9 +39,10 @@ const MAX_STATES_IN_PART: u64 = 40_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Outcome {
     Holds,
-    /// The limit of states came first.
+    /// The search reached its state limit before it had a verdict.
     Inconclusive,
-    /// The counterexample breaks a condition of the claim. Other runs are not decided.
+    /// A counterexample was found, but it violates a condition of the claim. The runs that meet the
+    /// conditions remain undecided.
     OutsideTheTerms,
     Refuted,
 }
@@ -52,7 +53,8 @@ fn limits(states: u64) -> Limits {
 
 fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
     let model = model_for(scenario, Some(claim.property)).expect("a cluster");
-    // Without an abstraction, the stages after the first would take seconds.
+    // If the scenario has no abstraction, the first stage of the search gets all the states,
+    // because the later stages would take seconds.
     let has_abstraction = Abstraction::refusal(scenario).is_none();
     let first_states = if has_abstraction { MAX_STATES / 10 } else { MAX_STATES };
     let strategy = Strategy { first_states, ..limits(MAX_STATES).into() };
@@ -60,8 +62,8 @@ fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
         decide(&model, &[claim.property], strategy, &mut |_| true).verdict(claim.property);
     let is_safety = matches!(claim.property.subject(), Subject::Answer | Subject::Stores);
     if verdict == Verdict::Inconclusive && is_safety {
-        // A run with a lost disk is too long for these searches, but not for one that tries fewer
-        // orders.
+        // A counterexample with a lost disk is too long for the exhaustive searches. A partial
+        // search, which tries fewer orders of events, can still find it.
         let run = refute_in_part(&model, claim.property, limits(MAX_STATES_IN_PART));
         verdict = run.map_or(verdict, Verdict::Refuted);
     }
@@ -73,8 +75,8 @@ fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
     }
 }
 
-/// Whether the run meets the conditions that a script cannot enforce: that some requests do not
-/// fail.
+/// Returns whether `run` meets the conditions in `terms` that a script cannot enforce. These
+/// conditions require that certain requests do not fail.
 fn is_within(terms: &Terms, model: &ClusterModel, run: &[Action]) -> bool {
     let (mut state, mut failed) = (model.initial(), Vec::new());
     for action in run {
@@ -127,7 +129,8 @@ fn no_yes_is_refuted() {
     assert!(2 * all(Outcome::Holds) > seeds().count(), "most scenarios are decided");
 }
 
-/// Wrong answers that earlier versions gave, with their conditions. The falsifier must refute them.
+/// Returns claims that are known to be false, with their conditions. The falsifier must refute
+/// them.
 fn false_claims() -> Vec<Claim> {
     use Condition::{ClocksAgree, GetsFirst, OneWriter};
     use Property::{Linearizable, MonotonicReads, NoLostWrite, ReadYourWrites, Regular};

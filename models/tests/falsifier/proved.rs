@@ -1,5 +1,5 @@
-//! Tries to refute the proved answers on the real core, with all that their theorems allow: every
-//! kind of fault, and as many lost disks as the bound says.
+//! Tries to refute the proved answers of `dynamo promises` on the protocol code. The scenarios use
+//! everything that the theorems allow: every kind of fault, and the maximum number of lost disks.
 
 use super::draw::{self, Claim, Rng, one_of};
 use super::{Outcome, outcome, seeds};
@@ -15,7 +15,8 @@ fn claim(cluster: Cluster, promise: Promise, faults: Faults) -> Claim {
     Claim { cluster, property: promise.property(), terms, f: 1 }
 }
 
-/// A proved answer, with the most lost disks of its theorems and one other fault.
+/// Draws a claim that a theorem proves. The claim allows as many lost disks as the theorem does,
+/// and one other fault.
 fn proved_claim(promise: Promise, rng: &mut Rng) -> Claim {
     loop {
         let cluster = draw::cluster(rng);

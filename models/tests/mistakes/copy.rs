@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Added to the core in the copy only.
+/// Source code that is added to the protocol core, but only in the copy of the workspace.
 const PLANTED: &str = r#"
 extern crate std;
 
@@ -23,7 +23,7 @@ pub fn planted(number: usize) -> bool {
 }
 "#;
 
-/// What the copy of the workspace needs to build.
+/// The files and folders that the copy of the workspace needs in order to build.
 const PARTS: [&str; 8] =
     ["Cargo.toml", "Cargo.lock", "src", "models", "tests", "benches", "examples", "reports"];
 
@@ -42,7 +42,8 @@ pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
     sources
 }
 
-/// The copy. It is kept between runs, so that only changed files are compiled again.
+/// The copy of the workspace that contains the planted mistakes. It is kept between runs, so that
+/// only changed files are compiled again.
 pub(crate) struct Copy(PathBuf);
 
 impl Copy {
@@ -89,8 +90,8 @@ impl Copy {
         );
     }
 
-    /// Runs `dynamo check` with one mistake. Returns the unexpected verdicts if they are what its
-    /// entry demands.
+    /// Runs `dynamo check` with one mistake enabled. Returns the unexpected verdicts, but only if
+    /// they match the property and the number of scenarios that `mistake` specifies.
     pub(crate) fn check(&self, number: usize, mistake: &Mistake) -> Option<String> {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         runner.env("DYNAMO_SCENARIOS", mistake.scenarios.unwrap_or(1).to_string());
@@ -126,10 +127,10 @@ impl Copy {
         })
     }
 
-    /// Compares the reduced spaces with the whole ones, with one mistake in a reduction. Returns
-    /// the first failure, if any.
+    /// Enables one mistake in a state-space reduction, and runs the tests that compare reduced and
+    /// unreduced searches. Returns the first failure, if any.
     pub(crate) fn reductions(&self, mistake: usize) -> Option<String> {
-        // The quickest come first.
+        // The fastest tests come first.
         ["abstraction", "packed", "symmetry", "verdicts", "messages"].into_iter().find_map(
             |tests| {
                 let mut cargo = self.cargo();
@@ -149,17 +150,17 @@ impl Copy {
     }
 }
 
-/// The core's tests, for cargo: those beside its code, and those of its interface.
+/// Cargo arguments that run the core's unit tests and its integration tests.
 pub(crate) const CORE_TESTS: [&[&str]; 2] = [
     &["test", "--release", "-p", "dynamo-protocol", "--lib"],
     &["test", "--release", "--test", "protocol"],
 ];
 
-/// The tests of the reductions, for cargo.
+/// Cargo arguments that run the tests of the state-space reductions.
 pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "models"];
 
-/// Time limit for the suite, and for the core's tests, with one mistake: it may cause an endless
-/// loop.
+/// The time limit for one run of the suite or of the core's tests. A planted mistake may cause an
+/// endless loop.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
 /// Runs a program with one mistake. Returns the reason if it fails or does not end.

@@ -7,7 +7,8 @@ use std::path::Path;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Mistake {
-    /// The name of its file without the extension.
+    /// The mechanism that the mistake breaks: the name of the mistake's TOML file, without the
+    /// extension.
     #[serde(skip)]
     pub(crate) mechanism: String,
     pub(crate) name: String,
@@ -23,7 +24,7 @@ pub(crate) struct Mistake {
 }
 
 impl Mistake {
-    /// The folders and files in which it is planted.
+    /// Returns the folders and files in which this mistake may be planted.
     pub(crate) fn paths(&self) -> &'static [&'static str] {
         match self.caught_by {
             Catcher::Reductions => REDUCTIONS,
@@ -35,7 +36,7 @@ impl Mistake {
 
 /// The folder of the core's sources.
 pub(crate) const CORE: &[&str] = &["src/protocol"];
-/// The folder of the rest of a node.
+/// The folder of the shell's sources. The shell is the part of a node that wraps the core.
 pub(crate) const SHELL: &[&str] = &["src/shell"];
 /// The sources of the state-space reductions.
 pub(crate) const REDUCTIONS: &[&str] = &["models/world", "models/cluster_model.rs"];

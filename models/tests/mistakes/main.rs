@@ -35,7 +35,8 @@ fn every_mistake_is_up_to_date() {
     assert!(outdated.is_empty(), "bring these up to date:\n{}", outdated.join("\n"));
 }
 
-/// The text of a mistake may still match although its type has changed.
+/// Compiles all planted mistakes. A mistake's text may still match the source after the types in
+/// that code have changed.
 #[test]
 #[ignore = "compiles a copy of the core; `.ci/run` runs it"]
 fn every_mistake_compiles() {
@@ -121,8 +122,8 @@ fn outdated(workspace: &Path, all: &[Mistake]) -> Vec<String> {
     all.iter().filter_map(line).collect()
 }
 
-/// Checks the suite with each mistake that a scenario can show, one mistake for each core of the
-/// machine at a time.
+/// Runs the scenario suite once for each mistake that a scenario can expose. Runs one mistake for
+/// each CPU core in parallel.
 fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     let (next, found) = (AtomicUsize::new(0), Mutex::new(vec![None; asked.len()]));
     std::thread::scope(|scope| {
@@ -145,7 +146,7 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     found.into_inner().expect("no panic")
 }
 
-/// Looks for the mistakes in the shell among many seeds.
+/// Runs the simulator with many seeds for each mistake that is planted in the shell.
 fn simulate(copy: &Copy, asked: &[(usize, &Mistake)], found: &mut [Found]) {
     let of_shell = |(_, mistake): &(usize, &Mistake)| mistake.caught_by == Catcher::Simulator;
     if !asked.iter().any(of_shell) {

@@ -7,13 +7,15 @@ use crate::list::{CORE, Mistake};
 /// The limit of states in one scenario, for a mistake that is expected to be caught.
 const STATES: u64 = 5_000;
 
-/// The same for the other mistakes. Each of them is tried in every scenario.
+/// The state limit in one scenario, for a mistake that `refines` is not expected to catch. The
+/// limit is low because each such mistake is tried in every scenario.
 const STATES_IF_ALLOWED: u64 = 300;
 
 /// The mechanisms that the proved model leaves out as a whole. Their mistakes are not tried.
 const OUTSIDE: [&str; 3] = ["gossip", "layout", "reaping"];
 
-/// The other mistakes that `refines` does not catch, by the reason.
+/// The mistakes that `refines` does not catch although the proved model covers their mechanism.
+/// They are grouped by the reason.
 const ALLOWED: &[(&str, &[&str])] = &[
     (
         "it shows only with buffered writes",
@@ -199,7 +201,7 @@ fn every_mistake_deviates_or_is_allowed_for_a_reason() {
             (None, Some((reason, _))) => println!("{mechanism}/{name}: allowed: {reason}"),
             (None, None) => println!("{mechanism}/{name}: MISSED"),
         }
-        // A crash of the program or its time limit is no deviation.
+        // A crash or a timeout of the program does not count as a deviation from the proved model.
         let deviates = found.as_ref().is_some_and(|said| said.contains("dynamo.ivy"));
         if deviates == reason.is_some() || found.is_some() != deviates {
             unexpected.push(name);

@@ -35,8 +35,9 @@ fn main() -> ExitCode {
     let enough = std::env::var("DYNAMO_SCENARIOS").map_or(1, |text| text.parse().expect("a number"));
     let only = std::env::var("DYNAMO_ONLY").unwrap_or_default();
     let written = scenarios.iter().filter(|_| only != "generated").filter_map(|(name, scenario)| {
-        // A mistake may make the space infinite. The limit also counts for each look-ahead search,
-        // which can be far larger.
+        // A mistake may make the state space infinite, so set a limit. The limit is generous
+        // because it also applies to each look-ahead search, which can be far larger than the main
+        // search.
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
@@ -68,7 +69,8 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// The unexpected verdicts that count for this run.
+/// Returns the unexpected results in `report`. If `DYNAMO_PROPERTY` is set, only a refutation of
+/// that property counts.
 fn wrong(report: &Report) -> Vec<String> {
     let different = report.judgements.iter().filter(|j| j.outcome() == Outcome::Different);
     let verdicts = different.map(|j| format!("{}: {}", j.property, j.verdict.name()));

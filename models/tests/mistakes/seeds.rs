@@ -8,7 +8,7 @@ use dynamo_sim::{Setup, run};
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Seeds of each setup.
+/// The number of seeds that are simulated for each setup.
 const SEEDS: u64 = 333;
 
 fn main() -> ExitCode {

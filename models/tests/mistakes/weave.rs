@@ -51,8 +51,8 @@ pub(crate) fn find(sources: &Sources, number: usize, mistake: &Mistake) -> Resul
     }
 }
 
-/// Whether the text after `before` is the end of a longer path. A comment may end with a full stop,
-/// too.
+/// Returns whether `before` ends with the dot of a field access or method call. A full stop at the
+/// end of a comment does not count.
 fn continues_a_path(before: &str) -> bool {
     let before = before.trim_end();
     let is_comment = before.lines().last().is_some_and(|line| line.trim_start().starts_with("//"));
@@ -88,8 +88,8 @@ fn regex(old: &str) -> Regex {
     Regex::new(&expression).expect("a valid expression")
 }
 
-/// The whole source, or only the functions with this name. A function ends where the next one
-/// begins.
+/// Returns the byte ranges of all functions named `function`, or the whole source for `None`. A
+/// function's range ends where the next function begins.
 fn parts(source: &str, function: Option<&str>) -> Vec<Range<usize>> {
     let Some(function) = function else { return std::iter::once(0..source.len()).collect() };
     let begins = Regex::new(r"\bfn\s+([[:word:]]+)").expect("a valid expression");

@@ -11,11 +11,11 @@ use dynamo_models::world::{Abstraction, State};
 use dynamo_protocol::store::RecordKey;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// For each observation, the faults with which it is made.
+/// Maps the fingerprint of each observable state to the fault counts with which it was reached.
 type Observed = BTreeMap<u64, BTreeSet<FaultCounts>>;
 
-/// Adds the copies and hints of all nodes, the clients' answers and memories, and what each put
-/// replaced.
+/// Records the observable part of `state`, unless a client is waiting. That part is the nodes'
+/// copies and hints, the clients' state and answers, and the writes that each put replaced.
 fn observe(observed: &mut Observed, state: &State) {
     let (clients, ghost) = (&state.run.clients, &state.run.ghost);
     if clients.iter().any(|client| client.waiting.is_some()) {
@@ -46,8 +46,9 @@ fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
     Some(all)
 }
 
-/// Asserts that the abstraction misses no observation, and that the core meets its premises. `None`
-/// if the scenario has more than `most` states; otherwise the number of observations.
+/// Asserts that the abstraction reaches every observable state of the full model, and that the core
+/// meets the abstraction's premises. Returns the number of observable states, or `None` if the
+/// scenario has more than `most` states.
 fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     let [_, model] = passes(scenario);
     let (whole, abstraction) = (model.packed(), Abstraction::of(&model).expect("it is covered"));

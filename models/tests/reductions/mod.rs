@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 /// Scenarios with more states are skipped.
 const MOST_STATES: u64 = 10_000;
 
-/// The models of both passes over a scenario.
+/// Returns the two models of a scenario: without and with the history of operations.
 fn passes(scenario: &Scenario) -> [ClusterModel; 2] {
     let model = ClusterModel::new(scenario).expect("a cluster");
     [model.clone(), model.with_history()]
@@ -39,7 +39,7 @@ fn explored_up_to<S: Space<Action = Action>>(
     explore_frontier(space, asked, limits, &mut |_| true)
 }
 
-/// For each broken property and set of faults: the length of the counterexample.
+/// Maps each violated property and set of faults to the length of its counterexample.
 type Breaks = BTreeMap<(Property, String), usize>;
 
 /// The refutations of an exploration. `model` replays each trace to count its faults.
@@ -85,8 +85,8 @@ impl Compared {
         }
         let some = explored(reduced, &asked);
         let breaks = found(whole, &all);
-        // If all properties are refuted, an exploration ends early. The whole space may reach that
-        // point with fewer states.
+        // A reduction must not add states. The exception is an unreduced search that ended early
+        // because all properties were refuted: it may have got there with fewer states.
         assert!(all.stopped.is_some() || some.progress.unique <= all.progress.unique);
         same(&breaks, &found(steps, &some));
         self.worlds += 1;

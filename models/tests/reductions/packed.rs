@@ -1,6 +1,6 @@
-//! The packed model is the cluster model: at each state it has the same actions in the same order,
-//! and each leads to the same state with the same verdicts. Small scenarios are compared at every
-//! state, large ones along seeded runs.
+//! Tests that the packed model is equivalent to the cluster model. In each state both have the same
+//! actions in the same order, and each action leads to the same state and verdicts. Small scenarios
+//! are compared in every state, large ones along seeded runs.
 
 use crate::{is_whole, suite_up_to};
 use dynamo_models::explore::{Limits, Marks, Space};
@@ -33,8 +33,8 @@ fn compare(
     actions.iter().zip(&twins).map(step).collect()
 }
 
-/// Compares up to `most` states. Takes a random one of the newest, so that runs get long. Returns
-/// their number.
+/// Compares the plain and the packed model in up to `most` states, and returns the number compared.
+/// The next state is usually drawn from the newest ones, so that the runs get long.
 fn walk(name: &str, model: &ClusterModel, most: usize) -> usize {
     let (packed, mut random) = (model.packed(), Xoshiro256PlusPlus::seed_from_u64(0));
     let (mut seen, mut waiting) = (HashSet::new(), vec![(model.initial(), packed.initial())]);
@@ -63,8 +63,8 @@ fn the_packed_model_takes_the_steps_of_the_cluster_model() {
     assert!(compared > 80_000, "only {compared} states were compared");
 }
 
-/// No scenario of the suite refutes `unique-dots`, and the packed model has a filter of its own for
-/// it. In exhibit A2 a node without its disk gives a dot twice.
+/// The packed model has its own filter for `unique-dots`, and no scenario of the suite refutes that
+/// property. This test uses museum bug A2, in which a node that lost its disk issues a dot twice.
 #[test]
 fn the_packed_model_finds_a_dot_that_names_two_puts() {
     let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).expect("a museum");

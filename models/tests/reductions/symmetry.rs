@@ -23,8 +23,8 @@ impl Compared {
     }
 }
 
-/// Scripts of clients, some of whom are alike. The keys `b` and `c` have the same preference list
-/// as `a`.
+/// Sets of client scripts in which some clients are interchangeable. The keys `b` and `c` have the
+/// same preference list as `a`.
 const ALIKE: [&[&[&str]]; 9] = [
     &[&["put-blind a"], &["put-blind a"]],
     &[&["put-blind a@0"], &["put-blind a@0"], &["put-blind a@0"]],
@@ -45,7 +45,7 @@ fn like_a(model: &ClusterModel) -> impl Iterator<Item = String> {
     (0..).map(|number| format!("a{number}")).filter(move |name| list(name) == of_a)
 }
 
-/// The standard scenario with other clients.
+/// Returns the standard scenario with its clients replaced by `clients`.
 fn asked_by(clients: &[&[&str]], cluster: &Cluster, faults: Faults) -> Scenario {
     let parse = |step: &&str| step.parse::<Step>().expect("a step");
     let clients = clients.iter().map(|steps| steps.iter().map(parse).collect()).collect();
@@ -58,7 +58,7 @@ fn asked_by(clients: &[&[&str]], cluster: &Cluster, faults: Faults) -> Scenario 
     scenario
 }
 
-/// The same cluster with a changed setting.
+/// Returns `cluster` with `change` applied to its settings.
 fn with(mut cluster: Cluster, change: impl FnOnce(&mut Settings)) -> Cluster {
     change(&mut cluster.settings);
     cluster
@@ -81,7 +81,7 @@ fn clusters() -> Vec<Cluster> {
     ]
 }
 
-/// No fault, or one fault of one kind.
+/// Returns the fault budgets to test: no fault at all, and several single faults.
 fn faults(cluster: &Cluster) -> Vec<Faults> {
     let no = Faults::default();
     let mut faults = vec![no, Faults::of([(Fault::Timeout, 1)])];
@@ -186,8 +186,8 @@ fn symmetry_is_refused_where_names_have_an_order() {
         assert!(asked(ALIKE[0], cluster, no).0 && !asked(keys, cluster, no).0, "{cluster:?}");
     }
     assert!(!asked(&[&["put a sloppy"], &["put b sloppy"]], &cluster, no).0);
-    // Clients are not alike either if their steps differ, or if a third client uses the keys in
-    // which they differ.
+    // Clients are not interchangeable if their steps differ. Nor are clients with different keys
+    // interchangeable if a third client uses those keys.
     let others: [&[&[&str]]; 5] = [
         &[&["put a@0"], &["put a@1"]],
         &[&["put a"], &["put-blind a"]],
@@ -213,7 +213,8 @@ fn clients_are_alike_only_if_the_same_nodes_store_their_keys() {
     assert!(!model(&other.expect("a key of other nodes")).is_symmetric());
 }
 
-/// A wrong reduction: clients start in order, although they are not alike.
+/// A deliberately wrong reduction: it makes all clients start in order, even clients that are not
+/// interchangeable.
 fn begin_in_order(state: &State, mut actions: Vec<Action>) -> Vec<Action> {
     let has_begun = |client: usize| {
         let client = &state.run.clients[client];
@@ -232,8 +233,8 @@ fn symmetry_that_is_not_there_is_caught() {
     let no = Faults::default();
     let lost = Faults::of([(Fault::DiskLoss, 1)]);
     let worlds: [(&[&[&str]], Faults); 5] = [
-        // A node that has lost its disk refuses sessions up to the latest that had begun. So a
-        // client that starts late may be refused, except the last client.
+        // A node that has lost its disk refuses all sessions up to the newest one that had started.
+        // So any client but the last may be refused if it starts late.
         (ALIKE[1], lost),
         (ALIKE[3], lost),
         (ALIKE[5], lost),

@@ -1,5 +1,5 @@
-//! The searches of a large scenario, applied to small ones, give the verdicts of the unreduced
-//! search.
+//! Applies the search methods for large scenarios to small scenarios. They must give the same
+//! verdicts as the unreduced search.
 
 use super::{passes, random, world};
 use crate::{is_whole, museum, sampled, suite_up_to};
@@ -15,7 +15,8 @@ fn most_states() -> u64 {
     if is_whole() { 300_000 } else { 10_000 }
 }
 
-/// Decides as if the scenario were too large for the first stage.
+/// Checks `model` with the methods for large scenarios, by skipping the first stage (the search of
+/// the full model).
 fn as_if_large(model: &ClusterModel, every_way: bool) -> Decision {
     let mut scenario = model.scenario().clone();
     scenario.reaches.clear();
@@ -143,8 +144,8 @@ fn the_minimal_sets_of_faults_do_not_differ() {
     assert!(sets >= 10, "{sets}");
 }
 
-/// Tests the check of the abstraction's premises: with these bugs repair does more than merge, so
-/// the abstraction must not report `holds`.
+/// The abstraction assumes that repair only merges copies. Some museum bugs violate this premise.
+/// The premise check must notice them, so that the abstraction does not report `holds`.
 #[test]
 fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
     let mut refused = BTreeSet::new();

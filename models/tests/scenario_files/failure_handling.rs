@@ -8,7 +8,7 @@ use dynamo_models::scenario::{
     Cluster, Durability, Fault, Faults, Mechanism, Op, Quorum, Settings, Step,
 };
 
-/// A valid file with every key for failure handling.
+/// A valid scenario file that uses every TOML key for failure handling.
 pub(crate) const SLOPPY: &str = r#"format = 1
 title = "A fallback"
 reaches = ["hint-delivered", "siblings", "buffer-lost"]
@@ -104,8 +104,8 @@ partitions = 1
     assert_eq!(parse(SLOPPY).expect("good").to_toml(), expected);
 }
 
-/// A default value does not change the fingerprint, so files that predate a key keep their
-/// fingerprint.
+/// Writing out a default value does not change a scenario's hash. So when a new key is added to the
+/// format, existing files keep their hashes.
 #[test]
 fn defaults_are_no_part_of_the_hash_and_every_other_value_is() {
     let hash = |text: &str| parse(text).expect("good").content_hash();
@@ -193,7 +193,8 @@ fn a_sloppy_quorum_without_fallbacks_is_allowed() {
     assert_eq!(parse(&text).map(|scenario| scenario.cluster.quorum), Ok(Quorum::Sloppy));
 }
 
-/// For each mechanism that a setting can rule out: the edit that rules it out, and the error.
+/// A scenario must not require a mechanism that its own settings rule out. Each case has a
+/// mechanism, an edit of the file that rules it out, and the expected error.
 #[test]
 fn what_cannot_be_reached_cannot_be_demanded() {
     let strict = "quorum = \"strict\"";
