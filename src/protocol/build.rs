@@ -1,4 +1,4 @@
-//! Passes a hash of this crate's sources to the crates that store results of it.
+//! Publishes a hash of this crate's sources, for crates that store results computed by this code.
 
 fn main() -> std::io::Result<()> {
     dynamo_sources::announce()

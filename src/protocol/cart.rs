@@ -32,13 +32,13 @@ named! {
     }
 }
 
-/// The name of one add. Two adds of an item to a cart must never share it: a remove of the first
-/// would also remove the second. A put that is sent again must keep it: a remove would miss the put
-/// that arrives late.
+/// The unique id of one add to a cart. Two adds of an item must have different tags; otherwise
+/// removing the first add would also remove the second. A retried add must keep its tag; otherwise
+/// a remove would miss the attempt that arrives late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tag(pub u64);
 
-/// A value is not a cart.
+/// The error that a stored value cannot be parsed as a cart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the key holds a value that is not a cart")]
 pub struct NotACart;
@@ -74,7 +74,8 @@ impl Contents {
         self.adds.entry((item.into(), tag)).or_default();
     }
 
-    /// Removes the adds of an item that this cart knows. An add that it does not know wins.
+    /// Removes an item, by cancelling every add of it that this cart has seen. A concurrent add
+    /// that this cart has not seen survives the merge.
     pub fn remove(&mut self, item: &str) {
         self.adds.remove(&(item.into(), None));
         let adds = self.adds.iter_mut().filter(|((added, _), _)| added == item);
@@ -87,7 +88,7 @@ impl Contents {
         present.map(|((item, _), _)| item.as_str()).collect()
     }
 
-    /// The value to put.
+    /// Encodes the cart as the value for a put.
     pub fn to_value(&self) -> Value {
         let entry = |((item, tag), &is_removed): (&(String, Option<Tag>), &bool)| {
             let sign = if is_removed { '-' } else { '+' };
@@ -102,7 +103,7 @@ impl Contents {
     }
 }
 
-/// The add of an entry such as `-milk#7`, and whether it was removed.
+/// Parses an entry such as `-milk#7`. Returns its item and tag, and whether the add was removed.
 fn decode(entry: &str) -> Option<((String, Option<Tag>), bool)> {
     let (sign, add) = entry.split_at_checked(1)?;
     let (item, tag) = match add.split_once('#') {

@@ -1,5 +1,5 @@
-//! Methods of earlier versions, as deprecated forwarders. `docs/operations.md` names the
-//! replacements of the paths that are gone.
+//! Deprecated methods from earlier releases, which call their replacements. For items that were
+//! removed entirely, `docs/operations.md` lists the replacements.
 
 use crate::config::{Config, ReadRepair};
 use crate::ids::{Key, NodeId};

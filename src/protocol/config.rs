@@ -26,7 +26,7 @@ pub struct Config {
 }
 
 impl Config {
-    /// A cluster whose ring never changes.
+    /// Configures a cluster whose ring never changes.
     pub fn new(settings: Settings, ring: Ring) -> Result<Config, Problem> {
         settings.check(None).map_err(|bad| bad.problem)?;
         if settings.n != ring.n() {
@@ -44,13 +44,13 @@ impl Config {
         })
     }
 
-    /// A cluster that was founded on `layout`. Its layout may have changed since.
+    /// Configures a cluster whose initial layout was `layout`. The layout may have changed since.
     pub fn founded_on(settings: Settings, layout: Layout) -> Result<Config, Problem> {
         Config::founded_as(None, settings, layout)
     }
 
-    /// The same for a cluster with a name, by which it differs from others of the same layout and
-    /// settings.
+    /// Like [`Config::founded_on`], with a cluster name. The name distinguishes this cluster from
+    /// others that have the same layout and settings.
     pub fn founded_as(
         name: Option<&str>,
         settings: Settings,
@@ -68,7 +68,7 @@ impl Config {
         Ok(Config { gossip: true, founding: Some(Arc::new(founding)), ..config })
     }
 
-    /// The same without gossip, for models whose layout never changes. It saves the checker states.
+    /// Turns gossip off. Models whose layout never changes use this to reduce the number of states.
     #[must_use]
     pub fn without_gossip(self) -> Config {
         Config { gossip: false, ..self }
@@ -80,8 +80,8 @@ impl Config {
         Config { policy, ..self }
     }
 
-    /// The same with one item in each page and batch. So a model with two keys runs the code that
-    /// continues them.
+    /// Limits each page and batch to one item. A model with only two keys then exercises the code
+    /// that continues with the next page or batch.
     #[doc(hidden)]
     #[must_use]
     pub fn with_small_batches(self) -> Config {
@@ -93,12 +93,12 @@ impl Config {
         if self.has_small_batches { 1 } else { limit }
     }
 
-    /// The protocol decisions that this node makes wrongly; none in production.
+    /// The known bugs that this node deliberately re-creates; none in production.
     pub fn policy(&self) -> &Policy {
         &self.policy
     }
 
-    /// The cluster's settings. N, R and W are those of its founding: a layout may have others.
+    /// The cluster's settings. N, R and W are the initial values; a later layout may override them.
     pub fn settings(&self) -> &Settings {
         &self.settings
     }
@@ -118,7 +118,7 @@ impl Config {
         &self.ring
     }
 
-    /// The membership at the founding; `None` if the cluster was not founded on a layout.
+    /// The cluster's initial membership; `None` if the cluster was configured without a layout.
     pub fn founding(&self) -> Option<&Arc<Membership>> {
         self.founding.as_ref()
     }

@@ -28,7 +28,7 @@ pub enum Input {
     Peer {
         /// The sender.
         from: NodeId,
-        /// The layouts that the sender acts on.
+        /// The layouts that the sender was using.
         view: View,
         /// The message.
         message: Message,
@@ -37,8 +37,8 @@ pub enum Input {
     },
     /// A timer that the node has set fires. The node ignores a timer that is no longer needed.
     Timer(Timer),
-    /// The clock shows that this node has forgotten sessions with ids from the future, for instance
-    /// after a start with a wrong clock. The node accepts sessions after `latest` again.
+    /// The clock was corrected. A clock that ran ahead can make the node refuse sessions whose ids
+    /// still lie in the future. After this input it accepts sessions after `latest` again.
     Clock {
         /// The highest id that a client session can have by now.
         latest: ClientId,
@@ -59,9 +59,9 @@ pub enum Input {
     /// Raise the node's rollback counters, so that it detects the restore of any backup made before
     /// now.
     Mark,
-    /// An operator brings an object from a backup or another cluster. An owner merges it, and notes
-    /// [`Note::Imported`]. The model does not give this input; a scenario can begin with such
-    /// copies (`[past]`).
+    /// An operator imports an object from a backup or another cluster. An owner of the key merges
+    /// it, and emits [`Note::Imported`]. The model checker never sends this input; instead, a
+    /// scenario can start with such copies (`[past]`).
     Import {
         /// The object's key.
         key: Key,
@@ -76,28 +76,28 @@ pub enum Input {
 /// How a node's process starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Start {
-    /// With an empty disk, when the cluster is founded. An operator must ask for this explicitly,
-    /// and only once: a node that founds the cluster again has forgotten acknowledged writes.
+    /// The node starts with an empty disk in a new cluster. An operator must ask for this
+    /// explicitly, and only once: a node that bootstraps again has forgotten acknowledged writes.
     Bootstrap {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
     },
-    /// With the disk of its last run.
+    /// The node starts with the disk of its previous run.
     Restart {
         /// The highest id that a client session can have by now.
         latest: ClientId,
     },
-    /// With an empty disk, in a cluster that may know this node: its disk was lost. The node
-    /// accepts writes at once. Its copies count for reads only after it has merged the copies of
-    /// all other owners.
+    /// The node has lost its disk, and starts with an empty one in an existing cluster. It accepts
+    /// writes at once. Its copies count for reads only after it has merged the copies of all other
+    /// owners.
     Amnesia {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
         /// The highest id that a client session can have by now.
         latest: ClientId,
     },
-    /// With an older state of its disk: a restored backup or a damaged store. The node keeps the
-    /// objects, as if late messages had brought them; everything else is as after
+    /// The node starts with an older state of its disk: a restored backup or a damaged store. It
+    /// keeps the objects, as if late messages had delivered them. Otherwise it behaves as after
     /// [`Start::Amnesia`]. A node refuses this start if tombstones are reaped, because old objects
     /// could bring deleted values back.
     Restored {
@@ -108,7 +108,8 @@ pub enum Start {
     },
 }
 
-/// What the core cannot produce itself, because it must stay deterministic: time and fresh epochs.
+/// The values that the caller supplies with an input, because the deterministic core cannot produce
+/// them itself: the time and an unused epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Ambient {
     /// The time on the shell's clock.
@@ -123,7 +124,7 @@ pub struct Ambient {
 pub enum Timer {
     /// A request has not reached its quorum in time.
     Request(RequestId),
-    /// An answered get or sloppy put stops waiting for the replicas that its quorum did not need.
+    /// A get or sloppy put that is already answered stops waiting for the remaining replicas.
     Straggler(RequestId),
     /// Offer the given node the hints that are kept for it.
     Handoff(NodeId),
@@ -175,7 +176,7 @@ pub enum Effect {
     Send {
         /// The receiver.
         to: NodeId,
-        /// The layouts that the sender acts on.
+        /// The layouts that the sender is using.
         view: View,
         /// The message.
         message: Message,
@@ -213,11 +214,11 @@ pub enum Note {
     Suspects(NodeId),
     /// The given node is no longer suspected: it has sent a message, or its retry timer has fired.
     Trusts(NodeId),
-    /// This node now keeps a hint for that home.
+    /// This node has stored a hint for the given owner.
     KeptHint(NodeId),
     /// This node has merged a hint that the given fallback had kept for it.
     MergedHint(NodeId),
-    /// This node has released a hint, because its home has merged it.
+    /// This node has deleted a hint, because the given owner has merged it.
     ReleasedHint(NodeId),
     /// This node coordinates a put as a fallback for the given owner.
     FallbackPut(NodeId),
@@ -229,13 +230,13 @@ pub enum Note {
     Refilled(NodeId),
     /// This node has removed a tombstone.
     Reaped,
-    /// This node acts on these layouts from now on.
+    /// This node uses these layouts from now on.
     Layout(View),
     /// A proposed change was withdrawn. This node goes on with the layout that it had.
     Withdrawn(View),
     /// This node has removed its copy of a key that it no longer owns.
     Dropped,
-    /// A hint for this home goes to the key's new owners, because the home no longer owns the key.
+    /// The given node no longer owns a key, so its hint was reassigned to the key's new owners.
     Rehomed(NodeId),
     /// The node has ignored the input.
     Ignored(Ignored),
@@ -268,10 +269,10 @@ pub enum Ignored {
     /// The message is about a key that its sender or its receiver does not own, or is about to
     /// lose.
     NotAReplica,
-    /// The sender acts on other layouts than this node.
+    /// The sender uses different layouts than this node.
     OtherView,
-    /// The sender belongs to another cluster, or its state of the layouts cannot have come from
-    /// this cluster.
+    /// The sender belongs to a different cluster, or has sent layouts that are impossible in this
+    /// cluster.
     OtherCluster,
     /// The command is impossible in the node's present state.
     BadCommand,
@@ -282,8 +283,9 @@ pub enum Ignored {
     Verifying,
 }
 
-/// The effects of one input, in order. The shell must commit the writes of the same `handle` before
-/// any effect leaves the node: otherwise a node acknowledges a write that a crash can take back.
+/// The effects of one input, in order. The caller must commit the writes of the same `handle` call
+/// before it sends any message or reply. Otherwise the node could acknowledge a write and then lose
+/// it in a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[must_use]
 pub struct Effects(pub Vec<Effect>);

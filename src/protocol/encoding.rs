@@ -1,6 +1,6 @@
-//! Appends the canonical encoding (postcard) of a value to a buffer. `postcard::to_extend` does the
-//! same, but copies keys and values byte by byte. `Extended` adds to a released encoding without
-//! changing it.
+//! Helpers for the canonical encoding (postcard). `append` encodes a value into a buffer; it is
+//! faster than `postcard::to_extend`, which copies keys and values byte by byte. `Extended` adds a
+//! field to a released format without changing the encoding of existing values.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -40,8 +40,9 @@ impl Flavor for Append<'_> {
     }
 }
 
-/// A field that released versions encode as one byte other than 0. The byte 0 announces a `T` in
-/// its place. So values that need no `T` keep their bytes and their hashes.
+/// Extends a one-byte field of a released format. Released versions never write 0 there, so the
+/// byte 0 now means that a `T` follows. Values that need no `T` keep their encoding, and therefore
+/// their hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Extended<T> {
     Byte(u8),

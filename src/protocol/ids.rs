@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
-/// A client session, which has at most one request under way. Ids grow with the time at which
-/// sessions start. So a node can forget the oldest sessions and refuse their later puts by id alone
-/// (see [`crate::limits::MAX_SESSIONS`]).
+/// The id of a client session. A session has at most one request in progress. Sessions that start
+/// later have higher ids. So a node can forget the oldest sessions, and still recognise and refuse
+/// their puts by the id alone (see [`crate::limits::MAX_SESSIONS`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 
-/// The name of a client's request. It is never reused: a reused name would make a new put look like
-/// a repetition of the old one.
+/// The id of a client's request. It is never reused, because a node would take a new put with an
+/// old id for a duplicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
     /// The client session that sends the request.
@@ -63,7 +63,7 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// Printable ASCII as it is, all other bytes escaped as in a Rust string.
+/// Prints printable ASCII unchanged, and escapes all other bytes as in a Rust string.
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.escape_ascii().fmt(f)

@@ -17,8 +17,9 @@ pub enum Quorum {
     Strict,
     /// The first N healthy nodes of the key's preference list count (paper §4.6).
     Sloppy,
-    /// A request's own consistency level; not a setting of a cluster. Nodes of versions without
-    /// levels cannot decode this variant, so they never serve the request at a weaker level.
+    /// A consistency level for one request; a cluster cannot be configured with it. Nodes from
+    /// releases without levels cannot decode this variant, so they never serve the request at a
+    /// weaker level.
     Level(Level),
 }
 
@@ -35,7 +36,7 @@ pub enum Quorum {
 )]
 #[non_exhaustive]
 pub struct Level {
-    /// Replaces R or W.
+    /// How many replicas must answer. If set, it overrides the cluster's R or W.
     pub replicas: Option<Count>,
     /// How many of the answers must come from owners instead of fallbacks: Riak's `pr` and `pw`.
     pub owners: Option<Count>,
@@ -46,7 +47,7 @@ pub struct Level {
 /// A number of replicas of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Count {
-    /// This many. `one` is 1.
+    /// A fixed number of replicas. The level `one` is `Number(1)`.
     Number(u8),
     /// A majority of the N replicas.
     Quorum,
@@ -54,7 +55,7 @@ pub enum Count {
     All,
     /// A majority of the owners in the zone of the node that the client asks. The quorum is strict.
     LocalQuorum,
-    /// A majority of the owners in each zone that has some. The quorum is strict.
+    /// A majority of the owners in every zone that has owners of the key. The quorum is strict.
     EachQuorum,
 }
 
@@ -83,8 +84,8 @@ impl Quorum {
         if self.is_sloppy() { "sloppy" } else { "strict" }
     }
 
-    /// The quorum of a request with this kind and level. Without a level it is only the kind, which
-    /// nodes of all versions understand.
+    /// Combines a request's kind of quorum (strict or sloppy) with its consistency level. If the
+    /// level sets no count, returns `kind` unchanged, which nodes of all releases understand.
     pub fn of_request(kind: Option<Quorum>, level: Level) -> Option<Quorum> {
         if level.counts().next().is_none() {
             return kind;
@@ -113,7 +114,9 @@ impl Quorum {
         matches!(self, Quorum::Sloppy | Quorum::Level(Level { is_strict: Some(false), .. }))
     }
 
-    /// What this quorum of a request means in a cluster with the quorum `usual`.
+    /// Decides whether a request's level is strict or sloppy. A level that counts by zones is
+    /// always strict. Otherwise the request's choice applies, or else `usual`, the cluster's
+    /// quorum.
     pub(crate) fn in_cluster(self, usual: Quorum) -> Quorum {
         let Quorum::Level(level) = self else { return self };
         let is_strict = level.has_zones() || !self.kind().unwrap_or(usual).is_sloppy();
@@ -122,13 +125,14 @@ impl Quorum {
 }
 
 impl Level {
-    /// The same level, but this many of the answers must come from owners.
+    /// Returns this level with the added condition that `owners` of the answers come from owners.
     #[must_use]
     pub fn with_owners(self, owners: Count) -> Level {
         Level { owners: Some(owners), ..self }
     }
 
-    /// The names of the two counts in steps and flags, for a get or a put.
+    /// The names of `replicas` and `owners` in scenarios and flags: `r` and `pr` for a get, `w` and
+    /// `pw` for a put.
     #[doc(hidden)]
     pub fn names(is_put: bool) -> [&'static str; 2] {
         if is_put { ["w", "pw"] } else { ["r", "pr"] }
@@ -155,7 +159,8 @@ impl Level {
         self.is_local() || self.counts().any(|count| count == Count::EachQuorum)
     }
 
-    /// The conditions for a key with these owners, if the client asks the node `asked`.
+    /// Returns the conditions that this level sets for a key with the given `owners`. `asked` is
+    /// the node that the client contacts; its zone is the local zone.
     #[doc(hidden)]
     pub fn demands<Zone: PartialEq>(
         self,
@@ -199,7 +204,7 @@ impl Count {
         ("each-quorum", Count::EachQuorum),
     ];
 
-    /// The count in a group of `replicas` replicas; at least 1.
+    /// Returns how many of `replicas` replicas this count requires. The result is at least 1.
     #[doc(hidden)]
     pub fn of(self, replicas: u8) -> u8 {
         match self {

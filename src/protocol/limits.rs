@@ -14,23 +14,25 @@ pub const MAX_SIBLINGS: usize = 64;
 /// Total bytes of a key's values. A put that would exceed them is refused.
 pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 
-/// The context of a put may not add an actor to a key that has this many. A key usually has one
-/// actor for each node that has coordinated a put of it, and one for each lost disk.
+/// Most actors in a key's version vector. At this limit, a put's context may not add new actors. A
+/// key usually has one actor for each node that has coordinated a put of it, and one more for each
+/// lost disk.
 pub const MAX_CONTEXT_ACTORS: usize = 256;
 
 /// Requests that a node coordinates or forwards at the same time. Further requests are refused as
 /// busy.
 pub const MAX_IN_FLIGHT: usize = 16 * 1024;
 
-/// Bytes of values that these requests may hold, including the copies that a get has received.
-/// Beyond them further requests are refused as busy.
+/// Most bytes of values that a node's open requests may hold, including the copies that gets have
+/// received. Above the limit, new requests are refused as busy.
 pub const MAX_IN_FLIGHT_BYTES: usize = 64 * 1024 * 1024;
 
-/// Client sessions for which a node records the highest put. Beyond the limit it forgets the oldest
-/// session and no longer applies its puts, because it could not tell a new put from a repetition.
+/// Most client sessions that a node tracks to detect duplicate puts. Above the limit, the node
+/// forgets the oldest session. It no longer applies that session's puts, because it cannot tell a
+/// new put from a duplicate.
 pub const MAX_SESSIONS: u64 = 64 * 1024;
 
-/// Hints that a fallback offers to their home in one batch.
+/// Most hints that a fallback sends to their owner in one batch.
 pub const HANDOFF_BATCH: usize = 64;
 
 /// Objects in one page of a refill.
@@ -49,8 +51,8 @@ pub const MAX_BATCH_BYTES: usize = 128 * 1024;
 /// Roots of Merkle trees in one message.
 pub const MAX_ROOTS: usize = 48;
 
-/// Ranges whose trees are compared after one message of roots. The other ranges wait for the next
-/// exchange.
+/// Most ranges whose Merkle trees a node compares after one `Roots` message. Other differing ranges
+/// wait for the next exchange.
 pub const MAX_COMPARED_RANGES: usize = 8;
 
 /// Tombstones that a reaper asks about in one batch.
@@ -62,19 +64,20 @@ pub const SETTLE_BATCH: usize = 64;
 /// Records that a node reads in one step while it rebuilds its indexes.
 pub const SWEEP_BATCH: usize = 64;
 
-/// Keys whose new counters a node remembers while it removes its old counters. A put of any further
-/// key takes a fresh epoch each time.
+/// Most keys whose new write counters a node tracks while it removes its old counters after a
+/// crash. Each put of a key beyond this limit starts a new epoch.
 pub const MAX_RENEWED: usize = 64 * 1024;
 
 /// Steps of an operator's plan.
 pub const MAX_STAGED: usize = 256;
 
-/// The most layout versions that a peer may be ahead of this node. Without the limit one forged
-/// datagram could use up all version numbers, and the cluster could never change again (bug F5).
+/// The most layout versions that a peer may be ahead of this node. Without the limit, one forged
+/// datagram could use up all version numbers, and the layout could never change again (museum bug
+/// F5).
 pub const MAX_LAYOUT_LEAD: u64 = 1 << 20;
 
-/// Tombstones that a node watches for other reapers at the same time, and removed ones that it
-/// remembers.
+/// Most tombstones that a node watches while the cluster votes on their removal. The same limit
+/// applies to the removed tombstones that a node remembers.
 pub const MAX_WATCHED: usize = 4096;
 
 /// How often a member may be declared down, and up again, during one change. A forged message could

@@ -14,11 +14,11 @@
 //! Then the new layout is the current one, and the old owners remove the copies that they no longer
 //! own.
 //!
-//! No acknowledged put is lost during a change. A node that acts on both layouts refuses requests
-//! under the old one alone, and only such a node serves its copies to new owners. So a put that W
-//! old owners have acknowledged is on their disks before new owners fetch from them. New owners
-//! fetch from all old owners except at most W-1, so at least one of them holds the put (bugs E1,
-//! E2). A change of N, R or W has further rules, which `ring/replication.rs` lists.
+//! No acknowledged put is lost during a change. A node serves its copies to new owners only once it
+//! uses both layouts, and from then on it refuses requests under the old layout alone. So a put
+//! that W old owners have acknowledged is on their disks before new owners fetch. New owners skip
+//! at most W-1 old owners, so they get the put (museum bugs E1, E2). A change of N, R or W has
+//! further rules, which `ring/replication.rs` lists.
 //!
 //! A change waits for all members of both layouts, except those that an operator has declared down.
 //! Once all of them are in a proposed change, no change with a larger hash can appear, because the
@@ -26,13 +26,12 @@
 //! time. There is one exception: operators on two sides of a partition may declare each other's
 //! live nodes down. Then both changes may begin to move data, but neither can end.
 //!
-//! A proposed change is withdrawn by another change that leads back to the present layout. It
-//! replaces every other proposed change, and waits for all present members, including those
-//! declared down. Once all of them are in it, no node can begin to move data for the old proposal:
-//! a member that had begun would not be in the withdrawal, and a node that was to join is not a
-//! member, so members do not listen to it. The withdrawal has a second round, in which all members
-//! confirm again, because a node that has lost its disk in between may have heard of the old
-//! proposal again and begun to move data.
+//! A *withdrawal* cancels a proposed change. It is itself a change, back to the present layout. It
+//! replaces every other proposal, and waits for all present members, even those declared down. Once
+//! all members have entered it, no node can start moving data for the old proposal: a member that
+//! had started would not have entered, and members ignore nodes that were only about to join. All
+//! members then confirm a second time. The reason is that a node may have lost its disk meanwhile,
+//! heard of the old proposal again, and started moving data.
 
 mod plan;
 
@@ -52,14 +51,14 @@ use serde::{Deserialize, Deserializer, Serialize};
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LayoutHash(pub [u8; 16]);
 
-/// The stage of a change. A withdrawal has only the first two, and moves no data in the second.
+/// The stage of a layout change. A withdrawal skips `Reading`, and moves no data in `Moving`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Stage {
     /// No data has moved, and another change may still replace this one.
     Proposed,
-    /// New owners fetch their keys. Puts act on both layouts, gets on the old one.
+    /// New owners fetch their keys. Puts write to both layouts, and gets read the old one.
     Moving,
-    /// Gets act on the new layout, puts on both.
+    /// Gets read the new layout, and puts write to both.
     Reading,
 }
 
@@ -92,37 +91,37 @@ struct Known {
     cluster: LayoutHash,
     version: u64,
     current: Layout,
-    /// Members that the last change ended without, because they were declared down. They may hold
-    /// outdated copies. A withdrawal leaves this set as it is.
+    /// Members that were declared down when the last change ended. They may hold outdated copies.
+    /// Withdrawing a change does not alter this set.
     absent: BTreeSet<NodeId>,
     change: Option<Change>,
 }
 
-/// The layouts that a node acts on. Every message between nodes names the sender's view, and a node
-/// serves a [`crate::message::SameLayout`] message only under its own.
+/// Identifies the layouts that a node is using. Every message carries the sender's view. A node
+/// handles a [`crate::message::SameLayout`] message only if that view equals its own.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct View {
     /// The number of changes and withdrawals that have ended since the cluster was founded.
     pub version: u64,
-    /// The layouts that gets and puts act on.
+    /// Which layouts gets and puts use: the present one, the next one, or both.
     pub phase: Phase,
     /// The present layout; the next one while data moves.
     pub layout: LayoutHash,
 }
 
-/// The layouts that gets and puts act on.
+/// Which layouts gets and puts use while a layout change proceeds.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub enum Phase {
-    /// Gets and puts act on the present layout.
+    /// Gets and puts use the present layout.
     #[default]
     Settled,
-    /// Gets act on the old layout, puts on both.
+    /// Gets read the old layout, and puts write to both.
     Moving,
-    /// Gets act on the new layout, puts on both.
+    /// Gets read the new layout, and puts write to both.
     Reading,
 }
 
@@ -154,8 +153,8 @@ impl Change {
         let rank = |change: &Change| (leads_back(change), LayoutHash::of_layout(&change.layout));
         match (self.stage, other.stage) {
             (Stage::Proposed, Stage::Proposed) => rank(other) > rank(self),
-            // A withdrawal loses against a change that moves data: it would wait for those nodes
-            // for ever.
+            // A change that already moves data beats a withdrawal, which would otherwise wait
+            // forever for the nodes that move the data.
             (Stage::Moving, Stage::Moving) => leads_back(self),
             (mine, other) => other > mine,
         }
@@ -178,8 +177,7 @@ impl Membership {
         // Leave out addresses: they change, and a node that joins later knows only the new ones.
         let members = layout.members().iter();
         let members: Vec<_> = members.map(|m| (m.id, &m.name, m.weight, &m.zone)).collect();
-        // The order in which the members were named decides on the owners, so they are part of the
-        // hash.
+        // Hash the owners too: they depend on the order in which the members were listed.
         let owners = (layout.n(), layout.strategy(), layout.owners());
         let cluster = LayoutHash::of(&(members, owners, settings));
         let absent = BTreeSet::new();
@@ -207,17 +205,17 @@ impl Membership {
         self.known.change.as_ref()
     }
 
-    /// Whether the last change ended without this member, because it was declared down.
+    /// Whether `node` was declared down when the last layout change ended.
     pub fn is_absent(&self, node: NodeId) -> bool {
         self.known.absent.contains(&node)
     }
 
-    /// A hash of the whole membership. Two nodes with the same digest know the same.
+    /// A hash of the whole membership. Nodes with equal digests have equal memberships.
     pub fn digest(&self) -> LayoutHash {
         self.digest
     }
 
-    /// The view that a node with this membership acts on.
+    /// The view (the layouts in use) of a node that has this membership.
     pub fn view(&self) -> View {
         let change = self.known.change.as_ref().filter(|_| !self.is_withdrawal());
         let (phase, layout) = match change.map(|change| (change.stage, &change.layout)) {
@@ -229,10 +227,10 @@ impl Membership {
         View { version: self.known.version, phase, layout }
     }
 
-    /// The newer of two memberships, or the merge of both if they have the same version. One of
-    /// another cluster is ignored. The merge is commutative and idempotent. It is associative for
-    /// all memberships that can meet in a run: two different changes never get beyond `Proposed`
-    /// (see the head of this file).
+    /// Returns the membership with the higher version, or combines both if the versions are equal.
+    /// Ignores `other` if it is from a different cluster. The merge is commutative and idempotent.
+    /// It is associative for all memberships that can meet in a run, because two different changes
+    /// never both get past `Proposed` (see the module documentation).
     #[must_use]
     pub fn merge(&self, other: &Membership) -> Membership {
         if self.known.cluster != other.known.cluster || other.known.version < self.known.version {
@@ -245,7 +243,7 @@ impl Membership {
             (Some(mine), Some(theirs)) => Some(mine.merge(theirs, &self.known.current)),
             (mine, theirs) => mine.as_ref().or(theirs.as_ref()).cloned(),
         };
-        // The last change may have ended with a node on one side and without it on the other.
+        // Two nodes may have ended the last change with different members declared down.
         let absent = self.known.absent.union(&other.known.absent).copied().collect();
         Known { absent, change, ..self.known.clone() }.into()
     }
@@ -276,15 +274,15 @@ impl Membership {
         change.map(Change::down).unwrap_or_default()
     }
 
-    /// This membership one stage further. At the end of the change, the members declared down are
-    /// recorded as absent.
+    /// Returns this membership with its change advanced by one stage. If that ends the change, the
+    /// members declared down are recorded as absent.
     #[must_use]
     pub fn advance(&self) -> Membership {
         self.advance_without(&self.down())
     }
 
-    /// This membership one stage further. At the end of the change, the members in `down` are
-    /// recorded as absent.
+    /// Returns this membership with its change advanced by one stage. If that ends the change, the
+    /// members in `down` are recorded as absent.
     #[must_use]
     pub fn advance_without(&self, down: &BTreeSet<NodeId>) -> Membership {
         let Some(change) = &self.known.change else { return self.clone() };
@@ -313,7 +311,7 @@ impl Membership {
         self.declare(node, true)
     }
 
-    /// This membership with the declaration taken back, so that the change waits for `node` again.
+    /// Returns this membership with `node` declared up again, so that the change waits for it.
     #[must_use]
     pub fn declare_up(&self, node: NodeId) -> Membership {
         self.declare(node, false)

@@ -7,8 +7,8 @@ use crate::ring::{Layout, LayoutError, Member, Replication};
 use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
-/// One step of a plan. After `Replace` the new node owns everything that the old one did, which
-/// leaves.
+/// One step of an operator's plan to change the layout. With `Replace`, the old node leaves and the
+/// new node takes over all its ranges.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Step {
     /// Adds a member.
@@ -81,14 +81,15 @@ pub enum CommandError {
     /// The change under way does not wait for this node.
     #[error("the change under way does not wait for {0}")]
     NotAwaited(NodeId),
-    /// A node that is only to join cannot be declared down before data moves. It may come back with
-    /// old copies.
+    /// A joining node cannot be declared down before data moves, because it might come back with
+    /// outdated copies.
     #[error("{0} is only to join, and no data moves yet; withdraw the change instead")]
     Newcomer(NodeId),
     /// This node was not declared down.
     #[error("{0} was not declared down")]
     NotDown(NodeId),
-    /// The change has reached its last stage without the node, which has not fetched its copies.
+    /// The node cannot be declared up: the change has reached its last stage without it, and the
+    /// node has not fetched its copies.
     #[error(
         "reads have moved already, without {0}; it takes part again when the change is at its end"
     )]
@@ -99,12 +100,12 @@ pub enum CommandError {
     /// The change cannot be withdrawn, because it already moves data.
     #[error("data moves already; let the change come to its end, then plan the way back")]
     TooLateToAbort,
-    /// A withdrawal waits for every present member: a node that is down may be the one that has
-    /// begun to move data.
+    /// The change is being withdrawn, and a withdrawal must wait for every present member. A node
+    /// that seems down may be the one that has started to move data.
     #[error("the change is being withdrawn; that waits for every present member")]
     Withdrawn,
-    /// Without the nodes declared down an acknowledged write could be lost, or two changes could
-    /// move data at the same time.
+    /// Too many nodes would be declared down. An acknowledged write could then be lost, or two
+    /// changes could move data at the same time.
     #[error(
         "without {0} too few owners of some key are left to hand it over or to take it; bring a node back"
     )]
@@ -121,7 +122,7 @@ pub enum CommandError {
     /// The node that got the command is not a member of the cluster.
     #[error("this node is no member of the cluster; ask one that is")]
     NotAMember,
-    /// The node may not know the present layout.
+    /// The node has lost its disk, so it may not know the present layout.
     #[error("this node has lost its disk and is being filled again; ask another, or wait")]
     LostDisk,
     /// The configuration names tokens instead of members.

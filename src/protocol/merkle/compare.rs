@@ -9,19 +9,19 @@ use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Differing children that one comparison follows. The limit keeps an exchange between very
-/// different trees from taking the whole network.
+/// Most differing children that one comparison descends into. The limit keeps an exchange between
+/// very different trees from saturating the network.
 pub const MAX_DESCEND: usize = 4;
 
-/// Keys that one comparison sends, and keys that it asks for.
+/// Most keys that one comparison sends. It asks for at most as many.
 pub const MAX_KEYS: usize = 64;
 
 /// What to send to the peer after a comparison. Each list is cut at its limit; the next exchange
 /// finds the rest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// Paths at which to send this node's tree node, so that the peer compares it: at most
-    /// [`MAX_DESCEND`].
+    /// The paths of the subtrees to compare next. This node sends the peer its own tree node at
+    /// each path. At most [`MAX_DESCEND`].
     pub descend: Vec<Path>,
     /// Keys whose objects to send, because the peer lacks them or holds something else. The peer
     /// merges them, and sends its copy back if it holds more. At most [`MAX_KEYS`], leaf by leaf in
@@ -31,8 +31,8 @@ pub struct Comparison {
     pub theirs: Vec<Key>,
 }
 
-/// Compares the peer's tree node at `path` with this node's own (paper §4.7). Whatever the limits
-/// cut off, each whole exchange leaves fewer differences than before.
+/// Compares the peer's tree node at `path` with this node's own (paper §4.7). The result may be
+/// truncated, but each complete exchange still reduces the number of differences.
 ///
 /// If the peer's node is a leaf, its keys are known, and the comparison ends here. If both nodes
 /// are branches, their differing children come next. If only the peer's node is a branch, this node
@@ -71,9 +71,9 @@ pub fn compare<S: Store + ?Sized>(
     }
 }
 
-/// Picks at most `most` of the differences. The choice depends on the `hashes`, which each put
-/// changes. With a fixed choice, puts in flight, which also look like differences, would hide the
-/// real ones for as long as the load lasts.
+/// Picks at most `most` of the differences. The choice depends on `hashes`, so it varies as puts
+/// arrive. Puts in flight also look like differences. A fixed choice could keep picking those, and
+/// never reach the real differences while the load lasts.
 pub(crate) fn choose<T>(
     mut differences: Vec<T>,
     most: usize,
@@ -92,7 +92,7 @@ fn differing(mine: &BTreeMap<u8, Child>, theirs: &BTreeMap<u8, Child>) -> impl I
     (0..16).filter(|nibble| mine.get(nibble) != theirs.get(nibble))
 }
 
-/// The keys of `mine` that `theirs` lacks or has with another hash.
+/// Returns the keys of `mine` that are absent from `theirs` or have a different hash there.
 fn missing(mine: impl IntoIterator<Item = (Key, Hash)>, theirs: &BTreeMap<Key, Hash>) -> Vec<Key> {
     let missing = mine.into_iter().filter(|(key, hash)| theirs.get(key) != Some(hash));
     missing.map(|(key, _)| key).take(MAX_KEYS).collect()

@@ -13,14 +13,14 @@ use serde::Serialize;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaf(Vec<u8>);
 
-/// Where the number of entries begins.
+/// The byte offset of the entry count in a leaf's encoding, after the two tags.
 const COUNT_AT: usize = 2;
 
 /// The initial capacity of a leaf, which avoids most reallocations.
 const FIRST_BYTES: usize = 128;
 
 impl Leaf {
-    /// The number of entries, and where the first begins.
+    /// Returns the number of entries, and the byte offset of the first entry.
     fn head(&self) -> (u64, usize) {
         let head = self.0.get(COUNT_AT..).and_then(|it| postcard::take_from_bytes(it).ok());
         head.map_or((0, 0), |(count, rest)| (count, self.0.len() - rest.len()))

@@ -1,8 +1,8 @@
 //! In-memory Merkle trees, for stores that do not write trees to disk.
 //!
-//! Changing a key walks to its leaf and hashes the leaf. The levels above are hashed lazily, when
-//! an exchange asks for them. Lazy leaf hashes would stall the node at each exchange. The trees
-//! have the same nodes as those of [`super::update`].
+//! Changing a key rehashes its leaf at once; hashing leaves lazily would stall the node at each
+//! exchange. The levels above the leaves are hashed lazily, when an exchange asks for them. These
+//! trees have the same nodes as the stored trees that [`super::update`] builds.
 
 use super::leaf::Leaf;
 use super::{Child, Hash, LEAF_MAX, Path, TreeNode, is_leaf};
@@ -58,7 +58,7 @@ impl Trees {
         self.0.get(&range).map_or(Hash::EMPTY, |tree| tree.summary().hash)
     }
 
-    /// The first node after this one, in the order of ranges and paths.
+    /// Returns the first tree node after `path` in `range`. Nodes are ordered by range, then path.
     pub fn next(&self, range: RangeId, path: &Path) -> Option<(RangeId, Path, TreeNode)> {
         let here = self.0.get(&range).and_then(|tree| tree.next(Path::ROOT, path));
         let found = here.map(|(path, tree)| (range, path, tree));
@@ -67,7 +67,7 @@ impl Trees {
         found.map(|(range, path, tree)| (range, path, tree.node()))
     }
 
-    /// The first node of all.
+    /// Returns the root of the tree with the lowest range, which is the first node in that order.
     pub fn first(&self) -> Option<(RangeId, Path, TreeNode)> {
         self.0.first_key_value().map(|(range, tree)| (*range, Path::ROOT, tree.node()))
     }
@@ -107,8 +107,8 @@ impl Subtree {
                 let before = child.count;
                 child.set(below, target, key, hash);
                 self.count = self.count - before + child.count;
-                // Collapse a branch only after a removal: a split re-inserts the leaf's keys one by
-                // one.
+                // Turn a small branch into a leaf only after a removal. A branch is also small
+                // during a split, which re-inserts the leaf's keys one by one.
                 if hash.is_none() && is_leaf(self.count, LEAF_MAX, &path) {
                     let mut all = Leaf::default();
                     self.copy_into(&mut all);

@@ -7,10 +7,10 @@
 //! and hashes, never on the order of updates, and replicas that agree have equal trees, record by
 //! record.
 //!
-//! The tree's nodes are records of the node's [`Store`](crate::store::Store), and are committed
-//! together with the object that they describe. A tree that missed a write would say for ever that
-//! the replicas are equal, and the difference would never be repaired. A store may keep them in
-//! memory instead ([`Trees`]), if it says after a restart that it has none.
+//! The tree's nodes are records in the node's [`Store`](crate::store::Store). They are committed
+//! together with the object that they describe. If a tree missed a write, different replicas would
+//! look equal forever and never be repaired. A store may keep the trees in memory instead
+//! ([`Trees`]), but must then report after a restart that it has no trees.
 //!
 //! An exchange is a sequence of messages "this is my node at this path". The receiver calls
 //! [`compare`], which needs nothing but the message and the store. So neither side keeps state
@@ -52,9 +52,9 @@ pub struct Hash(pub [u8; 16]);
 pub(crate) enum Subject<'a> {
     Object(&'a Key, &'a Object),
     Node(&'a TreeNode),
-    /// Includes the copy before the merge, so equal copies may get different hashes (bug G1).
+    /// Museum bug G1: also hashes the copy before the merge, so equal copies may hash differently.
     Arrival(&'a Key, Option<&'a Object>, &'a Object),
-    /// The version stamps alone (bug G5).
+    /// Museum bug G5: hashes only the version stamps, and not the values.
     Clocks(&'a Key, crate::versions::Context),
 }
 

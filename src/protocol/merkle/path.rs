@@ -14,10 +14,10 @@ const NIBBLE_BITS: u32 = 4;
 /// The path from the root of a Merkle tree to a subtree: at most [`MAX_DEPTH`] nibbles, each of
 /// which selects one of 16 children. A path of full length belongs to a key.
 ///
-/// The path of a key is the beginning of its blake3 hash. Its [position](crate::ring::Position) on
-/// the ring is unsuitable: all keys of a range have similar positions, so the tree would be a long
-/// chain. The position is also an MD5, for which a client can make keys with equal hashes, and no
-/// tree could separate these.
+/// The path of a key is the start of its blake3 hash. The key's [position](crate::ring::Position)
+/// on the ring would not work, for two reasons. All keys of a range have similar positions, so the
+/// tree would be a long chain. And the position is an MD5 hash, so a client could create colliding
+/// keys that no tree can separate.
 ///
 /// Paths are ordered lexicographically, each before its extensions. So the records of a subtree are
 /// contiguous in the store.

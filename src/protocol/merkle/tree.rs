@@ -69,9 +69,10 @@ pub fn roots<S: Store + ?Sized>(store: &S) -> impl Iterator<Item = (RangeId, Has
     trees.map(|(range, node)| (range, node.hash()))
 }
 
-/// The keys of the first leaf after the path `after`. Also returns the path of the last of these
-/// keys, with which to ask for the next leaf. Repeated calls from [`Path::ROOT`] on return every
-/// key that stays in the tree exactly once, however the tree changes between them.
+/// Returns the keys of the first leaf after the path `after`. Also returns the path of the last
+/// key, which is the `after` for the next call. Starting from [`Path::ROOT`], repeated calls return
+/// each key exactly once, provided that it stays in the tree. Other keys may change between the
+/// calls.
 pub fn leaf_after<S: Store + ?Sized>(
     store: &S,
     range: RangeId,
@@ -98,8 +99,9 @@ fn page(items: BTreeMap<Key, Hash>) -> Option<(Path, BTreeMap<Key, Hash>)> {
 }
 
 impl<S: Store + ?Sized> Editor<'_, S> {
-    /// The node at `path` after `change`, or `None` if nothing changes. Writes the records below it
-    /// but not the node itself, because it may become part of a leaf above.
+    /// Applies `change` to the subtree at `path`. Returns the subtree's new top node, or `None` if
+    /// nothing changes. Writes the records below that node, but not the node itself, because the
+    /// caller may merge it into a leaf.
     fn changed(&mut self, path: Path, change: &Change<'_>) -> Option<TreeNode> {
         let mut children = match read(self.store, self.range, path).unwrap_or(TreeNode::EMPTY) {
             TreeNode::Leaf(mut items) => {

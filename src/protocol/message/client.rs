@@ -11,14 +11,13 @@ use thiserror::Error;
 /// A client's request (paper §4.1).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Request {
-    /// The request's name. It is never reused.
+    /// The request's id. It is never reused.
     pub id: RequestId,
     /// The key to read or write.
     pub key: Key,
     /// The get or put.
     pub operation: Operation,
-    /// The kind of quorum, or a consistency level; `None` means that of the cluster's
-    /// configuration.
+    /// The kind of quorum, or a consistency level. `None` uses the cluster's configured quorum.
     pub quorum: Option<Quorum>,
 }
 
@@ -36,8 +35,8 @@ pub enum Operation {
     },
 }
 
-/// The answer to a client. A put that is answered neither `Stored` nor `Refused` is *maybe
-/// applied*, for ever: it may still take effect later (bug C2).
+/// The answer to a client. If a put's answer is neither `Stored` nor `Refused`, the put is *maybe
+/// applied*: it may still take effect at any later time (museum bug C2).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Answer {
     /// At least W replicas hold the put.
@@ -75,9 +74,10 @@ pub enum Answer {
     /// The request was *not* applied and never will be. The client may repeat it under a new
     /// sequence number.
     Refused(Refusal),
-    /// The node does not serve this session. Either it has forgotten the session, and with it
-    /// whether the put was applied, or the session's id lies in the node's future. The client must
-    /// go on in a session with the id right after `after`, whatever its own clock says.
+    /// The node does not serve this session. Either the node has forgotten the session and cannot
+    /// tell whether the put was applied, or the session's id is ahead of the node's clock. The
+    /// client must continue in a new session with the next id after `after`, even if its own clock
+    /// suggests a different id.
     OtherSession {
         /// The last session that the node has forgotten, or the latest session that its clock
         /// allows.
@@ -85,7 +85,7 @@ pub enum Answer {
     },
 }
 
-/// The replicas that an answer rests on.
+/// The replicas whose responses were counted for an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Replicas {
     /// Owners of the key.
@@ -128,13 +128,14 @@ pub enum Refusal {
     /// The coordinator's disk is full.
     #[error("the node's disk is full; make room on it, or add nodes")]
     DiskFull,
-    /// The request's level asks for more owners than the key has, or than are up, in the cluster or
-    /// in the node's zone.
+    /// The request's consistency level needs more owners than the key has, or more than are up. For
+    /// a local level, only owners in the node's zone count.
     #[error(
         "the key has too few replicas for this level, or too few owners that are up; ask for fewer"
     )]
     LevelTooHigh,
-    /// The node's version has no consistency levels. The client finds that out; no node sends this.
+    /// The node runs a release without consistency levels. The client library detects this and
+    /// creates the refusal itself; no node sends it.
     #[error(
         "the node is of a version without consistency levels; upgrade it, or ask without a level"
     )]

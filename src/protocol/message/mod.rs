@@ -19,19 +19,19 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// A message between nodes. The variant says whether the receiver must act on the same layouts as
-/// the sender.
+/// A message between nodes. The variant says whether the receiver must use the same layouts as the
+/// sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// Served only by a node that acts on the same layouts as the sender. Two nodes with different
-    /// layouts disagree on who owns a key, so an answer between them could complete a quorum that
-    /// does not exist (bug E6).
+    /// Handled only if the receiver uses the same layouts as the sender. Nodes with different
+    /// layouts disagree on who owns a key, so their answers could form a false quorum (museum bug
+    /// E6).
     SameLayout(SameLayout),
-    /// Served whatever layouts the two nodes act on.
+    /// Handled even if the two nodes use different layouts.
     AnyLayout(AnyLayout),
 }
 
-/// A message that a node serves only if it acts on the same layouts as the sender.
+/// A message that a node handles only if it uses the same layouts as the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SameLayout {
     /// A put: merge this object into your copy, and answer when it is durable.
@@ -48,9 +48,9 @@ pub enum SameLayout {
         /// Whether the object must be on disk before the receiver answers.
         durability: Durability,
     },
-    /// A blocking get: merge this object into your copy, and send me that copy once it is durable.
-    /// The coordinator counts only copies that include the object. So a late answer to the get's
-    /// first question cannot be mistaken for a confirmation.
+    /// Blocking read repair: the receiver merges the object into its copy, and returns that copy
+    /// once it is durable. The coordinator counts only copies that include the object. So it cannot
+    /// mistake a late answer to the get's earlier `Read` for a confirmation.
     Confirm {
         /// The client's request.
         id: RequestId,
@@ -78,8 +78,9 @@ pub enum SameLayout {
         /// The object to merge.
         object: Object,
     },
-    /// Anti-entropy (paper §4.7): the roots of my Merkle trees over the ranges that both of us own.
-    /// A range between `from` and `to` that `roots` does not name is empty here.
+    /// Anti-entropy (paper §4.7): the roots of the sender's Merkle trees, for the ranges that both
+    /// nodes own. If a range between `from` and `to` is missing from `roots`, the sender has no
+    /// keys in it.
     Roots {
         /// The first range that this message covers.
         from: RangeId,
@@ -97,7 +98,8 @@ pub enum SameLayout {
         /// The sender's tree node.
         node: TreeNode,
     },
-    /// Anti-entropy: merge my object, if I have one, and send me your copy if it holds more.
+    /// Anti-entropy: the receiver merges the sender's object, if there is one. It sends its own
+    /// copy back if the sender lacks part of it.
     Swap {
         /// The key.
         key: Key,
@@ -115,7 +117,7 @@ pub enum SameLayout {
     RefillPage {
         /// The attempt that the page belongs to.
         refill: RefillId,
-        /// The `after` of the question.
+        /// The `after` field of the `RefillAsk` that this page answers.
         after: Option<Key>,
         /// The objects of the page, by ascending key.
         objects: Vec<(Key, Object)>,
@@ -124,7 +126,8 @@ pub enum SameLayout {
         /// The sender's incarnation, if the sender has lost its own disk and is refilling too.
         lost: Option<Incarnation>,
     },
-    /// A reaper's question: do you hold anything else of these keys than these tombstones?
+    /// Asks for a vote on removing tombstones: are they the only versions of their keys that the
+    /// receiver holds?
     ReapAsk {
         /// The round of the question.
         round: Round,
@@ -139,8 +142,8 @@ pub enum SameLayout {
         /// The tombstones that this answer is about. The answer for all others is no.
         tombstones: Vec<(Key, Hash)>,
     },
-    /// Every node has said yes three times: remove these tombstones, if you still hold nothing else
-    /// of their keys.
+    /// Tells the receiver to remove these tombstones, because every node has voted yes three times.
+    /// The receiver skips a key if it now holds another version of it.
     Reap {
         /// Keys, and the hashes of their objects.
         tombstones: Vec<(Key, Hash)>,
@@ -193,20 +196,20 @@ pub enum AnyLayout {
     HandedOff {
         /// The key.
         key: Key,
-        /// The hash of the object that was merged. The fallback releases the hint only if the hint
-        /// still has this hash: otherwise it has grown since (bug D2).
+        /// The hash of the object that was merged. The fallback deletes its hint only if the hint
+        /// still has this hash. Otherwise the hint has received a newer write (museum bug D2).
         hash: Hash,
     },
     /// Gossip (paper §4.8): a hash of what I know of the cluster's layouts.
     Gossip {
         /// The sender's [`Membership::digest`].
         digest: LayoutHash,
-        /// Whether the sender has done its part of the present stage of a change.
+        /// Whether the sender has finished its part of the current stage of a layout change.
         done: bool,
         /// Whether the receiver should answer with its own `Gossip`.
         asks: bool,
     },
-    /// All that I know of the cluster's layouts.
+    /// The sender's whole membership: its current layout and any change in progress.
     News(Arc<Membership>),
     /// The rollback check after a start: which rollback counter ("mark") do you hold for me?
     AskMark {
@@ -237,8 +240,8 @@ pub struct RefillId {
     pub losses: u32,
 }
 
-/// The round of a reaper's question. Between two rounds the reaper waits for longer than any
-/// message lives.
+/// The round of a vote on removing tombstones. Between two rounds, the node that leads the vote
+/// waits longer than any message can be delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Round {
     /// Voters start to watch the keys.
@@ -261,15 +264,16 @@ impl From<AnyLayout> for Message {
     }
 }
 
-/// The parts of a message that the common checks need: whether a key is too long, whether the
-/// message brings data to a full disk, and whether an object ends the watch over a tombstone.
+/// The parts of a message that a node checks before dispatching it. The node checks whether a key
+/// is too long, whether the message would write to a full disk, and whether it carries a new
+/// version of a key whose tombstone is about to be removed.
 #[derive(Clone, Copy, Default)]
 struct Subject<'a> {
     request: Option<RequestId>,
     /// Whether the message answers a question. It has no effect after the asking node has finished
     /// the request.
     is_answer: bool,
-    /// The message's own key; for a page, the last key before it and the last key of it.
+    /// The message's own key, followed by the `after` and `next` keys of a refill message.
     keys: [Option<&'a Key>; 3],
     object: Option<&'a Object>,
     objects: &'a [(Key, Object)],
@@ -326,7 +330,8 @@ impl AnyLayout {
     fn subject(&self) -> Subject<'_> {
         let nothing = Subject::default();
         match self {
-            // No key here: `requests/` checks its length, and answers that it is too long.
+            // Leave the key out: `requests/` checks its length itself, so that it can send a
+            // refusal.
             AnyLayout::Forward(request) => Subject::of_request(request.id),
             AnyLayout::Forwarded { id, .. }
             | AnyLayout::Replicated { id }
@@ -353,7 +358,7 @@ impl Message {
         }
     }
 
-    /// Whether only nodes that act on the sender's layouts serve the message.
+    /// Whether a node handles this message only if it uses the same layouts as the sender.
     pub fn is_bound(&self) -> bool {
         matches!(self, Message::SameLayout(_))
     }

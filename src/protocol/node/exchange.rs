@@ -31,8 +31,8 @@ pub(super) fn begin(base: &mut Base, peer: NodeId) {
     base.send(peer, SameLayout::Roots { from, to: RangeId(u32::MAX), roots });
 }
 
-/// The roots of the trees over these ranges that this node shares with `peer`. Empty trees have
-/// none.
+/// Returns the Merkle root of each range in `ranges` that both this node and `peer` own. Skips
+/// empty trees.
 fn shared_roots(
     base: &Base,
     peer: NodeId,
@@ -54,7 +54,8 @@ fn stores(base: &Base, node: NodeId, range: RangeId) -> bool {
     let owns = |ring: &Ring| {
         ring.preference_list_of(range).is_some_and(|list| list.contains_primary(node))
     };
-    // Under strategy 1 each layout has its own ranges.
+    // Under partitioning strategy 1 each layout has its own ranges. A range id applies to the next
+    // layout only if both layouts have the same ranges.
     owns(&base.rings.current) || (base.rings.cut_alike && owns(base.rings.target()))
 }
 
@@ -121,7 +122,7 @@ pub(super) fn compare_subtree(
     }
 }
 
-/// Merges the peer's object, and sends back this node's if that holds more.
+/// Merges the peer's object. Sends the merged object back if the peer lacks part of it.
 pub(super) fn swap(base: &mut Base, from: NodeId, key: Key, object: Option<Object>) {
     if !base.owns(&key) || !base.rings.owns(from, &key) {
         return base.ignore(Ignored::NotAReplica);

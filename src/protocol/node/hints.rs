@@ -1,6 +1,6 @@
-//! Hinted handoff (paper §4.6): a fallback offers its hints to their home, and releases each only
-//! when the home has durably merged it. So the number of copies never falls on the way (bugs D1 to
-//! D3).
+//! Hinted handoff (paper §4.6). A fallback sends each hint to its *home*, the owner that the hint
+//! is meant for. The fallback deletes the hint only after the home has durably merged it, so the
+//! number of copies never drops (museum bugs D1 to D3).
 
 use super::base::{Base, Place};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -13,7 +13,8 @@ use crate::store::{Durability, RecordKey};
 use crate::versions::Object;
 use alloc::vec::Vec;
 
-/// Offers `home` the first batch of its hints. Later batches follow as these hints are released.
+/// Sends the first batch of hints to `home`, the owner that they are kept for. Later batches follow
+/// after `home` has acknowledged these hints.
 pub(super) fn offer(base: &mut Base, home: NodeId) {
     if !base.config.settings().handoff {
         return base.ignore(Ignored::Stale);
@@ -30,7 +31,7 @@ pub(super) fn offer(base: &mut Base, home: NodeId) {
         return base.ignore(Ignored::Stale);
     }
     for (key, object) in batch {
-        // The safe choice is to release the hint in `merged`, once its home has it.
+        // This museum bug deletes the hint on sending. Correct code deletes it in `merged`.
         if base.policy().has(Wrong::HintReleasedOnSend) {
             release(base, home, &key);
         }
@@ -54,8 +55,8 @@ pub(super) fn take(base: &mut Base, from: NodeId, key: Key, object: &Object) {
     base.send(from, AnyLayout::HandedOff { key, hash });
 }
 
-/// Releases the hint that `home` has merged, unless the hint has changed since and has another hash
-/// (bug D2).
+/// Deletes a hint after its owner `home` has acknowledged it. Keeps the hint if it no longer has
+/// the acknowledged `hash`, because it then holds a newer write (museum bug D2).
 pub(super) fn merged(base: &mut Base, home: NodeId, key: &Key, hash: Hash) {
     let hint = base.load(&Place::Hint(home).name(key));
     let is_it =
@@ -68,13 +69,14 @@ pub(super) fn merged(base: &mut Base, home: NodeId, key: &Key, hash: Hash) {
 
 /// Removes a hint. Removing the last hint for `home` cancels the handoff timer.
 fn release(base: &mut Base, home: NodeId, key: &Key) {
-    // With reaping, remove the hint durably: this node may tell a reaper that it is gone.
+    // If tombstones are reaped, remove the hint durably: this node may soon vote that it holds no
+    // old version of the key.
     let durability = match base.config.settings().reap {
         true => Durability::Durable,
         false => base.usual_durability(),
     };
-    // The key's counter stays: after the next outage the same actor goes on, so contexts do not
-    // grow with the number of outages.
+    // Keep the key's write counter. In the next outage this node then writes as the same actor, so
+    // version vectors do not grow with the number of outages.
     base.store.remove(&RecordKey::Hint { home, key: key.clone() }, durability);
     base.note(Note::ReleasedHint(home));
     if base.config.settings().handoff && base.hints_of(home).next().is_none() {

@@ -63,8 +63,8 @@ impl Node {
         }
     }
 
-    /// Drops a message from a peer that acts on other layouts. The node that is behind gets the
-    /// newer membership.
+    /// Drops a message from a peer that uses different layouts than this node. Then starts an
+    /// exchange that gives the newer membership to the node that is behind.
     pub(super) fn other_view(&mut self, from: NodeId, view: View) {
         self.base.ignore(Ignored::OtherView);
         if view.is_before(&self.base.rings.view) {
@@ -107,7 +107,8 @@ impl Node {
         }
     }
 
-    /// Goes on to the next stage of a change once every node that it waits for has done its part.
+    /// Enters the next stage of a layout change, if all required nodes have finished the current
+    /// one.
     pub(super) fn advance_change(&mut self) {
         if self.base.rings.awaited.is_empty() {
             return;
@@ -137,8 +138,8 @@ impl Node {
         }
         // If a node was declared down, the refill may be complete without it.
         refill::review(base);
-        // A node was declared up again. Restart the timers, because its timer may have stopped
-        // while it was down.
+        // If a node was declared up again, restart the exchange timers. The timer for that node may
+        // have stopped while it was down.
         if !before.down.is_subset(&base.rings.down) {
             base.set_exchange_timers();
         }
@@ -157,7 +158,7 @@ impl Node {
         refiller.layout_changed(base, before);
         let has_indexes = base.config.settings().anti_entropy || base.config.settings().reap;
         if has_indexes && !base.rings.current.has_ranges_of(&before.current) {
-            // Under strategy 1 a new layout has other ranges, so rebuild all trees (paper §6.2).
+            // Under partitioning strategy 1 the ranges change, so rebuild all trees (paper §6.2).
             base.rebuild_indexes();
         }
         reaper.layout_changed();

@@ -37,7 +37,7 @@ use serde::{Deserialize, Serialize};
 pub(super) struct Check {
     /// Identifies this check, and becomes the node's incarnation if the disk is old or in doubt.
     life: Incarnation,
-    /// The highest id that a client session could have at the start.
+    /// The highest id that a client session could have had when the node started.
     latest: ClientId,
     silent: BTreeSet<NodeId>,
     /// Neighbours that have not answered, but have sent other messages since the last
@@ -45,12 +45,13 @@ pub(super) struct Check {
     heard: BTreeSet<NodeId>,
     /// Whether the node still refuses to serve.
     waits: bool,
-    /// Whether the node serves although its disk may be old.
+    /// Whether the node is in doubt: it serves requests although its disk may be an old backup.
     doubts: bool,
 }
 
 impl Check {
-    /// While in doubt, replaces messages to a neighbour that has not answered by the question.
+    /// While the disk may be an old backup, keeps its data from neighbours that have not answered
+    /// the rollback check. Replaces each such message with a repeated `AskMark`.
     pub(super) fn hold_back(&self, effects: &mut Effects) {
         for effect in &mut effects.0 {
             if let Effect::Send { to, message, .. } = effect
@@ -65,7 +66,8 @@ impl Check {
 }
 
 impl Node {
-    /// Asks the neighbours whether the disk is old.
+    /// Starts the rollback check: asks the neighbours for this node's rollback counters, to find
+    /// out whether the disk is an old backup.
     pub(super) fn verify(&mut self, life: Incarnation, latest: ClientId) {
         let Some(own) = self.base.incarnation.filter(|_| self.check.is_none()) else {
             return self.base.ignore(Ignored::BadStart);
@@ -124,7 +126,8 @@ impl Node {
         if check.heard.insert(from) && check.doubts {
             self.base.set(Timer::Verify, Delay::Request);
         }
-        // Do not repeat it after `News`: a peer sends that to non-members, so the two would loop.
+        // Do not answer `News` with `AskMark`. A peer answers a non-member with `News`, so the two
+        // nodes would loop.
         if !matches!(message, Message::AnyLayout(AnyLayout::KnownMark { .. } | AnyLayout::News(_)))
         {
             self.base.send(from, AnyLayout::AskMark { life: check.life });
@@ -182,8 +185,9 @@ impl Node {
         }
     }
 
-    /// Starts serving without the silent neighbours. Stops asking those that send other messages
-    /// but have never sent a rollback counter.
+    /// Handles the timeout of the rollback check: the node starts serving although some neighbours
+    /// have not answered. It stops asking a neighbour that sends other messages but has never sent
+    /// a rollback counter, because such a neighbour runs a release without the check.
     pub(super) fn verify_timer(&mut self) {
         let Some(check) = self.check.as_mut().filter(|check| check.waits || check.doubts) else {
             return self.base.ignore(Ignored::Stale);
@@ -251,8 +255,9 @@ fn number(base: &Base, name: &RecordKey) -> u64 {
     }
 }
 
-/// Placeholder for a rollback counter on a new disk: a neighbour may still hold a higher one from
-/// the lost disk. It is stored because the neighbour may be down until after a restart.
+/// The value of a rollback counter on a new disk, meaning "accept any answer": a neighbour may
+/// still hold a higher counter from the lost disk. The value is stored on disk, because the
+/// neighbour may stay down until after this node restarts.
 const ANY: u64 = u64::MAX;
 
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {

@@ -12,9 +12,9 @@
 //! | `reap.rs` | removes tombstones |
 //! | `change/` | gossips about layouts, obeys operators, settles what a change leaves behind |
 //!
-//! Each keeps its own part of the volatile state and calls only the layer below, `base/`:
-//! configuration, layouts, copies, targets. What concerns several mechanisms at once is here, in
-//! `start.rs` and in `layouts.rs`.
+//! Each mechanism keeps its own part of the volatile state. It calls only the layer below, `base/`,
+//! which handles configuration, layouts, copies and the choice of replicas. Code that involves
+//! several mechanisms is in this file, `start.rs` and `layouts.rs`.
 
 mod base;
 mod change;
@@ -52,8 +52,8 @@ use requests::{Coordinator, Requests, sessions};
 
 /// A node: a deterministic state machine over its store.
 ///
-/// A `Node<S>` dereferences to a [`Node`] over any store, which has the methods. So the protocol is
-/// compiled once, and not for each kind of store.
+/// The methods are defined on [`Node`], which is `Node<dyn Store>`, and every `Node<S>`
+/// dereferences to it. The protocol is therefore compiled once, not once for each kind of store.
 #[derive(Clone, Debug)]
 pub struct Node<S: ?Sized = dyn Store> {
     requests: Requests,
@@ -180,7 +180,8 @@ impl Node {
         }
     }
 
-    /// Fetches `peer`'s copies if this node is refilling, or compares copies with it.
+    /// Fetches `peer`'s copies if this node is refilling. Otherwise starts anti-entropy with
+    /// `peer`.
     fn exchange_timer(&mut self, peer: NodeId) {
         let Node { base, refiller, .. } = self;
         if !base.exchanges_with(peer) {
@@ -241,11 +242,12 @@ impl Node {
         }
     }
 
-    /// Whether to serve a message. The node drops messages that are bound to other layouts, and
-    /// messages from non-members, with two exceptions. It accepts answers, because the sender may
-    /// have left since it was asked. It also accepts news of a later layout: all members that this
-    /// node knows may have been replaced while it was away, and a joining node learns its
-    /// membership that way.
+    /// Whether to handle a message. The node drops a message that requires the same layouts if the
+    /// sender's layouts differ. It also drops messages from non-members, with two exceptions:
+    ///
+    /// - Answers, because the sender may have left since it was asked.
+    /// - News of a later layout. All members that this node knows may have been replaced while it
+    ///   was away, and a joining node learns of its membership this way.
     fn listens_to(&mut self, from: NodeId, view: View, message: &Message) -> bool {
         let base = &mut self.base;
         let is_known = base.rings.contains(from) || change::gossips_with(base, from);
@@ -284,8 +286,8 @@ impl Node {
             }
             SameLayout::Read { id, key, home } => replica::read(base, from, id, &key, home),
             SameLayout::Handoff { key, object } => hints::take(base, from, key, &object),
-            // Skip anti-entropy during a refill from this peer: it would mostly find what the pages
-            // bring anyway.
+            // Skip anti-entropy while this node refills from the peer. The refill will bring most
+            // of the differing objects anyway.
             SameLayout::Roots { .. } if refiller.is_amid_pages_of(base, from) => {
                 base.ignore(Ignored::Stale);
             }
@@ -328,7 +330,7 @@ impl Node {
             }
             AnyLayout::Replicated { id } => self.coordinator().replicated(from, id),
             AnyLayout::Copy { id, object } => {
-                // The message does not name its key, but the get does.
+                // A `Copy` message carries no key, so look the key up in the open get.
                 if let (Some(key), Some(object)) = (requests.key_read_by(id), &object) {
                     reaper.has_moved(key, object);
                 }

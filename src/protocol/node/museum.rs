@@ -1,5 +1,5 @@
-//! The deliberately wrong behaviour for the museum of known bugs, where it takes more than a
-//! condition in a mechanism. A production node runs none of it: there
+//! Deliberately wrong behaviour for the museum of known bugs. This file holds the bugs that need
+//! more code than one condition. A production node runs none of them, because there
 //! [`Policy::has`](crate::policy::Policy::has) is always false.
 
 use super::base::{Base, Place, Rings};
@@ -16,7 +16,8 @@ use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-/// Lets the nodes that are to take the key over coordinate the put as well (bug A9).
+/// Museum bug A9: also forwards the put to the key's future owners, so that several nodes
+/// coordinate it.
 pub(super) fn hand_over_request(base: &mut Base, request: &Request) {
     if !base.policy().has(Wrong::HandsOverRequest) {
         return;
@@ -30,7 +31,8 @@ pub(super) fn hand_over_request(base: &mut Base, request: &Request) {
     }
 }
 
-/// Lets the coordinator keep hints in place of all silent replicas, and count for each (bug C7).
+/// Museum bug C7: the coordinator stores a hint for every replica that has not answered, and counts
+/// each hint as an acknowledgement.
 pub(super) fn stand_in_for_silent(base: &mut Base, tally: &mut Tally, key: &Key, object: &Object) {
     if base.policy().has(Wrong::CoordinatorStandsIn) {
         for home in tally.silent().collect::<Vec<_>>() {
@@ -40,8 +42,9 @@ pub(super) fn stand_in_for_silent(base: &mut Base, tally: &mut Tally, key: &Key,
     }
 }
 
-/// The sets of owners of which each must give a put its quorum (bugs E1, E3 and E6). `owners` are
-/// those in each live layout.
+/// Returns the sets of owners in each of which a put needs a quorum. `owners` has one set for each
+/// layout in use, and correct code returns it unchanged. Museum bugs E1, E3 and E6 join the sets or
+/// drop the second one.
 pub(super) fn put_quorums(
     policy: &Policy,
     owners: Vec<BTreeSet<NodeId>>,
@@ -56,7 +59,8 @@ pub(super) fn put_quorums(
     owners.into_iter().take(if only_present { 1 } else { 2 }).collect()
 }
 
-/// The copy that a node stores instead of the merge with `object` (bugs A14, D4 and H3).
+/// Museum bugs A14, D4 and H3: returns the wrong object that a node stores in place of the merge of
+/// `copy` and `object`. Returns `None` if the node merges correctly.
 pub(super) fn stored_instead(
     policy: &Policy,
     copy: Option<&Object>,
@@ -83,7 +87,7 @@ pub(super) fn stored_instead(
     copy.filter(|_| policy.has(Wrong::StoreKeepsFirstOfTie)).filter(ties).cloned()
 }
 
-/// Removes copies that are to move as soon as they are sent (bug D6).
+/// Museum bug D6: an old owner removes its copies as soon as it has sent them to a new owner.
 pub(super) fn give_up_sent_copies(base: &mut Base, objects: &[(Key, Object)]) {
     let policy = *base.policy();
     for (key, _) in objects.iter().filter(|_| policy.has(Wrong::DonorKeepsUntilSent)) {
@@ -93,8 +97,8 @@ pub(super) fn give_up_sent_copies(base: &mut Base, objects: &[(Key, Object)]) {
     }
 }
 
-/// Lets a member that finds its disk empty go on as if nothing were missing (bug F7), or found a
-/// cluster of its own (bug E11). Says whether it did.
+/// Mishandles an empty disk. With museum bug F7 the member continues as if nothing were missing.
+/// With museum bug E11 it founds a cluster of its own. Returns whether either bug is enabled.
 pub(super) fn ignores_lost_disk(base: &mut Base) -> bool {
     if base.policy().has(Wrong::EmptyDiskFoundsCluster)
         && let Some(founding) = base.config.founding()

@@ -1,5 +1,5 @@
-//! What a node has learned for its unfinished work, and holds only in memory. The refinement check
-//! (`models/proofs/refinement/`) compares it with the abstract model.
+//! Exposes the in-memory state of a node's unfinished requests and refill. The refinement check
+//! (`models/proofs/refinement/`) compares this state with the abstract model.
 
 use super::Node;
 use crate::config::Quorum;
@@ -17,7 +17,7 @@ pub struct Progress {
     /// `None` until the node is started.
     pub incarnation: Option<Incarnation>,
     pub requests: Vec<(RequestId, OpenRequest)>,
-    /// The last key that a refill has merged from each node whose pages have not ended yet.
+    /// For each peer that this node is still refilling from, the last key merged so far.
     pub merged_up_to: BTreeMap<NodeId, Key>,
 }
 
@@ -41,7 +41,8 @@ pub enum OpenRequest {
 }
 
 impl Node {
-    /// The node's progress with these requests, as far as they are open. It reads no record.
+    /// Returns a snapshot of the node's progress, including those of `requests` that are still
+    /// open. Does not read the store.
     #[doc(hidden)]
     pub fn progress(&self, requests: impl IntoIterator<Item = RequestId>) -> Progress {
         let open = |id| Some((id, self.requests.progress(id)?));

@@ -58,7 +58,8 @@ impl Node {
         self.base.refill().is_some()
     }
 
-    /// Whether this node refills only for the next layout, and serves the present one in full.
+    /// Whether a refill would fetch only keys gained in the next layout. This is true if the node
+    /// is a member of the current layout and has not lost its disk.
     #[doc(hidden)]
     pub fn only_gains(&self) -> bool {
         self.base.rings.current.contains(self.base.id) && !self.base.has_lost_its_disk()
@@ -86,8 +87,8 @@ impl Node {
         bytes
     }
 
-    /// A digest of all that this node is and holds, configuration excluded: blake3 over the
-    /// canonical encoding of its volatile state and its records in order. Traces compare it.
+    /// Returns a blake3 hash of the node's state, which traces use to compare nodes. It covers the
+    /// volatile state and all stored records in order, but not the configuration.
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
         feed(&mut hasher, &self.volatile());
@@ -97,12 +98,13 @@ impl Node {
 
     // Layouts and their changes.
 
-    /// What this node knows of the cluster's layouts; `None` if the cluster was not founded on one.
+    /// The cluster's layouts as this node knows them; `None` if the cluster was configured without
+    /// a layout.
     pub fn membership(&self) -> Option<&Arc<Membership>> {
         self.base.membership()
     }
 
-    /// Whether this node is a member of a layout that it acts on.
+    /// Whether this node is a member of the current layout or, while data moves, of the next one.
     pub fn is_member(&self) -> bool {
         self.base.rings.contains(self.base.id)
     }
@@ -112,12 +114,12 @@ impl Node {
         self.base.rings.view
     }
 
-    /// Whether this node has done its part of the change's present stage.
+    /// Whether this node has finished its part of the current stage of a layout change.
     pub fn has_done(&self) -> bool {
         self.change.has_done(&self.base, self.requests.has_unanswered())
     }
 
-    /// The nodes that the change waits for, and that have not done their part of its present stage.
+    /// The nodes that a layout change still waits for: they have not finished its current stage.
     pub fn awaited(&self) -> BTreeSet<NodeId> {
         let mut awaited = self.base.rings.awaited.clone();
         awaited.retain(|node| match *node == self.base.id {
@@ -132,7 +134,7 @@ impl Node {
         self.change.settling.is_some()
     }
 
-    /// The steps of the plan that this node keeps.
+    /// The steps of the plan that an operator has staged on this node.
     pub fn staged(&self) -> Vec<Step> {
         change::staged(&self.base)
     }
@@ -145,16 +147,16 @@ impl Node {
 }
 
 impl<S: ?Sized> Node<S> {
-    /// All that a crash loses. Comparisons, hashes and digests use it, so a new field cannot be
-    /// forgotten.
+    /// Returns the node's in-memory state, which a crash loses. Comparisons, hashes and digests all
+    /// call this function, so none of them can miss a new field.
     pub(super) fn volatile(&self) -> impl Serialize + Eq + Hash + '_ {
         let Node { base, requests, refiller, reaper, change, check } = self;
         (base.volatile(), requests, refiller, reaper, change, Tail(check))
     }
 }
 
-/// The prefix of an encoded memory that starts with the removed tombstones. It is not a valid
-/// varint, so no other memory starts with it.
+/// Marks an encoded `Node::memory` that begins with the list of removed tombstones. These bytes are
+/// not a valid varint, so an encoding without that list never starts with them.
 pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
 
 /// The last part of a node's encoded memory. `None` takes no bytes, because the journals of earlier
@@ -171,7 +173,8 @@ impl Serialize for Tail<'_> {
     }
 }
 
-/// Nodes are equal when their volatile states and disks are. The configuration is the cluster's.
+/// Two nodes are equal if their volatile states and stores are equal. The configuration is not
+/// compared, because the whole cluster shares it.
 impl<S: PartialEq> PartialEq for Node<S> {
     fn eq(&self, other: &Self) -> bool {
         self.volatile() == other.volatile() && self.base.store == other.base.store

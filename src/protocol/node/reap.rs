@@ -1,21 +1,21 @@
 //! The removal of tombstones.
 //!
-//! A deleted value comes back if anything older than its tombstone is left when the tombstone goes:
-//! on a disk that was down, in a hint, in a message, in an open get (bugs B1 to B12). So the key's
-//! first owner, its *reaper*, asks **every node of the cluster** three times whether it holds
-//! anything else of the key.
+//! A deleted value comes back if an older version still exists when its tombstone is removed. That
+//! version may be on a node that was down, in a hint, in a message or in an open get (museum bugs
+//! B1 to B12). So the key's first owner, its *reaper*, asks **every node of the cluster** three
+//! times to confirm that it holds no other version of the key.
 //!
-//! - Between the answers and the next question lies a delay that no message outlives. So whatever a
-//!   node had sent before its first yes has arrived by the second question.
-//! - A node says yes again only if nothing else of the key has passed through it since its first
-//!   yes. It *watches* the key for that.
-//! - A repeated first question makes a node restart its watch, and forget what has passed. No first
-//!   question is under way any more when the second is asked. That is why there is a third round.
+//! - After the answers, the reaper waits longer than any message can be delayed. So every message
+//!   that a node sent before its first yes has arrived by the second question.
+//! - A node says yes again only if it has seen no other version of the key since its first yes. To
+//!   know that, it *watches* the key.
+//! - A duplicate of the first question makes a node restart its watch and forget what it has seen.
+//!   All such duplicates have expired by the second question, so a third round closes this gap.
 //!
-//! After the third answers nothing older exists anywhere, and nothing older can be made. One node
-//! that is down keeps the tombstones of the whole cluster. The key's counter is removed with the
-//! tombstone, so the next put takes a fresh epoch, and not even a late copy of the tombstone can
-//! cover it (bug B1).
+//! After the third round no older version exists anywhere, and none can be created. While any node
+//! is down, no tombstone in the cluster is removed. The key's write counter is removed with the
+//! tombstone, so the next put starts a new epoch. Even a late copy of the tombstone then cannot
+//! cover that put (museum bug B1).
 //!
 //! The owners do not remove a tombstone at the same moment. An exchange in between would bring it
 //! back, and that could happen after every round, for ever. So an owner remembers the tombstones
@@ -44,9 +44,9 @@ pub(super) struct Reaper {
     /// Tombstones that this node has voted yes on, with the hashes of their objects. The node has
     /// seen no other version of their keys since.
     watched: BTreeMap<Key, Hash>,
-    /// The tombstones that this owner has removed. They are kept across batches: otherwise two keys
-    /// could come back alternately, for ever. Digests leave them out, so that traces of earlier
-    /// versions replay.
+    /// The tombstones that this owner has removed and refuses to store again. The map is kept
+    /// across batches; otherwise two tombstones could come back in turn, forever. Digests leave it
+    /// out, so that traces from earlier releases still replay.
     #[serde(skip)]
     pub(super) removed: BTreeMap<Key, Hash>,
 }
@@ -65,12 +65,12 @@ type Tombstones = Vec<(Key, Hash)>;
 pub(super) struct Reaping<'a> {
     pub(super) reaper: &'a mut Reaper,
     pub(super) base: &'a mut Base,
-    /// The keys that open gets read.
+    /// The keys that this node's open gets are reading.
     pub(super) read: BTreeSet<Key>,
 }
 
 impl Reaping<'_> {
-    /// Starts the next round, or the next batch.
+    /// Handles the reap timer: starts the next voting round, or the next batch of tombstones.
     pub(super) fn timer(&mut self) {
         if self.base.rings.view.phase != Phase::Settled {
             // Wait: the set of voters is uncertain during a layout change (bug B12).
@@ -171,8 +171,9 @@ impl Reaping<'_> {
         }
     }
 
-    /// Whether a repair brings back a tombstone that this node has removed. Its reaper then tells
-    /// the sender again to remove it, because the first message may be lost.
+    /// Whether to refuse a repair because it carries a tombstone that this node has already
+    /// removed. If this node is the key's reaper, it also repeats its `Reap` message to the sender,
+    /// which may have missed the first one.
     pub(super) fn refuses(&mut self, from: NodeId, key: &Key, object: &Object) -> bool {
         let hash = Hash::of_object(key, object);
         let is_back = self.reaper.removed.get(key) == Some(&hash)
@@ -225,8 +226,9 @@ impl Reaper {
         keys.into_iter().filter_map(with_hash).collect()
     }
 
-    /// Records a node's yes votes. The delay restarts even after a repeated vote: every message
-    /// that the voter sent before must have expired.
+    /// Records the yes votes of `from`, and restarts the delay before the next round. A repeated
+    /// vote restarts it too: all messages that the voter sent earlier must expire before that
+    /// round.
     pub(super) fn answered(
         &mut self,
         base: &mut Base,
@@ -251,8 +253,8 @@ impl Reaper {
         }
     }
 
-    /// Notes that this node has seen an object of `key`. Any object but the watched tombstone ends
-    /// the watch, so the node can no longer vote yes.
+    /// Records that this node has seen `object` for `key`. If the node has voted to remove a
+    /// tombstone of the key and `object` is different, the node will not vote yes in later rounds.
     pub(super) fn has_moved(&mut self, key: &Key, object: &Object) {
         if let Some(watched) = self.watched.get(key)
             && Hash::of_object(key, object) != *watched
@@ -261,7 +263,8 @@ impl Reaper {
         }
     }
 
-    /// Drops the open question and all watches: a new layout has other voters and other reapers.
+    /// Cancels all tombstone voting in progress, because a new layout has different voters and
+    /// reapers.
     pub(super) fn layout_changed(&mut self) {
         self.asking = None;
         self.watched.clear();
@@ -269,7 +272,7 @@ impl Reaper {
     }
 }
 
-/// The nodes that must have said yes before the tombstone of `key` goes.
+/// Returns the nodes that must vote yes before the tombstone of `key` is removed.
 fn voters<'a>(base: &'a Base, key: &Key) -> &'a [NodeId] {
     let (ring, policy) = (&base.rings.current, base.policy());
     match () {
@@ -297,7 +300,8 @@ fn tell_voters(
 /// Whether this node holds no version of the key except the tombstone with this hash. An owner must
 /// hold that tombstone.
 fn holds_only(base: &Base, key: &Key, hash: Hash) -> bool {
-    // A hint may also be kept for a home that no longer owns the key, or by an owner.
+    // Check the hints for every node: a hint may be meant for a former owner, or be kept by an
+    // owner.
     if base.homes().any(|home| base.store.get(&Place::Hint(home).name(key)).is_some()) {
         return false;
     }

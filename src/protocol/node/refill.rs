@@ -1,15 +1,16 @@
-//! Refilling: a node whose disk was lost, or that a change of the layout gives new keys, fetches
-//! the copies of all other owners page by page. It takes writes at once, but its copies count for
-//! reads only when it has merged everybody's.
+//! Refilling: a node fetches the copies of all other owners, page by page, after it has lost its
+//! disk or gained keys in a layout change. The node accepts writes at once. Its copies count for
+//! reads only after it has merged the copies of all other owners.
 //!
 //! N-W+1 other owners would be enough for the puts that were answered before the disk was lost. But
 //! if the lost disk had accepted a put that was still under way, the put's coordinator may be the
 //! only node that still has it.
 //!
-//! If the coordinator loses its disk as well, after the answer, the page of a third node may be
-//! older than the put. So a page says whether its sender's disk was lost. A node that hears of such
-//! a loss for the first time fetches from all others again. A node that has finished refilling has
-//! what the others had after its loss.
+//! That coordinator may lose its disk too, after it has answered the client. A page that was
+//! fetched earlier from a third node may then lack the put. So each page says whether its sender
+//! has lost its disk. When a refilling node first hears of such a loss, it fetches from all owners
+//! again. A node that has finished refilling therefore has everything that the others had after its
+//! loss.
 
 use super::base::{Base, Place, Rings};
 use super::museum;
@@ -32,7 +33,7 @@ pub(super) struct Refiller {
     pub(super) merged_up_to: BTreeMap<NodeId, Key>,
 }
 
-/// Starts a refill of all copies, because the disk is newer than the cluster.
+/// Starts a refill of all copies, because this node has a new disk in an existing cluster.
 pub(super) fn begin(base: &mut Base) {
     record(base, Refill::of(Missing::All), Durability::Durable);
 }
@@ -67,7 +68,7 @@ impl Refiller {
         self.merged_up_to.clear();
     }
 
-    /// Whether some pages of `peer` are merged, and more are to come.
+    /// Whether a refill from `peer` is in progress: some pages are merged, and more will follow.
     pub(super) fn is_amid_pages_of(&self, base: &Base, peer: NodeId) -> bool {
         self.merged_up_to.contains_key(&peer) && base.must_fetch_from(peer)
     }
@@ -143,7 +144,7 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
         None if has_ended && !is_withdrawn => {
             owned_by(before.target().preference_list_at(position))
         }
-        // A change that is withdrawn had no second ring.
+        // A withdrawn change never moved data, so `before` has only one ring.
         None => before.owns_at(base.id, position),
         Some(Missing::All) => false,
         // The old copies do not count under the new N, R and W.

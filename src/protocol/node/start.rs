@@ -30,7 +30,7 @@ impl Node {
         self.set_timers();
     }
 
-    /// Sets the timers of background work, so that it resumes after a restart (bug D3).
+    /// Sets the timers of background work, so that it resumes after a restart (museum bug D3).
     pub(super) fn set_timers(&mut self) {
         let base = &mut self.base;
         self.change.begin_to_settle(base);
@@ -71,15 +71,16 @@ fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     } else if indexes != base.indexes() {
         base.rebuild_indexes();
     }
-    // An unfinished sweep has written that there are no indexes yet.
+    // If the indexes are still being rebuilt, keep the identity record: it must say "no indexes".
     if base.sweep.is_none() && (buffered != base.buffers() || indexes != base.indexes()) {
         base.write_identity(incarnation);
     }
     Some(incarnation)
 }
 
-/// Begins a new incarnation on an old state of the disk. The node keeps objects and hints, because
-/// a late message could bring each of them again anyway. It resets everything else.
+/// Begins a new incarnation on a disk that was restored from a backup. The node keeps the objects
+/// and hints, which is safe because a late message could deliver the same data. It resets
+/// everything else.
 fn restored(base: &mut Base, incarnation: Incarnation, latest: ClientId) -> Option<Incarnation> {
     let has_identity = base.store.get(&RecordKey::Identity).is_some();
     if base.config.settings().reap || (has_identity && !is_own_disk(base)) {
@@ -108,7 +109,7 @@ fn begin_incarnation(base: &mut Base, incarnation: Incarnation) {
     }
 }
 
-/// Whether the disk is this node's, in this cluster, with objects of the configured scheme.
+/// Whether the disk belongs to this node and this cluster, and uses the configured versioning.
 fn is_own_disk(base: &Base) -> bool {
     match base.store.get(&RecordKey::Identity) {
         Some(Record::Identity { node, versioning, .. }) => {

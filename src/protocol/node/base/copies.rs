@@ -1,5 +1,5 @@
-//! Where a node keeps its copy of a key, how copies are merged and saved, and the hints among them
-//! (paper §4.6).
+//! Loads, merges and saves a node's copies of keys. A copy is either the node's own object or a
+//! hint for another node (paper §4.6).
 
 use super::Base;
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -38,7 +38,8 @@ impl Base {
         home.filter(|&home| self.rings.owns(home, key) && !self.is_leaving()).map(Place::Hint)
     }
 
-    /// All that this node holds of `key`: its own copy, or the merge of its hints.
+    /// Returns this node's copy of `key`: its own object if it owns the key, or else the merge of
+    /// its hints.
     pub(crate) fn copy(&self, key: &Key) -> Option<Object> {
         if self.owns(key) {
             return self.load(&RecordKey::Object(key.clone()));
@@ -53,8 +54,8 @@ impl Base {
         Some(object)
     }
 
-    /// Merges `object` into the copy. The write is at least as durable as usual, whatever a peer
-    /// asks for.
+    /// Merges `object` into the copy of `key` at `place`. A peer can ask for more durability than
+    /// this node is configured for, but not for less.
     pub(crate) fn merge(
         &mut self,
         place: Place,
@@ -68,7 +69,7 @@ impl Base {
             return self.save(place, key, wrong, durability);
         }
         let merged = match copy {
-            // The copy holds the object already, but perhaps only in the buffer.
+            // The copy already includes the object, but may only be buffered. Write it durably.
             Some(copy) if copy.includes(object) && durability < self.usual_durability() => copy,
             Some(copy) if copy.includes(object) => return,
             Some(copy) => copy.merge(object),
@@ -77,7 +78,8 @@ impl Base {
         self.save(place, key, merged, durability);
     }
 
-    /// Merges an object from a peer. Ignores one of another versioning scheme, with a note.
+    /// Merges an object from a peer. Returns `false`, and emits a note, if the object uses a
+    /// different versioning scheme.
     pub(crate) fn merge_sent(
         &mut self,
         place: Place,
@@ -133,7 +135,8 @@ impl Base {
         })
     }
 
-    /// The nodes that hints are kept for. Read from the disk, so a restart forgets none (bug D3).
+    /// Returns the owners for which this node keeps hints. The list is read from the disk, so that
+    /// no hint is forgotten after a restart (museum bug D3).
     pub(crate) fn homes(&self) -> impl Iterator<Item = NodeId> + '_ {
         let next = |home: NodeId| match first_from(
             &self.store,

@@ -1,5 +1,6 @@
-//! Which of this node's copies count for reads. While a node is refilling, after a lost disk or a
-//! change of the layout, some of them do not: an answer from them could hide an acknowledged put.
+//! Decides which of this node's copies count towards a read quorum. After a lost disk or a layout
+//! change, a node refills: it fetches its data from other nodes. Until then some copies do not
+//! count, because an answer from them could hide an acknowledged put.
 
 use super::Base;
 use crate::door::{Delay, Timer};
@@ -15,11 +16,11 @@ impl Base {
         Some(refill)
     }
 
-    /// Whether the node's own copy of `key` counts. A fallback's hints always do: they count as
-    /// hints, not as an owner's copy.
+    /// Whether this node's copy of `key` counts towards a read quorum. A fallback's hints always
+    /// count, but as hints and not as an owner's copy.
     pub(crate) fn copy_counts(&self, key: &Key) -> bool {
         let Some(refill) = self.refill() else { return true };
-        // Until gets move, the old owners answer with the old R.
+        // Until gets switch to the next layout, the old owners answer them under the old R.
         let is_of_old_layout = || {
             let list = self.rings.current.preference_list(key);
             !self.rings.reads_next && list.contains_primary(self.id)
@@ -30,9 +31,11 @@ impl Base {
             || self.has_merged_enough(&refill, Position::of(&key.0))
     }
 
-    /// Whether this node's copies at a position that it owns count: the missing ones were gained
-    /// only in the next layout, or all other owners' copies are merged. If N, R or W change, an
-    /// owner in the next layout must merge even where it is an owner already.
+    /// Whether the refill is complete for the keys at `position`, which this node owns.
+    ///
+    /// It is complete once the node has merged the copies of all other owners. It is also complete
+    /// if the node already owns these keys in the current layout and lacks only newly gained keys.
+    /// That shortcut does not apply to an owner in the next layout if N, R or W change.
     pub(crate) fn has_merged_enough(&self, refill: &Refill, position: Position) -> bool {
         let current = self.rings.current.preference_list_at(position);
         let fetches_again = self.rings.resizes
@@ -51,7 +54,7 @@ impl Base {
         lists.all(|list| list.primaries().iter().all(has_it))
     }
 
-    /// Whether `peer`'s copies are still to be merged.
+    /// Whether this node is refilling and still has to merge `peer`'s copies.
     pub(crate) fn must_fetch_from(&self, peer: NodeId) -> bool {
         !self.rings.down.contains(&peer)
             && self.refill().is_some_and(|refill| !refill.merged.contains(&peer))
@@ -63,8 +66,8 @@ impl Base {
         self.refill().is_some_and(|refill| refill.missing == Missing::All)
     }
 
-    /// Whether this node starts exchanges with `peer`: it has the lower id of the two, or must
-    /// refill from `peer`.
+    /// Whether this node starts exchanges with `peer`. For anti-entropy, the node with the lower id
+    /// starts. A node that must refill from `peer` starts regardless of the ids.
     pub(crate) fn exchanges_with(&self, peer: NodeId) -> bool {
         let begins = self.config.settings().anti_entropy && self.id < peer;
         self.rings.contains(peer) && (begins || self.must_fetch_from(peer))

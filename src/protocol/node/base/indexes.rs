@@ -1,16 +1,14 @@
 //! The indexes of a node: Merkle trees (paper §4.7) and the list of tombstones that it is to
 //! remove. Every write of an object updates both, in the same atomic step.
 //!
-//! A *sweep* rebuilds them, when the configuration or the ranges of the ring have changed, and
-//! after a crash that may have lost buffered writes. It handles a batch of records at once and the
-//! others by a timer, so that no step takes long, however many keys there are. Until the sweep is
-//! done
+//! A *sweep* rebuilds the indexes. It runs when the configuration or the ranges of the ring have
+//! changed, and after a crash that may have lost buffered writes. Each step handles one batch of
+//! records and sets a timer for the next batch, so no step takes long. Until the sweep is done:
 //!
-//! - a counter that may be older than what the node has acknowledged does not count
+//! - the node does not use a key's write counter if that counter may be out of date
 //!   ([`Base::distrust_counter`]);
-//! - this node compares no trees with others, because its own lack most keys;
-//! - the identity record says that there are no indexes: if the process ends, the next one sweeps
-//!   again.
+//! - the node compares no Merkle trees with other nodes, because its own trees lack most keys;
+//! - the identity record says that there are no indexes, so a restart begins the sweep again.
 
 use super::Base;
 use crate::door::{Delay, Timer};
@@ -28,13 +26,14 @@ pub(crate) struct Sweep {
     /// The next record to visit. The sweep removes counters, then index entries, then indexes the
     /// objects.
     next: RecordKey,
-    /// Keys whose old counters a put has removed ahead of the sweep. The sweep keeps their new
-    /// counters.
+    /// Keys whose old counters were removed by a put before the sweep reached them. The sweep keeps
+    /// the new counters of these keys.
     renewed: BTreeSet<Key>,
 }
 
 impl Base {
-    /// Brings the key's index entries up to date with its new object; `None` if it is removed.
+    /// Updates the key's index entries for its new object. `object` is `None` if the key is
+    /// removed.
     pub(super) fn index(&mut self, key: &Key, object: Option<&Object>, durability: Durability) {
         if self.removes_indexes() {
             return;
@@ -66,8 +65,8 @@ impl Base {
         }
     }
 
-    /// Adds the key to the tombstone index if its object has only tombstones and this node is its
-    /// reaper.
+    /// Adds the key to the tombstone index if its object has only tombstones and this node is the
+    /// key's reaper (its first owner). Otherwise removes the key from that index.
     pub(crate) fn index_tombstone(
         &mut self,
         key: &Key,
@@ -104,14 +103,16 @@ impl Base {
         keys.filter(move |key| Some(key) != after)
     }
 
-    /// Rebuilds the indexes, and removes those that the configuration no longer asks for (bug G2).
+    /// Rebuilds the indexes, and removes those that the configuration no longer asks for (museum
+    /// bug G2).
     pub(crate) fn rebuild_indexes(&mut self) {
         self.sweep_from(first_index());
     }
 
-    /// Removes the counters and rebuilds the indexes, after a crash that may have lost buffered
-    /// writes. An index entry covers many objects, some of which may be lost. A counter may be
-    /// behind dots that the node has already sent, so every put takes a fresh epoch (bug A2).
+    /// Removes the keys' write counters and rebuilds the indexes, after a crash that may have lost
+    /// buffered writes. An index entry may cover objects that were lost. A counter may be lower
+    /// than dots that the node has already sent. Without a counter, a put starts a new epoch, so no
+    /// dot is reused (museum bug A2).
     pub(crate) fn forget_counters_and_indexes(&mut self) {
         self.sweep_from(RecordKey::Counter(Key::default()));
     }
@@ -158,7 +159,7 @@ impl Base {
         false
     }
 
-    /// Handles the first record from `at` on, and returns the place to go on from.
+    /// Sweeps the first record at or after `at`. Returns where to continue, or `None` at the end.
     fn sweep_one(&mut self, at: &RecordKey, renewed: &BTreeSet<Key>) -> Option<RecordKey> {
         let found = first_from(&self.store, at.clone());
         match (at, found) {
@@ -191,7 +192,8 @@ impl Base {
         if !is_left || sweep.renewed.contains(key) {
             return;
         }
-        // Beyond the limit each put takes a fresh epoch until the sweep reaches its key.
+        // `renewed` is limited. For a key that does not fit, each put starts a new epoch until the
+        // sweep reaches the key.
         if sweep.renewed.len() < limits::MAX_RENEWED {
             sweep.renewed.insert(key.clone());
         }
@@ -209,7 +211,7 @@ fn first_index() -> RecordKey {
     RecordKey::Tombstone(Key::default())
 }
 
-/// The name that comes right after `key`.
+/// Returns the smallest key that sorts after `key`.
 fn after(mut key: Key) -> Key {
     key.0.push(0);
     key

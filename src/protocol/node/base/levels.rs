@@ -6,17 +6,19 @@ use crate::level::{Demand, Level, Quorum};
 use crate::quorum::{Score, Standing, Tally};
 use alloc::vec::Vec;
 
-/// What the replicas in a tally were asked to do. It decides in which layouts a level must be met.
+/// Whether a request reads or writes. This decides in which layouts the request's consistency level
+/// must be met.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// In the layout that gets act on.
+    /// The level must be met in the one layout that gets read from.
     Read,
-    /// In each live layout.
+    /// The level must be met in every layout in use: the old and the new one during a change.
     Write,
 }
 
 impl Base {
-    /// The score of the condition that the request is furthest from.
+    /// Returns how close a request is to its quorum. A consistency level can set several
+    /// conditions; the result is the score of the condition that is furthest from being met.
     pub(crate) fn score(&self, tally: &Tally, key: &Key, quorum: Quorum, access: Access) -> Score {
         let Some(level) = quorum.level() else { return tally.score() };
         let usual = level.replicas.is_none().then(|| tally.score());
@@ -27,8 +29,9 @@ impl Base {
         scores.max_by_key(distance).unwrap_or(tally.score())
     }
 
-    /// Whether the nodes that the request would ask can meet its level. They cannot if the key has
-    /// too few owners, or if the level counts only owners and fallbacks stand in for them.
+    /// Whether the request's consistency level can be met if all asked nodes answer. It cannot be
+    /// met if the key has too few owners. Nor can it if the level counts only owners, and fallbacks
+    /// have replaced too many of them.
     pub(crate) fn can_meet(&self, key: &Key, quorum: Quorum, access: Access) -> bool {
         let Some(level) = quorum.level() else { return true };
         let asked = match access {

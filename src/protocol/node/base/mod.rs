@@ -25,7 +25,7 @@ use alloc::sync::Arc;
 use indexes::Sweep;
 use serde::Serialize;
 
-/// The owned form of [`Base::volatile`].
+/// A node's in-memory state as owned values: the same fields that [`Base::volatile`] borrows.
 pub(crate) type Volatile = (NodeId, Option<Incarnation>, BTreeSet<NodeId>, Option<Sweep>);
 
 /// The state that all mechanisms of a node share.
@@ -38,7 +38,7 @@ pub(crate) struct Base<S: ?Sized = dyn Store> {
     /// Suspected peers: they missed a timeout and have been silent since (paper §4.8.3).
     pub(crate) suspects: BTreeSet<NodeId>,
     pub(crate) sweep: Option<Sweep>,
-    /// The layouts that this node acts on. They follow from `config` and `store`.
+    /// The layouts that this node uses. They are computed from `config` and `store`.
     pub(crate) rings: Rings,
     /// The effects of the current step so far; empty between steps.
     effects: Effects,
@@ -68,17 +68,18 @@ impl Base {
         self.config.policy()
     }
 
-    /// Whether this node is one of the key's top N in a live layout.
+    /// Whether this node owns `key` in the current layout or, during a change, in the next one.
     pub(crate) fn owns(&self, key: &Key) -> bool {
         self.rings.owns(self.id, key)
     }
 
-    /// Whether this node is missing from the target layout.
+    /// Whether this node is leaving: it is not a member of the layout that the cluster moves to.
     pub(crate) fn is_leaving(&self) -> bool {
         !self.rings.target().contains(self.id)
     }
 
-    /// What this node knows of the cluster's layouts; `None` if the cluster was not founded on one.
+    /// The cluster's layouts as this node knows them; `None` if the cluster was configured without
+    /// a layout.
     pub(crate) fn membership(&self) -> Option<&Arc<Membership>> {
         self.rings.membership.as_ref()
     }
@@ -88,7 +89,7 @@ impl Base {
         self.config.settings().durability != DurabilityMode::Durable
     }
 
-    /// How clients' data is written unless a message asks for more.
+    /// The durability with which clients' data is written, unless a message asks for a higher one.
     pub(crate) fn usual_durability(&self) -> Durability {
         if self.buffers() { Durability::Buffered } else { Durability::Durable }
     }
@@ -123,7 +124,8 @@ impl Base {
 /// The effects of the current step. [`Base::finish`] returns them.
 impl<S: ?Sized> Base<S> {
     pub(crate) fn send(&mut self, to: NodeId, message: impl Into<Message>) {
-        // `finish` fills in the view: the step may still change it.
+        // `finish` fills in the message's view later, because this step may still change the
+        // layout.
         let (view, message) = (View::default(), message.into());
         self.effects.0.push(Effect::Send { to, view, message });
     }
@@ -148,7 +150,8 @@ impl<S: ?Sized> Base<S> {
         self.note(Note::Ignored(why));
     }
 
-    /// The effects of the step. Every message names the layouts that the node acts on after it.
+    /// Ends the step and returns its effects. Sets the view of every outgoing message to the
+    /// layouts that the node uses after the step.
     pub(crate) fn finish(&mut self) -> Effects {
         let mut effects = core::mem::take(&mut self.effects);
         for effect in &mut effects.0 {
@@ -161,7 +164,7 @@ impl<S: ?Sized> Base<S> {
 
     /// The part of this layer that a crash loses, for comparisons and digests.
     pub(crate) fn volatile(&self) -> impl Serialize + Eq + core::hash::Hash + '_ {
-        // `rings` are left out: they follow from `store`, which is compared separately.
+        // `rings` is left out: it is computed from `store`, which is compared separately.
         let Base { id, incarnation, suspects, sweep, .. } = self;
         (id, incarnation, suspects, sweep)
     }

@@ -1,5 +1,6 @@
-//! The layouts that a node acts on: one, or two while a change moves data. They follow from the
-//! record of the membership and the configuration, so they are no part of the node's state.
+//! The *live* layouts, which a node routes requests by: normally one, and two while a layout change
+//! moves data. They are computed from the stored membership and the configuration, so they are not
+//! part of the node's state.
 
 use crate::config::Config;
 use crate::ids::{Key, NodeId};
@@ -12,7 +13,8 @@ use alloc::sync::Arc;
 /// The rings of the live layouts, and facts derived from them.
 #[derive(Clone, Debug)]
 pub(crate) struct Rings {
-    /// What this node knows of the cluster's layouts; `None` if the cluster was not founded on one.
+    /// The cluster's layouts as this node knows them; `None` if the cluster was configured without
+    /// a layout.
     pub(crate) membership: Option<Arc<Membership>>,
     pub(crate) view: View,
     /// The present layout; the old one while data moves.
@@ -21,22 +23,23 @@ pub(crate) struct Rings {
     /// Whether both rings have the same ranges. Cached, because the comparison is slow under
     /// strategy 1.
     pub(crate) cut_alike: bool,
-    /// Whether data moves to a layout with other N, R or W.
+    /// Whether data is moving to a layout with a different N, R or W.
     pub(crate) resizes: bool,
-    /// Whether gets act on the next layout.
+    /// Whether gets read from the owners in the next layout.
     pub(crate) reads_next: bool,
     /// Nodes that the change under way does not wait for.
     pub(crate) down: BTreeSet<NodeId>,
     /// Nodes that the change under way waits for; empty if there is no change.
     pub(crate) awaited: BTreeSet<NodeId>,
-    /// The nodes that share a key with this node, in either live layout. Cached, because finding
-    /// them walks the whole ring, and each raise of the rollback counters needs them.
+    /// The nodes that share a key with this node, in the current or the next layout. Cached,
+    /// because computing the set walks the whole ring, and the node needs it whenever it raises its
+    /// rollback counters.
     pub(crate) neighbours: Arc<BTreeSet<NodeId>>,
 }
 
 impl Rings {
-    /// The layouts of a node whose disk knows this membership, or of the cluster's founding if it
-    /// knows none.
+    /// Computes the rings of `node` from `known`, the membership on its disk. If the disk has none,
+    /// uses the cluster's initial membership from `config`.
     pub(crate) fn new(config: &Config, node: NodeId, known: Option<Arc<Membership>>) -> Rings {
         let membership = known.or_else(|| config.founding().cloned());
         let known = membership.as_deref();
@@ -78,18 +81,19 @@ impl Rings {
         self.next.as_ref().unwrap_or(&self.current)
     }
 
-    /// The layout that gets act on.
+    /// The ring that gets read from.
     pub(crate) fn read(&self) -> &Ring {
         if self.reads_next { self.target() } else { &self.current }
     }
 
-    /// Whether a get may count a copy that was served under `view`. Once N, R or W have changed, a
-    /// copy of another view may be too old for the present R.
+    /// Whether a get may count a copy from a replica that used `view`. Once N, R or W have changed,
+    /// the view must equal this node's: a copy from a different view may be too old for the current
+    /// R.
     pub(crate) fn counts_copies_of(&self, view: View) -> bool {
         view == self.view || self.target().replication.is_none()
     }
 
-    /// All layouts that puts act on.
+    /// The rings that puts write to: the current one and, while data moves, the next one.
     pub(crate) fn live(&self) -> impl Iterator<Item = &Ring> {
         [Some(&self.current), self.next.as_ref()].into_iter().flatten().map(|ring| &**ring)
     }
@@ -114,7 +118,8 @@ impl Rings {
         self.lists_at(position).any(|list| list.contains_primary(node))
     }
 
-    /// One position for each range within which no live layout changes its preference list.
+    /// Returns the start of every range in the current and the next ring. Between two neighbouring
+    /// starts, all keys have the same preference lists.
     pub(crate) fn positions(&self) -> impl Iterator<Item = Position> {
         self.live().flat_map(Ring::starts)
     }
@@ -123,7 +128,8 @@ impl Rings {
         self.live().any(|ring| ring.contains(node))
     }
 
-    /// Whether this is a later version of the same layout: the change after `before` was withdrawn.
+    /// Whether the layout is the same as in `before`, but has a higher version. This happens when a
+    /// proposed change is withdrawn.
     pub(crate) fn is_of_the_layout_of(&self, before: &Rings) -> bool {
         let (Some(mine), Some(other)) = (&self.membership, &before.membership) else {
             return false;
@@ -147,14 +153,15 @@ impl Rings {
     }
 }
 
-/// Whether the change under way leads to other N, R or W.
+/// Whether the layout change in progress changes N, R or W.
 fn resizes(config: &Config, membership: &Membership) -> bool {
     let of = |layout: &Layout| layout.replication().unwrap_or(Replication::of(config.settings()));
     membership.change().is_some_and(|change| of(&change.layout) != of(membership.current()))
 }
 
-/// The nodes that were declared down, or none if the change cannot do without all of them. That
-/// happens if two operators each declare the maximum; the change then waits for every member.
+/// Returns the nodes that operators have declared down, which a layout change does not wait for. If
+/// they are too many, returns the empty set, and the change waits for every member. That can happen
+/// when two operators each declare the maximum number.
 fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> BTreeSet<NodeId> {
     let waits_for_all = config.policy().has(Wrong::DeclaredDownAwaited);
     match !waits_for_all && suffice(config, membership, current) {
@@ -163,11 +170,13 @@ fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> B
     }
 }
 
-/// Whether a change can do without the nodes that were declared down. Fewer than W of the present
-/// owners of each key may be missing, so that every acknowledged put can be handed over. Fewer than
-/// W of the next owners, too: a node that owns a key before and after does not fetch it, and N-W of
-/// these may lack it. If N, R or W change, fewer than R may be missing as well: the missing nodes
-/// keep the old quorums.
+/// Whether a layout change can finish without the nodes that were declared down. For each key:
+///
+/// - Fewer than W current owners may be down, so that every acknowledged put can be handed over.
+/// - Fewer than W next owners may be down. A node that owns the key in both layouts does not fetch
+///   it, and N-W such nodes may lack a put.
+/// - If N, R or W change, both numbers must also be below R, because the down nodes keep using the
+///   old quorums.
 pub(crate) fn suffice(config: &Config, membership: &Membership, current: &Ring) -> bool {
     let Some(change) = membership.change() else { return true };
     let down = membership.down();

@@ -14,7 +14,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 impl Base {
-    /// Whose answers count for this request: as it says, or as the cluster is configured.
+    /// Returns the request's own quorum if it has one, or else the cluster's configured quorum.
     pub(crate) fn quorum(&self, request: &Request) -> Quorum {
         let asked = request.quorum.filter(|_| !self.policy().has(Wrong::RequestQuorumIgnored));
         let usual = self.config.settings().quorum;
@@ -25,47 +25,51 @@ impl Base {
         self.targets(self.rings.read().preference_list(key), quorum)
     }
 
-    /// N, R and W of the layout that gets act on.
+    /// N, R and W of the layout that gets read from.
     pub(crate) fn read_replication(&self) -> Replication {
         self.rings.read().replication(self.config.settings())
     }
 
-    /// The answers that a write needs in each live layout. `of` computes them from a layout's N, R
-    /// and W.
+    /// Returns how many acknowledgements a write needs in the current and in the next layout. The
+    /// function `of` computes that number from one layout's N, R and W.
     pub(crate) fn need(&self, of: impl Fn(Replication) -> u8) -> Need {
         let rings = [&self.rings.current, self.rings.target()];
         let [current, next] = rings.map(|ring| of(ring.replication(self.config.settings())));
         Need::of_layouts(current, next)
     }
 
-    /// The nodes that a put acts on: those of each live layout.
+    /// Returns the nodes that a put is sent to. During a layout change, these are the replicas of
+    /// both layouts.
     pub(crate) fn write_targets(&self, key: &Key, quorum: Quorum) -> Vec<Target> {
         let mut targets: Vec<Target> = Vec::new();
         for target in self.rings.lists(key).flat_map(|list| self.targets(list, quorum)) {
             match targets.iter_mut().find(|other| other.node == target.node) {
                 None => targets.push(target),
-                // An owner in one layout is an owner, even where it is a fallback in the other.
+                // A node that is an owner in one layout and a fallback in the other is an owner.
                 Some(other) => other.home = other.home.and(target.home),
             }
         }
         targets
     }
 
-    /// The owners in each live layout: a put needs W of each of these sets.
+    /// Returns the key's owners, as one set for each layout in use. A put needs W nodes of each
+    /// set.
     pub(crate) fn quorums(&self, key: &Key) -> Vec<BTreeSet<NodeId>> {
         let owners = self.rings.lists(key).map(|list| list.primaries().iter().copied().collect());
         put_quorums(self.policy(), owners.collect(), &self.suspects)
     }
 
-    /// The same while there are two layouts; otherwise nothing, and every node that was asked
-    /// counts.
+    /// Like `quorums` while two layouts are in use. With one layout, returns no sets, which means
+    /// that every node that was asked counts.
     pub(crate) fn several_quorums(&self, key: &Key) -> Vec<BTreeSet<NodeId>> {
         if self.rings.live().count() > 1 { self.quorums(key) } else { Vec::new() }
     }
 
-    /// The nodes that a request acts on in one layout. Strict: the owners. Sloppy: the first N
-    /// healthy nodes of the walk, the k-th fallback in place of the k-th suspected owner (paper
-    /// §4.6); suspects are asked after all where there are too few healthy nodes.
+    /// Returns the nodes that a request is sent to in one layout.
+    ///
+    /// A strict quorum uses the owners. A sloppy quorum uses the first N healthy nodes of the
+    /// preference list: the k-th fallback replaces the k-th suspected owner (paper §4.6). If too
+    /// few nodes are healthy, suspected owners are asked too.
     fn targets(&self, list: PreferenceList<'_>, quorum: Quorum) -> Vec<Target> {
         let primary = |&node: &NodeId| Target { node, home: None };
         if !quorum.is_sloppy() || self.suspects.is_empty() {
@@ -77,7 +81,8 @@ impl Base {
         let mut stand_ins = list.stand_ins(is_up);
         // A leaving node does not serve as a fallback.
         stand_ins.retain(|(node, _)| self.rings.target().contains(*node));
-        // An owner and its fallback count as one replica, so ask the owner only if it has none.
+        // An owner and its fallback count as one replica, so ask a suspected owner only if no
+        // fallback replaces it.
         let has_none =
             |&&node: &&NodeId| !is_up(node) && stand_ins.iter().all(|(_, home)| *home != node);
         let down: Vec<Target> = list.primaries().iter().filter(has_none).map(primary).collect();
@@ -86,14 +91,14 @@ impl Base {
         up.chain(stand_ins).chain(down).take(n).collect()
     }
 
-    /// Suspects the nodes that have not answered. If `key` is given (a sloppy quorum), adds the
-    /// next healthy fallbacks in place of the missing owners to the tally, and returns them to be
-    /// asked.
+    /// Suspects the nodes in `tally` that have not answered. For a sloppy quorum the caller passes
+    /// `key`. The function then picks a healthy fallback for each missing owner, adds these
+    /// fallbacks to the tally, and returns them so that the caller can ask them.
     pub(crate) fn turn_to_others(&mut self, tally: &mut Tally, key: Option<&Key>) -> Vec<Target> {
         let silent: Vec<NodeId> = tally.silent().collect();
         self.suspect(silent.iter().copied());
         let Some(key) = key else { return Vec::new() };
-        // One fallback for each missing owner, however many nodes were silent in its place.
+        // Pick one fallback for each missing owner, even if several nodes timed out for that owner.
         let home_of = |node| tally.home(node).unwrap_or(node);
         let missing = |home: &&NodeId| silent.iter().any(|&node| home_of(node) == **home);
         let replaced = |home: &&NodeId| tally.accepted().any(|node| home_of(node) == **home);
@@ -140,7 +145,7 @@ impl Base {
         self.set(Timer::Retry(node), Delay::Retry);
     }
 
-    /// Any message from a suspect clears it.
+    /// Stops suspecting `node`, because a message from it has arrived.
     pub(crate) fn trust(&mut self, node: NodeId) {
         if self.clear_suspicion(node) {
             self.cancel(Timer::Retry(node));

@@ -9,7 +9,7 @@ use crate::node::base::{Base, suffice};
 use crate::store::{Durability, Record, RecordKey};
 use alloc::vec::Vec;
 
-/// The steps of the plan that this node keeps.
+/// Returns the steps of the plan that an operator has staged on this node.
 pub(crate) fn staged(base: &Base) -> Vec<Step> {
     match base.store.get(&RecordKey::Staged) {
         Some(Record::Staged(steps)) => steps,
@@ -57,7 +57,8 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
     }
 }
 
-/// The membership with the plan proposed, if the plan has the hash that the operator has seen.
+/// Returns the membership in which the staged `steps` are proposed as the next layout. Fails unless
+/// that layout has the `hash` that the operator has reviewed.
 fn commit(
     membership: &Membership,
     steps: &[Step],
@@ -116,8 +117,8 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
     None
 }
 
-/// Removes the staged plan once its layout can no longer be replaced. If another plan has won, the
-/// staged plan stays, so that the operator can review it.
+/// Removes the staged plan once the cluster has irrevocably chosen the plan's layout. If the
+/// cluster chose a different plan, the staged plan stays, so that the operator can review it.
 pub(crate) fn forget_decided_plan(base: &mut Base) {
     let staged = staged(base);
     let Some(membership) = base.membership().filter(|_| !staged.is_empty()) else { return };

@@ -58,8 +58,8 @@ impl Change {
         }
     }
 
-    /// Settles a batch from `first` on and notes where the next one begins. Returns the keys that
-    /// must be looked at again.
+    /// Cleans up one batch of records, starting at `first`, and remembers where the next batch
+    /// starts. Returns the keys that were skipped because a put on them is still open.
     fn settle_batch(
         &mut self,
         base: &mut Base,
@@ -108,7 +108,8 @@ fn first_hint() -> RecordKey {
 
 fn is_leftover(base: &Base, name: &RecordKey) -> bool {
     match name {
-        // With reaping, check owned keys too: their reaper may have changed.
+        // If tombstones are reaped, check owned keys too: the node that reaps them may have
+        // changed.
         RecordKey::Object(key) => !base.owns(key) || base.config.settings().reap,
         RecordKey::Hint { home, key } => !owners_to_be(base, key).contains(home),
         _ => false,
@@ -148,8 +149,9 @@ fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
     base.note(Note::Rehomed(home));
 }
 
-/// The key's owners in the target layout, which get its hints. A leaving node does not wait for
-/// owners that are declared down.
+/// Returns the nodes that should get this node's hints for `key`: the key's owners in the target
+/// layout. While data moves, owners that are declared down are left out, so that a leaving node
+/// does not wait for them.
 fn owners_to_be(base: &Base, key: &Key) -> BTreeSet<NodeId> {
     // Peers drop messages from a node that is no longer a member.
     let is_outside = !base.rings.contains(base.id);

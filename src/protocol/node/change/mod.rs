@@ -1,9 +1,9 @@
 //! A node's part in a change of the layout (paper §4.8, §4.9).
 //!
-//! Nodes gossip a hash of what they know of the layouts, and whether they have done their part of
-//! the change's present stage. When all awaited nodes have confirmed that, a node enters the next
-//! stage, and gossip spreads the news. It does not matter which node is the first. What a new
-//! layout means for the other mechanisms is in `node/layouts.rs`.
+//! Each node gossips a hash of the layouts that it knows, and whether it has finished its part of
+//! the change's current stage. A node enters the next stage when all nodes that the change waits
+//! for have finished. Gossip then spreads the new stage, so any node may be the first.
+//! `node/layouts.rs` tells the other mechanisms about a new layout.
 
 mod commands;
 mod leftovers;
@@ -30,21 +30,22 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// Records whether `node`, which knows the same layouts, has `done` its part of the present
-    /// stage.
+    /// Records that `node` has finished its part of the current stage, if `done` is true. The
+    /// caller has checked that `node` knows the same layouts as this node.
     pub(super) fn confirm(&mut self, base: &Base, node: NodeId, done: bool) {
         if done && base.rings.awaited.contains(&node) {
             self.confirmed.insert(node);
         }
     }
 
-    /// Whether this node has done its part of the change's present stage. `serves` says whether a
-    /// client waits for it.
+    /// Whether this node has finished its part of the layout change's current stage. `serves` is
+    /// true if the node still has unanswered requests.
     pub(super) fn has_done(&self, base: &Base, serves: bool) -> bool {
         let is_refilling = base.refill().is_some();
         match base.rings.view.phase {
-            // An old copy must be gone before its key may come back to this node: what it has
-            // missed may have been deleted and forgotten meanwhile (bug B12).
+            // The previous change's cleanup must finish before this node can regain a key.
+            // Otherwise an old copy could bring back a value whose tombstone is already reaped
+            // (museum bug B12).
             Phase::Settled => self.settling.is_none(),
             // The change must not end while this node refills, after a lost disk or a late fetch. A
             // leaving node must also answer its open requests first: afterwards no replica serves
@@ -55,8 +56,8 @@ impl Change {
         }
     }
 
-    /// The membership at the next stage, once every node that the change waits for has done its
-    /// part.
+    /// Returns the membership at the next stage of the layout change, or `None` if a node has not
+    /// finished the current stage yet. `done` says whether this node has finished it.
     pub(super) fn next_stage(&self, base: &Base, done: bool) -> Option<Membership> {
         let awaited = &base.rings.awaited;
         let others = awaited.iter().filter(|node| **node != base.id).count();

@@ -1,6 +1,6 @@
-//! Forwarding: a node that is not a replica of a put passes it to one that is. It tries a second
-//! node only after a refusal, which guarantees "not applied". Two coordinators of one put would
-//! make two siblings (bugs A9, A10).
+//! Forwarding: a node that is not a replica of a put's key passes the put to a replica. It tries a
+//! second replica only after the first has refused, because a refusal guarantees that the put was
+//! not applied. Two coordinators of one put would create two siblings (museum bugs A9 and A10).
 
 use super::{Coordinator, Origin, Pending, answer, sessions};
 use crate::door::{Ambient, Ignored, Timer};
@@ -20,7 +20,7 @@ pub(super) struct Forward {
 }
 
 impl Forward {
-    /// Sends the put to another node than the last, if one is left.
+    /// Sends the put to a replica that has not been tried yet. Returns `None` if none is left.
     fn send_to_next(mut self, base: &mut Base) -> Option<Forward> {
         self.refused.insert(self.to);
         send_on(base, self.request, self.refused)
@@ -47,8 +47,8 @@ impl Coordinator<'_> {
         if !sessions::admit(self.base, origin, id) {
             return;
         }
-        // With a sloppy quorum, the forwarder coordinates as a fallback if no earlier node is
-        // healthy.
+        // With a sloppy quorum this node coordinates even if it is not an owner: the sender chose
+        // it as a fallback.
         let stands_in = self.base.quorum(&request).is_sloppy() && !self.base.is_leaving();
         let is_mine = stands_in || self.base.owns(&request.key);
         let not_mine = (!is_mine).then_some(Refusal::NotAnOwner);
@@ -58,7 +58,7 @@ impl Coordinator<'_> {
         }
     }
 
-    /// The answer to a put that this node has forwarded.
+    /// Handles the coordinator's answer to a put that this node has forwarded.
     pub(crate) fn forwarded(
         &mut self,
         from: NodeId,
@@ -84,7 +84,8 @@ impl Coordinator<'_> {
         self.base.reply(id, answer);
     }
 
-    /// The coordinator is silent. It may have applied the put, so no other node is asked.
+    /// Handles the timeout of a forwarded put. The coordinator may have applied the put, so this
+    /// node does not try a second coordinator.
     pub(super) fn forward_timed_out(&mut self, id: RequestId, forward: Forward) {
         self.base.suspect([forward.to]);
         if self.base.policy().has(Wrong::SecondCoordinatorAfterTimeout)
@@ -96,7 +97,8 @@ impl Coordinator<'_> {
     }
 }
 
-/// Sends the put to the first other node that is left, suspects last; `None` if none is left.
+/// Forwards the put to the first replica that has not `refused` it, preferring replicas that are
+/// not suspected. Returns `None` if no replica is left.
 fn send_on(base: &mut Base, request: Request, refused: BTreeSet<NodeId>) -> Option<Forward> {
     let quorum = base.quorum(&request);
     let targets = base.write_targets(&request.key, quorum).into_iter();

@@ -1,5 +1,6 @@
-//! A get, coordinated by any node (paper §4.5, §6.4): ask the N nodes that it acts on, answer with
-//! the merge of the first R copies, then repair the owners that hold less (paper §5).
+//! Coordinates a get, which any node can do (paper §4.5, §6.4). The coordinator asks N replicas and
+//! answers with the merge of the first R copies. It then repairs the owners whose copies are out of
+//! date (paper §5).
 
 use super::{Coordinator, Pending, unavailable};
 use crate::config::{Quorum, ReadRepair};
@@ -69,8 +70,8 @@ impl Coordinator<'_> {
         self.advance_get(id, get);
     }
 
-    /// Handles a replica whose copy does not count. If it `stores` objects, it can still confirm
-    /// the result.
+    /// Handles a replica that has no copy that counts for this get. `stores` is true if the replica
+    /// still accepts writes, so that it can take part in blocking read repair.
     pub(super) fn get_refused(&mut self, id: RequestId, mut get: Get, from: NodeId, stores: bool) {
         get.tally.refuse(from);
         if let Stage::Confirming { holders, .. } = &mut get.stage
@@ -138,8 +139,8 @@ impl Coordinator<'_> {
 }
 
 impl Get {
-    /// The score of the present stage. A get with a level of its own confirms its result at that
-    /// level.
+    /// Returns how close the get is to the quorum of its current stage. If the get has its own
+    /// consistency level, blocking read repair must meet that level too.
     fn score(&self, base: &Base) -> Score {
         let (tally, access) = match &self.stage {
             Stage::Confirming { holders, .. } => (holders, Access::Write),
@@ -173,7 +174,7 @@ impl Get {
         }
     }
 
-    /// Answers, and waits for the copies that the answer did not need.
+    /// Answers the client, and keeps the get open to collect the remaining copies for read repair.
     fn answer_early(&mut self, base: &mut Base, id: RequestId) {
         base.cancel(Timer::Request(id));
         self.answer(base, id, self.merged());
@@ -190,7 +191,7 @@ impl Get {
         base.reply(id, found(&object, replicas));
     }
 
-    /// Sends the result to every replica that is not known to hold it.
+    /// Starts blocking read repair: sends the result to every replica not known to hold it.
     fn confirm(&mut self, base: &mut Base, id: RequestId) {
         let nothing = base.config.versioning().empty_object();
         let result = self.merged().unwrap_or_else(|| nothing.clone());
@@ -200,7 +201,7 @@ impl Get {
             let is_new = |target: &Target| !self.tally.was_asked(target.node);
             asked.extend(base.write_targets(&self.key, self.quorum).into_iter().filter(is_new));
         }
-        // Every later get asks at least one of this many replicas.
+        // Any N-R+1 replicas overlap with the R replicas of every later get.
         let need = base.need(|Replication { n, r, .. }| n - r + 1);
         let holders = Tally::new(need, asked.iter().copied());
         let mut holders = holders.in_each(quorums);
@@ -276,7 +277,7 @@ impl Get {
         self.copies.values().flatten().chain(confirmed).map(Object::value_bytes).sum()
     }
 
-    /// Whether the order of further copies cannot matter.
+    /// Whether the get ends the same way in whatever order the remaining copies arrive.
     pub(super) fn takes_copies_in_any_order(&self, read_repair: ReadRepair) -> bool {
         match self.stage {
             _ if self.quorum.level().is_some() => false,
@@ -319,7 +320,7 @@ fn ask(base: &mut Base, id: RequestId, key: &Key, targets: impl IntoIterator<Ite
     }
 }
 
-/// Too many nodes refused: the quorum cannot be reached any more.
+/// Fails the get, because so many replicas have refused that it cannot reach its quorum.
 fn give_up(base: &mut Base, id: RequestId, score: Score) {
     base.cancel(Timer::Request(id));
     base.reply(id, unavailable(score));

@@ -26,8 +26,8 @@ pub(crate) struct Requests {
     /// Bytes of values in `open`. Cached, because each new request checks the limit.
     #[serde(skip)]
     bytes: usize,
-    /// Nodes that a request waits for and that do not know the present layouts. They are asked
-    /// again as soon as they do.
+    /// Nodes that an open request waits for, but that still use an older layout. This node repeats
+    /// its messages to them once they have caught up.
     behind: BTreeSet<NodeId>,
 }
 
@@ -46,7 +46,7 @@ enum Origin {
 }
 
 impl Pending {
-    /// Whether it has its answer, and only waits for the replicas that the answer did not need.
+    /// Whether the request has been answered, and now only waits for the remaining replicas.
     fn is_answered(&self) -> bool {
         match self {
             Pending::Put(put) => put.is_answered,
@@ -81,9 +81,9 @@ pub(crate) struct Coordinator<'a> {
     pub(crate) base: &'a mut Base,
 }
 
-/// What comes from clients.
+/// Handling of client requests.
 impl Coordinator<'_> {
-    /// A client's request: serve it, pass it on, or refuse it.
+    /// Handles a client's request: coordinates it, forwards it, or refuses it.
     pub(crate) fn client(&mut self, request: Request, ambient: Ambient) {
         if !self.is_new(&request) {
             return;
@@ -104,15 +104,15 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Refuses a request because the shell is overloaded. Like every refused put, the put is first
-    /// recorded in its session, so that a duplicate of its message is not applied later.
+    /// Refuses a request because the node is overloaded. A refused put is still recorded in its
+    /// client's session, so that a duplicate of the put is not applied later.
     pub(crate) fn overload(&mut self, request: &Request) {
         if self.is_new(request) {
             self.base.reply(request.id, Answer::Refused(Refusal::Busy));
         }
     }
 
-    /// Whether this is the first copy of a client's request.
+    /// Whether a client's request is new and not a duplicate. Records a new put in its session.
     fn is_new(&mut self, request: &Request) -> bool {
         if self.requests.open.contains_key(&request.id) {
             self.base.ignore(Ignored::Duplicate);
@@ -122,7 +122,7 @@ impl Coordinator<'_> {
             || sessions::admit(self.base, Origin::Client, request.id)
     }
 
-    /// Why the request cannot be served here, if it cannot.
+    /// Returns the reason why this node must refuse the request, or `None` if it can serve it.
     fn refusal(&self, request: &Request) -> Option<Refusal> {
         // A leaving node only finishes its open requests: once it has left, no replica serves them.
         let rings = &self.base.rings;
@@ -159,7 +159,7 @@ impl Coordinator<'_> {
 
     // Answers from other nodes.
 
-    /// A replica has merged the object that this node sent it.
+    /// Handles a replica's acknowledgement that it has merged the object of a put.
     pub(crate) fn replicated(&mut self, from: NodeId, id: RequestId) {
         match self.requests.take(id) {
             Some(Pending::Put(put)) => self.put_answered(id, put, from, true),
@@ -177,8 +177,8 @@ impl Coordinator<'_> {
         }
     }
 
-    /// The other node has no copy that counts. If it `stores`, because it is only refilling, it can
-    /// still confirm an object.
+    /// Handles the answer that `from` has no copy that counts. `stores` is true if `from` is only
+    /// refilling: it then still accepts writes, such as those of blocking read repair.
     pub(crate) fn has_no_copy(&mut self, from: NodeId, id: RequestId, stores: bool) {
         match self.requests.take(id) {
             Some(Pending::Put(put)) => self.put_answered(id, put, from, false),
@@ -195,8 +195,8 @@ impl Coordinator<'_> {
         self.base.ignore(Ignored::Stale);
     }
 
-    /// The request has waited long enough: for its quorum or, if it `is_answered`, for the replicas
-    /// that its answer did not need.
+    /// Handles a request's timeout. If `is_answered` is false, the request was waiting for its
+    /// quorum. Otherwise it was already answered, and was waiting for the remaining replicas.
     pub(crate) fn timed_out(&mut self, id: RequestId, is_answered: bool) {
         let is_meant = |pending: &Pending| pending.is_answered() == is_answered;
         if !self.requests.open.get(&id).is_some_and(is_meant) {
@@ -218,8 +218,8 @@ impl Coordinator<'_> {
 
     // Changes of the layout.
 
-    /// Repeats the messages that `node` dropped while it was behind, now that it knows the present
-    /// layouts.
+    /// Repeats the open requests' messages to `node`. That node dropped them because it used an
+    /// older layout, and has now caught up.
     pub(crate) fn ask_again(&mut self, node: NodeId) {
         if !self.requests.behind.remove(&node) {
             return;
@@ -249,7 +249,7 @@ impl Coordinator<'_> {
 }
 
 impl Requests {
-    /// Recomputes `bytes`, which is not encoded.
+    /// Recomputes `bytes` after decoding, because that field is not serialized.
     pub(crate) fn recounted(self) -> Requests {
         let bytes = self.open.values().map(Pending::bytes).sum();
         Requests { bytes, ..self }
@@ -268,8 +268,8 @@ impl Requests {
         Some(pending)
     }
 
-    /// `node` does not know the present layouts. If a request waits for it, it is asked again
-    /// later.
+    /// Records that `node` uses an older layout. If a request waits for `node`, its message is
+    /// repeated once `node` has caught up.
     pub(crate) fn ask_later(&mut self, node: NodeId) {
         if self.waits_for(node) {
             self.behind.insert(node);
@@ -334,13 +334,14 @@ impl Node {
         self.requests.open.iter().filter(move |(_, pending)| is_there(pending)).map(|(id, _)| *id)
     }
 
-    /// Whether the request has its answer, and only waits for the replicas that this did not need.
+    /// Whether the request has been answered, and now only waits for the remaining replicas.
     pub fn is_answered(&self, id: RequestId) -> bool {
         self.requests.open.get(&id).is_some_and(Pending::is_answered)
     }
 
-    /// Whether the order in which further copies reach a get cannot matter: it needs all that are
-    /// missing, or knows already what it will answer and looks at no copy after that.
+    /// Whether the get `id` ends the same way in whatever order the remaining copies arrive. This
+    /// is true if the get needs all of them. It is also true if the get already knows its answer
+    /// and ignores later copies.
     pub fn takes_copies_in_any_order(&self, id: RequestId) -> bool {
         let repair = self.base.config.settings().read_repair;
         match self.requests.open.get(&id) {
@@ -365,7 +366,7 @@ impl Node {
         self.requests.waits_for(node)
     }
 
-    /// Whether `node` is to be asked again once it knows the present layouts.
+    /// Whether `node` uses an older layout, so that this node will repeat its messages to it later.
     pub fn is_behind(&self, node: NodeId) -> bool {
         self.requests.behind.contains(&node)
     }

@@ -1,5 +1,6 @@
-//! A put or a delete, coordinated by one of the nodes that it acts on (paper §4.5, §4.6): make the
-//! new version, write it here, send the whole object to the others, answer when W hold it.
+//! Coordinates a put or a delete (paper §4.5, §4.6). The coordinator is one of the key's replicas.
+//! It creates the new version, writes it locally, and sends the whole object to the other replicas.
+//! It answers the client when W replicas hold the object.
 
 use super::version::new_version;
 use super::{Coordinator, Origin, Pending, answer, unavailable};
@@ -27,12 +28,12 @@ pub(super) struct Put {
     dot: Dot,
     /// The kind of quorum. A sloppy put asks fallbacks in place of silent replicas.
     quorum: Quorum,
-    /// Answered already: the put waits for the replicas that the answer did not need.
+    /// Whether the put has been answered, and now only waits for the remaining replicas.
     pub(super) is_answered: bool,
 }
 
 impl Coordinator<'_> {
-    /// Coordinates `request`, an admitted put.
+    /// Coordinates the put `request`. The caller has checked that it is not a duplicate.
     pub(super) fn put(&mut self, origin: Origin, request: Request, ambient: Ambient) {
         let quorum = self.base.quorum(&request);
         museum::hand_over_request(self.base, &request);
@@ -52,17 +53,17 @@ impl Coordinator<'_> {
             false => (self.base.write_targets(&key, quorum), self.base.several_quorums(&key)),
         };
         let mine = targets.iter().find(|target| target.node == self.base.id).copied();
-        // If this node is not a target, all targets may be down: the forwarder could not reach
-        // them.
+        // This node may end up with the only copy. If it is not a target, the put was forwarded to
+        // it because the targets seemed to be down.
         let is_alone = targets.len() == 1 || mine.is_none();
         let mine = mine.unwrap_or_else(|| {
-            // The forwarder found every earlier node down, so stand in for the first owner.
+            // The forwarder found all preferred nodes down, so act as the first owner's fallback.
             let home = self.base.rings.target().preference_list(&key).primaries().first().copied();
             targets.push(Target { node: self.base.id, home });
             Target { node: self.base.id, home }
         });
         let durability = match self.base.config.settings().durability {
-            // Otherwise another replica writes durably (paper §6.1).
+            // In this mode another replica usually writes durably, if there is one (paper §6.1).
             DurabilityMode::OneDurable if is_alone => Durability::Durable,
             _ => self.base.usual_durability(),
         };
@@ -167,16 +168,18 @@ impl Put {
         }
     }
 
-    /// This node's copy, if it still contains the put's version. A hint may have been handed off
-    /// since, and a new hint for the key then belongs to another put.
+    /// Returns this node's copy of the key, if that copy still contains the put's version. It may
+    /// not: the put's hint may have been handed off, and a newer hint may come from a different
+    /// put.
     fn held_by(&self, base: &Base, id: RequestId) -> Option<Object> {
-        // The node may no longer own the key, and hold the object still.
+        // After a layout change, the node may still store the object of a key that it no longer
+        // owns.
         let own = || base.load(&RecordKey::Object(self.key.clone()));
         base.copy(&self.key).or_else(own).filter(|copy| copy.holds(self.dot, id))
     }
 
-    /// Asks other nodes in place of the silent ones. `false` if there are none, or if the put is no
-    /// longer held here.
+    /// Suspects the replicas that have not answered, and sends the put to fallbacks in their place.
+    /// Returns `false` if there is no fallback to ask, or if this node no longer holds the put.
     fn turn_to_others(&mut self, base: &mut Base, id: RequestId) -> bool {
         let key = self.quorum.is_sloppy().then_some(&self.key);
         let others = base.turn_to_others(&mut self.tally, key);
@@ -226,7 +229,8 @@ fn write(
     }
 }
 
-/// Sends the object to replicas. In one-durable mode the first of them is to write durably.
+/// Sends the object to the replicas `to`. In one-durable mode, only the first replica is asked to
+/// write it durably.
 fn send_replicas(
     base: &mut Base,
     id: RequestId,
@@ -245,8 +249,8 @@ fn send_replicas(
     }
 }
 
-/// Why the new object is refused, if it is. Nothing is ever trimmed: replicas must be able to
-/// agree.
+/// Returns the reason to refuse a put if its new object exceeds a limit or its context is invalid.
+/// An object is never trimmed to fit, because replicas could then not converge.
 fn too_much(
     base: &Base,
     key: &Key,
@@ -269,7 +273,8 @@ fn too_much(
     if object.value_bytes() > limits::MAX_OBJECT_BYTES {
         return Some(Refusal::ObjectTooLarge);
     }
-    // A context that claims events of the future would make the new version look replaced.
+    // Refuse a context that covers writes which have not happened yet. Such a context makes the new
+    // version look already replaced.
     let is_held = object.siblings().any(|written| written.by == id);
     (!is_held).then_some(Refusal::ForeignContext)
 }

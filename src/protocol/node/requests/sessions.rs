@@ -1,8 +1,10 @@
-//! Client sessions: deduplication, so that a node never coordinates a put twice (bugs A9, A10).
+//! Deduplicates puts by client session, so that a node never coordinates a put twice (museum bugs
+//! A9 and A10).
 //!
-//! The node records the highest put of each session. It *forgets* a session if the record is lost
-//! with the disk or its buffer, or is evicted at the limit. Ids grow with a session's start time,
-//! so one id describes all forgotten sessions. The node answers their puts with `OtherSession`.
+//! The node records the highest sequence number of each session's puts. It *forgets* a session when
+//! that record is lost with the disk or its write buffer, or is evicted to make room. Session ids
+//! grow with their start time, so one bound describes all forgotten sessions: every id up to the
+//! bound is forgotten. The node answers puts of these sessions with `OtherSession`.
 
 use super::{Origin, answer};
 use crate::door::Ignored;
@@ -12,11 +14,12 @@ use crate::message::Answer;
 use crate::node::base::Base;
 use crate::store::{Durability, Record, RecordKey};
 
-/// Records the put in its session, and returns whether it is new. This comes before all other work.
-/// A duplicate must not be coordinated after a refusal, which guarantees "not applied". Nor may it
-/// be refused or forwarded after the put was applied, even after a restart.
+/// Records a put in its session, and returns whether the put is new. Call this before any other
+/// work on the put, even a refusal. A refusal guarantees "not applied", so a later duplicate must
+/// not be applied. And once the put is applied, a duplicate must not be refused or forwarded, even
+/// after a restart.
 pub(super) fn admit(base: &mut Base, origin: Origin, id: RequestId) -> bool {
-    // The record of a forgotten session may be older than its last put.
+    // Check for a forgotten session first: its record, if any, may be older than its last put.
     if let Some(after) = known(base).1.filter(|forgotten| id.client <= *forgotten) {
         // The put may have been applied before its session was forgotten.
         answer(base, origin, id, Answer::OtherSession { after });
@@ -34,8 +37,8 @@ pub(super) fn admit(base: &mut Base, origin: Origin, id: RequestId) -> bool {
     }
 }
 
-/// Records that the put was here. At the limit a new session takes the place of the oldest one,
-/// which is forgotten.
+/// Records `id` as the latest put of its session. If the node has too many sessions, a new session
+/// evicts the oldest one, which then counts as forgotten.
 fn remember(base: &mut Base, id: RequestId, is_new: bool) {
     let durability = base.usual_durability();
     base.store.put(RecordKey::Session(id.client), Record::Session(id.sequence), durability);
@@ -73,9 +76,9 @@ pub(crate) fn forget(base: &mut Base, latest: ClientId) {
     base.store.put(RecordKey::Sessions, record, Durability::Durable);
 }
 
-/// Lowers the bound of forgotten sessions to `latest`, the highest id that a session can have by
-/// now. A higher bound came from a clock that ran ahead. Every session that had to be forgotten had
-/// begun by then, so later sessions are safe to serve.
+/// Corrects the bound of forgotten sessions after the clock ran ahead. `latest` is the highest id
+/// that a session can have by now, and a higher bound is lowered to it. This is safe because every
+/// session that really was forgotten has already begun, so its id is at most `latest`.
 pub(crate) fn clock_shows(base: &mut Base, latest: ClientId) {
     let (count, forgotten) = known(base);
     if forgotten <= Some(latest) {

@@ -1,4 +1,5 @@
-//! The new version that a put makes: what it replaces, and its dot or stamp.
+//! Creates the new version for a put: decides which versions it replaces, and gives it a dot or a
+//! timestamp.
 
 use crate::door::Ambient;
 use crate::ids::{Key, NodeId, RequestId};
@@ -9,7 +10,7 @@ use crate::versions::{
     Actor, Context, Dot, Epoch, Incarnation, NewVersion, Object, VersionVector, Written,
 };
 
-/// The key's object with the new version, and the version's dot.
+/// Returns the key's object with the put's new version added, and the dot of that version.
 pub(super) fn new_version(
     base: &Base,
     key: &Key,
@@ -28,9 +29,9 @@ pub(super) fn new_version(
     (versioning.put(&copy, replaced, base.id, new, written), dot)
 }
 
-/// The next dot of this node for `key`: the one after the last on record. If the copy or the
-/// context knows of a later one, the record is older than what this node has done, and the put
-/// takes a fresh epoch, whose counters start at 1 (bugs A2 to A4).
+/// Returns this node's next dot for `key`: normally the stored counter plus one. If the copy or the
+/// context already has a later dot of the same actor, the stored counter is out of date. The put
+/// then starts a new epoch at counter 1, so that no dot is reused (museum bugs A2 to A4).
 fn next_dot(
     base: &Base,
     key: &Key,
@@ -60,7 +61,8 @@ fn next_dot(
     last.map_or(fresh, |last| Dot { counter: last.counter + 1, ..last })
 }
 
-/// The actor that numbers the put `by`: this node's incarnation in this epoch (bugs A5 to A7).
+/// Returns the version-vector actor for the put `by`: this node, its incarnation and `epoch`.
+/// Museum bugs A5 to A7 choose a different actor.
 fn actor(base: &Base, epoch: Epoch, by: RequestId) -> Actor {
     let (node, incarnation) = (base.id, base.incarnation.unwrap_or(Incarnation(0)));
     let of_all_time = |node| Actor { node, incarnation: Incarnation(0), epoch: Epoch(0) };
