@@ -16,15 +16,18 @@ use crate::{Exploration, Limits, Progress, STATE_BYTES, Stopped};
 use std::mem;
 use std::time::Duration;
 
-/// The number of states in a batch. All of them are expanded before any successor is numbered.
+/// The number of states in a batch. The search computes the successors of a whole batch before it
+/// assigns numbers to the new states.
 pub(crate) const BATCH: usize = 1024;
 
-/// The number of states that one thread takes at a time. The result for a piece must not depend on
-/// other pieces of the same batch; otherwise results would depend on the threads.
+/// The number of states in a *piece*: the part of a batch that one thread takes at a time. The
+/// result for a piece must not depend on other pieces of the same batch. Otherwise results would
+/// depend on thread scheduling.
 pub(crate) const PIECE: usize = 32;
 
-/// The state limit once a premise of the space is violated. The space may then be infinite, but a
-/// small one can still be exhausted.
+/// The state limit that applies after a step has violated an assumption of the model
+/// (`Space::is_broken`). The state space may then be infinite. The search does not stop at once, so
+/// that it can still finish a small space.
 const MOST_STATES_IF_BROKEN: u64 = 20_000;
 
 pub(crate) struct BreadthFirst<'a, S: Space> {
@@ -37,20 +40,21 @@ pub(crate) struct BreadthFirst<'a, S: Space> {
     stop_when_all_refuted: bool,
     writer: Option<CheckpointWriter>,
     ledger: Ledger,
-    /// Counterexamples from a batch that was undone (see [`Ledger::forget_batch`]). They are
-    /// reported, but not written to the checkpoint.
+    /// Counterexamples found in a batch that a limit interrupted, and that was then undone (see
+    /// [`Ledger::forget_batch`]). They are reported, but not written to the checkpoint.
     beside: Vec<(Property, Vec<S::Action>)>,
     /// When the search was created.
     called: Instant,
-    /// When the exploration began. The time limit counts from here, after the frontier is rebuilt.
+    /// When the exploration began. After resuming from a checkpoint, this is after the frontier was
+    /// rebuilt. The time limit counts from this instant.
     began: Instant,
 }
 
 enum Begin<S: Space> {
     Start,
     At(Waiting<S>),
-    /// There is nothing to explore: the checkpoint is of a finished search, or rebuilding its
-    /// frontier was interrupted.
+    /// There is nothing to explore. Either the checkpoint belongs to a finished search, or the
+    /// search was interrupted while it rebuilt the frontier.
     Nowhere(Stopped),
 }
 
@@ -127,8 +131,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
                 let start = self.start();
                 self.ledger.known.gave_up().or_else(|| self.run(start, Vec::new()))
             }
-            // Check the limits first, or a search that stopped at a limit would advance one more
-            // batch with each call.
+            // When resuming, check the limits first. Otherwise a search that stopped at a limit
+            // would explore one more batch each time it is resumed.
             Begin::At(Waiting { layer, next }) => self.limit().or_else(|| self.run(layer, next)),
             Begin::Nowhere(stopped) => Some(stopped),
         };
@@ -193,8 +197,9 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     /// Expands a batch and evaluates the new states in parallel. Then numbers and counts everything
     /// in order, as if the states had been expanded one after the other.
     ///
-    /// Returns the reason to stop, if any: every property is refuted, or a nested search hit a
-    /// limit. In the second case some states were not evaluated, so the batch is undone.
+    /// Returns the reason to stop, if any. The search stops if every property is refuted, or if a
+    /// nested search hit a limit. After such a limit some states are not evaluated, so the batch is
+    /// undone.
     fn explore_batch(&mut self, batch: &[(u32, S::State)], next: &mut Layer<S>) -> Option<Stopped> {
         let (first, visited) = (next.len(), self.ledger.visited.len());
         let pieces = self.expand(batch);
@@ -230,8 +235,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self.threads.share(batch.chunks(PIECE).collect(), |piece| expand(space, ledger, piece))
     }
 
-    /// Evaluates the properties of new states in parallel. Each piece gets its own fork of
-    /// [`Known`].
+    /// Evaluates the properties of new states in parallel. Each chunk of states gets its own fork
+    /// of [`Known`], the cache for nested searches.
     fn judge(&mut self, fresh: &[(u32, S::State)]) -> Vec<Judged> {
         let (space, open, known) = (self.space, &self.ledger.open, &self.ledger.known);
         let asks_goal = self.ledger.asks_goal();
@@ -267,8 +272,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self.ledger.open.iter().filter_map(first).collect()
     }
 
-    /// The reason to stop between two batches, if any. Limits are ignored once the space is
-    /// exhausted, because all verdicts are then final.
+    /// Returns the reason to stop between two batches, if any. Limits are ignored once all states
+    /// are explored, because the verdicts are then final.
     fn limit(&mut self) -> Option<Stopped> {
         self.measure();
         let Ledger { progress, visited, .. } = &self.ledger;
@@ -298,13 +303,13 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self.ledger.elapsed + self.called.elapsed()
     }
 
-    /// Writes a checkpoint if one is due, or at the `end` of the search if anything has changed
-    /// since the last one.
+    /// Writes a checkpoint if one is due. If `end` is true, the search is stopping, and a
+    /// checkpoint is written if anything has changed since the last one.
     fn keep(&mut self, end: bool) {
         let elapsed = self.elapsed();
         let Ledger { expanded, all_refuted, .. } = self.ledger;
-        // Even if no new state was expanded, the ledger has changed if nested searches cached
-        // results or every property is refuted.
+        // The progress can change even if no new state was expanded. That happens if nested
+        // searches have cached results, or if every property is now refuted.
         let is_more = all_refuted || self.ledger.known.gave_up().is_some();
         let is_due = |writer: &&mut CheckpointWriter| match end {
             true => is_more || writer.kept != Some(expanded),
@@ -317,7 +322,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         }
     }
 
-    /// Rebuilds the counterexample that ends at the state `index`, or whose cycle begins there.
+    /// Rebuilds the actions of a counterexample: the path from the initial state to the state
+    /// `index`. For a liveness property, appends the cycle that begins at that state.
     fn rebuild(&self, property: Property, index: u32) -> Vec<S::Action> {
         let mut state = self.space.initial();
         let mut trace = Vec::new();

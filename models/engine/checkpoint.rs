@@ -57,15 +57,16 @@ impl Checkpoint {
         Checkpoint { path, key: key.into(), is_eager: false }
     }
 
-    /// A checkpoint that is written after each batch of states, without the minimum time in
-    /// between.
+    /// Makes the search write this checkpoint after every batch of states, with no minimum time
+    /// between writes.
     #[doc(hidden)]
     #[must_use]
     pub fn eager(self) -> Checkpoint {
         Checkpoint { is_eager: true, ..self }
     }
 
-    /// The checkpoint for one of several passes of the same query.
+    /// Returns a separate checkpoint for the pass `name`. A check can consist of several searches
+    /// (passes), and each needs its own file.
     pub(crate) fn part(&self, name: &str) -> Checkpoint {
         let folder = self.path.parent().unwrap_or(Path::new("."));
         Checkpoint {

@@ -21,7 +21,7 @@ pub enum Action {
         /// The request as text.
         what: String,
     },
-    /// After all scripts have ended, one read of any key through any node.
+    /// A client reads one key through one node, after all client scripts have ended.
     FinalRead {
         /// The key to read.
         key: Key,
@@ -30,8 +30,8 @@ pub enum Action {
     },
     /// A message arrives.
     Deliver(Hashed<Envelope>),
-    /// A message is lost without spending a fault: its receiver is down or cut off, or its sender
-    /// has crashed since.
+    /// A message is lost because of an earlier fault: its receiver is down or cut off, or its
+    /// sender has crashed after sending it. The loss does not count against the fault budget.
     Lose(Hashed<Envelope>),
     /// Fault: a message is lost.
     Drop(Hashed<Envelope>),
@@ -55,7 +55,7 @@ pub enum Action {
     LoseDisk(NodeId),
     /// A node's buffered writes reach its disk.
     Flush(NodeId),
-    /// Fault: a partition between the nodes in this bit set and all others.
+    /// Fault: a network partition separates the nodes in this bit set from all other nodes.
     Partition(u8),
     /// The partition ends.
     Heal,
@@ -126,7 +126,8 @@ pub(crate) fn names_of(nodes: u8) -> Vec<String> {
 }
 
 impl Action {
-    /// The constructor for a kind of action that applies to a message; `None` for other kinds.
+    /// Returns the `Action` constructor for a kind that acts on a message, such as `Deliver`.
+    /// Returns `None` for all other kinds.
     pub(super) fn of_message(kind: Kind) -> Option<fn(Hashed<Envelope>) -> Action> {
         match kind {
             Kind::Deliver => Some(Action::Deliver),
@@ -157,12 +158,12 @@ impl Action {
         }
     }
 
-    /// The fault that this action spends, if any.
+    /// The kind of fault whose budget this action uses up. `None` if the action is not a fault.
     pub fn fault(&self) -> Option<Fault> {
         Kind::of(self).fault()
     }
 
-    /// Whether this action spends a fault.
+    /// Whether this action is a fault, and so counts against the fault budget.
     pub fn is_fault(&self) -> bool {
         self.fault().is_some()
     }

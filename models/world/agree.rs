@@ -1,5 +1,5 @@
-//! Decides whether the replicas agree at a state. `converges` demands that every fair run ends in
-//! agreement.
+//! Decides whether the replicas agree in a given state. The property `converges` requires that
+//! every fair run ends in agreement.
 
 use super::ClusterModel;
 use super::Disk;
@@ -79,8 +79,9 @@ impl ClusterModel {
         state.network.iter().all(|envelope| self.is_dead(state, envelope))
     }
 
-    /// Checks that the owners hold equal copies, and that these cover every acknowledged write that
-    /// some member still holds. A write that no member holds is left to `no-lost-write`.
+    /// Checks that the owners of each key hold equal copies. The copies must also cover every
+    /// acknowledged write that some member still holds. If no member holds a write, `no-lost-write`
+    /// reports that instead.
     fn owners_agree(&self, state: &State) -> Result<(), Disagreement> {
         let member = self.one_layout(state).ok_or(Disagreement::Layouts)?;
         let mut held = Puts::default();
@@ -98,7 +99,8 @@ impl ClusterModel {
         }
     }
 
-    /// Any member, if all members know the same layout and no change is in progress.
+    /// Returns one member node, provided that all members know the same layout and no layout change
+    /// is in progress. Otherwise returns `None`.
     fn one_layout<'a>(&self, state: &'a State) -> Option<&'a Node<Disk>> {
         let known = |node: &Node<Disk>| node.membership().cloned();
         let first = state.nodes.iter().find_map(|host| host.up())?;
@@ -117,7 +119,8 @@ impl ClusterModel {
         members.next().filter(|_| agree)
     }
 
-    /// The record that all owners hold for a key; `None` if they differ.
+    /// Returns the record that all owners hold for `key`. Returns `Some(None)` if no owner has a
+    /// record, and `None` if the owners differ.
     fn agreed_on(&self, state: &State, key: &Key, member: &Node<Disk>) -> Option<Option<Record>> {
         let name = RecordKey::Object(key.clone());
         let primaries = member.ring().preference_list(key).primaries().iter();

@@ -1,6 +1,6 @@
-//! Checks `available-writes` and `available-reads`: with any nodes of at most f zones down (without
-//! zones: at most f nodes), a fresh request can still succeed, without recovery and without further
-//! faults.
+//! Checks `available-writes` and `available-reads`. These properties say that a new request can
+//! still succeed while nodes of at most f zones are down (without zones: at most f nodes). No node
+//! recovers meanwhile, and no further fault happens.
 //!
 //! A nested search decides this for each state and each such set of nodes. It starts from a
 //! *configuration*: the state after these nodes have crashed, with all client scripts removed. Only
@@ -41,23 +41,25 @@ pub struct Unanswered {
     pub down: Vec<NodeId>,
 }
 
-/// The nodes that are down, as a set of bits.
+/// A bit set of the nodes that are down.
 type Down = u32;
 
-/// The request of the fresh client: a put or a get of a key.
+/// The request that tests availability: a put or a get of one key. An extra client, the *fresh
+/// client*, sends this request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Question {
     pub(super) property: Property,
     pub(super) key: usize,
 }
 
-/// The first session of the fresh client. It must be later than all others, because nodes may
-/// refuse old sessions.
+/// The first session number of the fresh client, the extra client that tests availability. The
+/// number must be higher than all other sessions, because nodes may refuse old sessions.
 pub(super) const FRESH_SESSION: u8 = u8::MAX / 2;
 
 impl ClusterModel {
-    /// For each `available-*` property in `open`, the first request that cannot succeed from
-    /// `state`. The list may be incomplete if `known` reports that a search hit a limit.
+    /// Finds requests that cannot succeed from `state`. Returns the first such request for each
+    /// `available-*` property in `open`. The list may be incomplete if `known` reports that a
+    /// search hit a limit.
     #[doc(hidden)]
     pub fn unanswered(
         &self,
@@ -103,7 +105,8 @@ impl ClusterModel {
         sets
     }
 
-    /// The configuration after the nodes of `down` have crashed.
+    /// Builds the start state of an availability search (a *configuration*). It is `state` after
+    /// the nodes in `down` have crashed, with all client scripts removed.
     fn with_down(&self, state: &State, down: Down) -> State {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let host = |(node, host): (u64, &Hashed<Host>)| match is_down(NodeId(node)) {
@@ -114,7 +117,8 @@ impl ClusterModel {
             false => host.clone(),
         };
         let epoch = |(node, &epoch)| if is_down(NodeId(node)) { 0 } else { epoch };
-        // Keep only the number of puts from the history: the model derives the clock from it.
+        // Clear the history, but keep the number of puts. The model computes the nodes' clock from
+        // that number.
         let mut ghost = Ghost::new(0, false);
         let called = 0..state.run.ghost.called.len();
         ghost.called = called.fold(Puts::default(), |set, put| set.with(Puts::one(put)));
@@ -138,7 +142,8 @@ impl ClusterModel {
         configuration
     }
 
-    /// The messages to nodes outside `down`. Those sent by a node in `down` are marked as orphans.
+    /// Returns the messages in flight to nodes that are not in `down`. A message from a node in
+    /// `down` is marked as an orphan, which means that it may be lost.
     fn arriving(&self, state: &State, down: Down) -> impl Iterator<Item = Hashed<Envelope>> {
         let is_down = move |node: NodeId| down >> node.0 & 1 == 1;
         let arriving = state.network.iter().filter(move |hashed| !is_down(hashed.to));
@@ -148,9 +153,9 @@ impl ClusterModel {
         })
     }
 
-    /// The fingerprint of the configuration that [`Self::with_down`] would build, without building
-    /// it. It covers everything that can change during the nested search. `reaped` holds the
-    /// tombstones reaped since that search began.
+    /// Computes the fingerprint of the state that [`Self::with_down`] would build, without building
+    /// that state. The fingerprint covers everything that can change during the availability
+    /// search. `reaped` holds the tombstones that were reaped since that search began.
     fn name(&self, state: &State, down: Down, reaped: Puts) -> u64 {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let left = |node| Some(NodeId(node)).filter(|node| !is_down(*node));
@@ -166,7 +171,7 @@ impl ClusterModel {
         self.name(configuration, down(configuration), configuration.run.ghost.reaped)
     }
 
-    /// The requests that cannot succeed from the configuration `start`.
+    /// Returns those requests in `questions` that cannot succeed in any run from `start`.
     fn unanswered_from(
         &self,
         start: State,
@@ -192,8 +197,9 @@ impl ClusterModel {
         Vec::new()
     }
 
-    /// The requests that cannot succeed from `start`. The search has followed a fixed path from
-    /// `start` to `end`; `walked` holds the fingerprints along it.
+    /// Returns those requests in `questions` that cannot succeed from `start`. The caller has
+    /// followed one path from `start` to `end`, and `walked` holds the fingerprints of its states.
+    /// This function searches from `end` first, and from `start` only if that fails.
     fn ask_at_the_end(
         &self,
         start: State,
@@ -217,9 +223,9 @@ impl ClusterModel {
         open
     }
 
-    /// Whether the request succeeds in some continuation, by a depth-first search that tries
-    /// promising actions first. Also true if the search hit a limit: the caller must then discard
-    /// the result.
+    /// Whether the request `question` succeeds in some run from `start`. The search is depth-first,
+    /// and tries promising actions first. It also returns true if it hits a limit: the caller must
+    /// then discard the result.
     fn can_answer(&self, start: &State, question: Question, known: &Known) -> bool {
         let mut seen = HashSet::new();
         let mut work = vec![start.clone()];
@@ -256,7 +262,8 @@ impl ClusterModel {
         false
     }
 
-    /// The actions of a configuration that neither cause nor end a fault, deliveries first.
+    /// Returns the possible actions that neither cause a fault nor end one. Message deliveries come
+    /// first.
     fn free_actions(&self, configuration: &State) -> Vec<Action> {
         let mut actions = self.arrivals(configuration);
         self.node_actions(configuration, &mut actions);
@@ -267,7 +274,7 @@ impl ClusterModel {
         actions
     }
 
-    /// Deliveries and losses of messages that spend no fault, deliveries first.
+    /// Returns the message deliveries, followed by the message losses that need no new fault.
     fn arrivals(&self, configuration: &State) -> Vec<Action> {
         let mut actions = Vec::new();
         self.network_actions(configuration, &mut actions);
@@ -276,18 +283,19 @@ impl ClusterModel {
         actions
     }
 
-    /// Applies an action to a configuration. If the step answers the fresh request, also returns
-    /// whether the request succeeded.
+    /// Applies `action` and returns the next state. If the step answers the request that tests
+    /// availability, also returns whether that request succeeded.
     fn go_on(&self, before: &State, action: &Action) -> (State, Option<bool>) {
         let mut after = before.clone();
-        // Answers to other requests are ignored here.
+        // Only the answer to the availability request matters. Other answers are ignored.
         match self.event_of(&mut after, action) {
             Some((node, event)) => self.let_handle(after, node, event.later()),
             None => (after, None),
         }
     }
 
-    /// The fresh client sends its request to a node. Returns the same as [`Self::go_on`].
+    /// Sends the request that tests availability to `node`. Returns the next state and, if the node
+    /// answers at once, whether the request succeeded.
     fn ask_fresh(&self, before: &State, node: NodeId, question: Question) -> (State, Option<bool>) {
         let mut after = before.clone();
         let (key, acknowledged) = (question.key as u8, Puts::default());

@@ -1,10 +1,10 @@
-//! The shopping carts of clients: the values that they put, and the properties `no-lost-item` and
-//! `no-returned-item`.
+//! Models shopping carts: computes the cart values that clients put, and evaluates the properties
+//! `no-lost-item` and `no-returned-item`.
 //!
 //! Clients merge and change a cart with [`Contents`], as the client library does. The properties
-//! compare the cart in the merge of all copies and hints with the history, which knows nothing of
-//! tags: a remove *cancels* the adds of its item that it overwrote. A delete cancels all adds that
-//! it overwrote.
+//! merge all copies and hints into one cart, and compare that cart with the history of puts. The
+//! history does not use the cart's tags. Instead, a remove *cancels* each add of the same item that
+//! the remove overwrote. A delete cancels all adds that it overwrote.
 
 use super::{ClusterModel, State};
 use crate::scenario::{Edit, Op};
@@ -14,7 +14,7 @@ use dynamo_protocol::ids::Value;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::versions::Written;
 
-/// The cart in these siblings. Empty if the key is not a cart.
+/// Merges the siblings into one cart. Returns an empty cart if the values are not carts.
 pub(super) fn cart_in<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Contents {
     Contents::merged(siblings).unwrap_or_default()
 }
@@ -28,8 +28,9 @@ pub(super) fn cart_read(answer: &Answer) -> Contents {
 }
 
 impl ClusterModel {
-    /// The value of a put whose client has read the cart `read`. The tag of an add is the number of
-    /// its put.
+    /// Returns the value that the put number `put` writes. For a cart, the value is `read`, the
+    /// cart that the client read last, with one item added or removed. An added item is tagged with
+    /// the number of the put.
     pub(super) fn value_of(&self, put: usize, read: Option<&Contents>) -> Option<Value> {
         let Some(edit) = &self.plan().step_of(put).edit else { return self.plan().value(put) };
         let mut cart = read.cloned().unwrap_or_default();
@@ -40,8 +41,9 @@ impl ClusterModel {
         Some(cart.to_value())
     }
 
-    /// An acknowledged add whose item is missing, although no remove that has taken effect cancels
-    /// it.
+    /// Finds a violation of `no-lost-item`: an acknowledged add whose item is missing from the
+    /// cart. An add does not count if a remove has cancelled it and that remove has taken effect.
+    /// Returns the add's put number.
     pub(crate) fn lost_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective =
@@ -50,8 +52,9 @@ impl ClusterModel {
         adds.find(|&(add, item)| !self.cart_of(state, add).items().contains(item)).map(|it| it.0)
     }
 
-    /// An add whose item is in the cart, although acknowledged removes cancel every add of that
-    /// item that has taken effect.
+    /// Finds a violation of `no-returned-item`: an item that is in the cart although it was
+    /// removed. An item counts as removed if each add of it that took effect is cancelled by an
+    /// acknowledged remove. Returns the put number of one such add.
     pub(crate) fn returned_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective = ghost.covered_by(self.held(state));
@@ -63,7 +66,8 @@ impl ClusterModel {
         self.standing(ghost, effective, Puts::default()).find(is_back).map(|it| it.0)
     }
 
-    /// The adds among `puts` that none of the puts in `later` cancels, each with its item.
+    /// Returns each add in `puts`, with its item, unless a remove or delete in `later` cancels that
+    /// add.
     fn standing(
         &self,
         ghost: &Ghost,
@@ -81,7 +85,7 @@ impl ClusterModel {
         })
     }
 
-    /// The cart that a put changes, as the merge of all copies and hints has it.
+    /// Returns the current cart under the key that `put` writes, merged from all copies and hints.
     pub(crate) fn cart_of(&self, state: &State, put: usize) -> Contents {
         let object = self.merged(&self.disks(state), self.key_of(put));
         cart_in(object.iter().flat_map(|object| object.siblings()))

@@ -1,9 +1,9 @@
 //! Clients: which requests they can send, and what they remember of the answers.
 //!
-//! A node handles a request in the step in which the client sends it, and the client has the answer
-//! in the step in which a node gives it. A scenario can ask for answers that are lost, and for puts
-//! that are repeated while their client waits. The model does not cover requests that are lost, or
-//! that arrive after their client has given up.
+//! A node handles a request in the same step in which the client sends it. An answer also reaches
+//! the client in the same step in which the node sends it. A scenario can allow lost answers, and
+//! puts that arrive twice while their client waits. The model does not cover lost requests, or
+//! requests that arrive after their client has given up.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -29,7 +29,8 @@ pub(super) struct Answered {
     pub(super) acknowledged: Puts,
     /// The client's own acknowledged puts of the key in this session.
     pub(super) own: Puts,
-    /// The puts that the client's previous get of the key returned in this session.
+    /// The puts that this client's previous get of the key returned. Only gets of the current
+    /// session count.
     pub(super) previous: Puts,
     /// Whether the request failed. A refusal by a non-member does not count as a failure.
     pub(super) failed: bool,
@@ -56,8 +57,8 @@ impl ClusterModel {
         self.final_reads(state, actions);
     }
 
-    /// Adds the actions for a client's next request: one for the node that the script names, or one
-    /// for each node if it names none.
+    /// Adds the actions that send a client's next request. If the script names a node, only that
+    /// node gets the request. Otherwise there is an action for each running node.
     fn calls(&self, state: &State, client: usize, actions: &mut Vec<Action>) {
         let script = &state.run.clients[client];
         let step = usize::from(script.done);
@@ -97,7 +98,8 @@ impl ClusterModel {
         clients.all(|client| self.has_finished(state, client)) && state.network.is_empty()
     }
 
-    /// Whether the node that a client waits for has lost the request or its timeout timer.
+    /// Whether the client waits for an answer that will never come. That is the case if the
+    /// contacted node has lost the request, or the request's timeout timer.
     fn is_lost(&self, state: &State, client: usize) -> bool {
         let script = &state.run.clients[client];
         let id = request_id(client, script.session, usize::from(script.done));
@@ -245,7 +247,8 @@ impl ClusterModel {
         Some(answered)
     }
 
-    /// Whether `effect` is an answer that its client never receives because of a lost-answer fault.
+    /// Whether `effect` is an answer that never reaches its client, because a `LoseAnswer` fault
+    /// discards it.
     pub(crate) fn is_lost_answer(&self, before: &State, action: &Action, effect: &Effect) -> bool {
         let Effect::Reply { id, .. } = effect else { return false };
         let is_awaited = before.client_index(id.client).is_some_and(|client| {
@@ -279,8 +282,9 @@ impl ClusterModel {
             .fold(Puts::default(), |set, put| set.with(Puts::one(put)))
     }
 
-    /// Drops what a client remembers about `key` if no step from `next` on, and no property, needs
-    /// it. Unneeded memory would multiply the states. Returns true if nothing is left.
+    /// Clears the parts of a client's `memory` of `key` that are no longer needed. A part is needed
+    /// if a property or a script step from `next` onwards uses it. Keeping unneeded parts would
+    /// multiply the number of states. Returns true if `memory` is now empty.
     fn forget(&self, client: usize, next: usize, key: u8, memory: &mut Memory) -> bool {
         let key = usize::from(key);
         let reads = self.plan().reads_later(client, next, key);

@@ -10,8 +10,9 @@ use dynamo_protocol::store::{Record, RecordKey, Store};
 use std::fmt;
 
 impl ClusterModel {
-    /// A state as text: the truth of each checked property *in this state*, then nodes, messages,
-    /// clients, faults spent and acknowledged puts.
+    /// Describes a state as text. The text first says whether each checked property is true *in
+    /// this state*. Then it lists the nodes, messages, clients, faults so far and acknowledged
+    /// puts.
     pub fn describe(&self, state: &State) -> String {
         let truth = |property: Property| match state.violated.has(property) {
             true => format!("{property}: FALSE\n"),
@@ -51,8 +52,8 @@ fn request(word: &str) -> Option<RequestId> {
     Some(RequestId { client: ClientId(session.parse().ok()?), sequence: sequence.parse().ok()? })
 }
 
-/// Prints the violated properties, then the same summary as [`ClusterModel::describe`]. A state
-/// does not know which other properties are checked.
+/// Prints the violated properties, then the same summary as [`ClusterModel::describe`]. Properties
+/// that hold are not printed, because a state does not record which properties are checked.
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for &property in Property::ALL.iter().filter(|property| self.violated.has(**property)) {

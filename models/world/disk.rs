@@ -14,7 +14,8 @@ pub struct Disk {
     /// Whether a crash rolls the disk back to its last flush, like restoring a backup. Not hashed:
     /// it is the same for all disks of a scenario.
     goes_back: bool,
-    /// Whether a crash rolled the disk back and lost a write. The next write clears this flag.
+    /// True after a crash has rolled the disk back and lost a write. The next write clears this
+    /// flag.
     is_older: bool,
     pub(crate) is_full: bool,
     /// Whether each Merkle leaf holds only one key. Not hashed: it is the same for all disks of a
@@ -24,8 +25,9 @@ pub struct Disk {
 
 type Records = im::OrdMap<RecordKey, Record>;
 
-/// Hashes the length of each map too, which `im` does not. Otherwise moving records from one layer
-/// to the other could leave the hash unchanged.
+/// Hashes the records of both layers, visible and durable. The length of each map is hashed too,
+/// because the `im` crate omits it. Without the lengths, moving records from one layer to the other
+/// could leave the hash unchanged.
 impl Hash for Disk {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         for records in std::iter::once(&self.visible).chain(&self.durable) {
@@ -48,8 +50,8 @@ impl Disk {
         self.visible.ptr_eq(&other.visible)
     }
 
-    /// The records that differ from those of an earlier state of the disk; `None` for a removed
-    /// one.
+    /// Returns the records that have changed since `old`, an earlier state of this disk. A removed
+    /// record has the value `None`.
     pub(super) fn writes_since(&self, old: &Disk) -> Vec<(RecordKey, Option<Record>)> {
         if self.untouched_since(old) {
             return Vec::new();

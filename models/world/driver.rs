@@ -8,7 +8,7 @@ use dynamo_protocol::door::Effects;
 use dynamo_protocol::ids::NodeId;
 use std::sync::Arc;
 
-/// Nodes that run outside the cluster model.
+/// Runs nodes outside the cluster model, for example as Stateright actors.
 pub(crate) trait Hosts {
     /// The result of an event at a node; `None` if the event is impossible.
     fn handle(&mut self, node: NodeId, event: &Event) -> Option<Handled>;
@@ -20,7 +20,8 @@ pub(super) struct Driver<'a> {
     /// Receives the effects of each node that takes part in the step.
     pub(super) watch: &'a mut dyn FnMut(NodeId, &Effects),
     pub(super) checks_refinement: bool,
-    /// The first step of a node that the proved model does not allow.
+    /// The first node step that failed the refinement check, that is, a step that the proved
+    /// abstract model does not allow.
     pub(super) deviation: Option<Deviation>,
 }
 

@@ -46,7 +46,8 @@ impl ClusterModel {
             }
             Action::Fire { node, timer, .. } => Some(of_timer(*node, *timer)),
             Action::Flush(_) => None,
-            // Restart and wipe can form a cycle, if a faulty core refuses every disk.
+            // Restarts and wipes can repeat for ever, if a faulty core refuses every disk. So this
+            // fairness duty is recurring.
             Action::Recover(_) | Action::Wipe(_) if Kind::Wipe.is_allowed(self.scenario()) => {
                 Some(Duty::Recurring(fingerprint(action)))
             }
@@ -56,8 +57,8 @@ impl ClusterModel {
     }
 }
 
-/// The fairness duties of timers that are set but cannot fire until some message in flight has
-/// arrived.
+/// Returns the fairness duties of the timers that are set but held back. Such a timer cannot fire
+/// until a certain message in flight has arrived.
 pub(super) fn held_back<'a>(
     hosts: impl Iterator<Item = &'a Host>,
     network: impl Iterator<Item = &'a Envelope> + Clone,
@@ -75,8 +76,9 @@ pub(super) fn held_back<'a>(
     duties
 }
 
-/// The duty to deliver a message. A copy that a reaper or a crash has flagged differs from a
-/// retransmission, so each has its own duty.
+/// Returns the fairness duty to deliver this message. The duty depends on the whole envelope,
+/// including its `orphan` and `dying` flags. So a flagged message and its unflagged retransmission
+/// have separate duties.
 pub(super) fn of_message(envelope: &Envelope) -> Duty {
     Duty::Recurring(fingerprint(envelope))
 }

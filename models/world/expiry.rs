@@ -1,8 +1,9 @@
-//! Tombstones and hints that expire, as in other stores, and the values that removed tombstones let
-//! back.
+//! Models the expiry of tombstones and hints, as other stores implement it. Also detects deleted
+//! values that come back after their tombstone was removed.
 //!
-//! A grace period or a hint window outlasts every message and every request, so nothing expires
-//! while one is under way. It need not outlast an outage, nor the time until anti-entropy runs.
+//! The model assumes that a tombstone's grace period and a hint's lifetime are longer than any
+//! message delay or request. So nothing expires while a message or a request is in progress. Data
+//! may still expire during an outage, or before anti-entropy runs.
 //!
 //! The grace period counts from the delete, so all running nodes drop the tombstones of a key in
 //! one step. A node that is down drops its own in a later step.
@@ -20,8 +21,8 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
 
 impl ClusterModel {
-    /// Adds the actions by which data expires. They read all hosts, so the packed model does not
-    /// cache them.
+    /// Adds the actions in which tombstones or hints expire. This rule reads all hosts, so the
+    /// packed model does not cache its result.
     pub(super) fn expiries(&self, state: &State, actions: &mut Vec<Action>) {
         let expiry = self.scenario().expiry;
         let running = || state.nodes.iter().filter_map(|host| host.up());
@@ -55,9 +56,10 @@ impl ClusterModel {
         }
     }
 
-    /// Records the deleted values that a get has `returned` after their tombstone was removed. They
-    /// violate `no-resurrection` even while another replica still holds the tombstone. Only the
-    /// deletes in `acknowledged` count: those that were acknowledged before the get began.
+    /// Records in `ghost` any deleted value that a get has `returned` after the value's tombstone
+    /// was removed. Such a value violates `no-resurrection`, even if another replica still holds
+    /// the tombstone. A delete counts only if it was acknowledged before the get began;
+    /// `acknowledged` holds those writes.
     pub(super) fn note_revived(&self, ghost: &mut Ghost, returned: Puts, acknowledged: Puts) {
         if !self.asks(Property::NoResurrection) {
             return;
@@ -75,7 +77,7 @@ impl ClusterModel {
     }
 }
 
-/// A node's copy of a key, if it holds only tombstones.
+/// Returns the node's copy of `key` if all versions in that copy are tombstones.
 fn tombstones(node: &Node<Disk>, key: &Key) -> Option<Object> {
     match node.store().get(&RecordKey::Object(key.clone()))? {
         Record::Object(object) if object.is_deleted() => Some(object),
@@ -83,8 +85,8 @@ fn tombstones(node: &Node<Disk>, key: &Key) -> Option<Object> {
     }
 }
 
-/// Removes a copy or a hint from a node's disk, as a compaction would. The core has no input for
-/// this.
+/// Removes a copy or a hint from a node's disk, as a compaction would. The model edits the disk
+/// directly, because the protocol core has no input for expiry.
 pub(crate) fn expire(config: &Config, node: &mut Node<Disk>, name: &RecordKey) {
     if let RecordKey::Object(key) = name
         && config.settings().anti_entropy

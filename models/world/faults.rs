@@ -75,7 +75,8 @@ impl ClusterModel {
         }
         let (left, all) = (self.faults().left(state.spent), (1 << state.nodes.len()) - 1);
         if left[Fault::Partition] > 0 {
-            // n0 is always on the near side. Otherwise each partition would be tried twice.
+            // Never put n0 in the set that is cut off. A set and its complement describe the same
+            // partition, which would otherwise be tried twice.
             let sides = (1..all).filter(|set| set & 1 == 0 && self.scenario().may_separate(*set));
             actions.extend(sides.map(Action::Partition));
         }
@@ -95,8 +96,8 @@ impl ClusterModel {
                 return network
                     .any(|e| (e.from == node || e.to == node) && is_rollback_check(&e.message));
             }
-            // When this timer fires, a put suspects the replicas that did not answer; a get does
-            // not.
+            // A straggler timeout can be premature only for a put. The put's coordinator then
+            // suspects the replicas that did not answer; a get's coordinator suspects nobody.
             Timer::Straggler(id) if self.plan().put_of_request(id).is_some() => id,
             _ => return false,
         };
@@ -115,8 +116,8 @@ impl ClusterModel {
         in_flight || (forwards && state.nodes.iter().any(worked_on))
     }
 
-    /// Whether a timer may fire now. A timer is postponed if it would only send a message that is
-    /// lost or changes nothing.
+    /// Whether a timer may fire now. The model postpones a timer if firing would only send a
+    /// useless message: one that would be lost, or would change nothing.
     pub(super) fn can_matter(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         let is_free = !state.network.iter().any(|envelope| is_held_back(node, timer, envelope));
         match (timer, peer_of(timer)) {
@@ -127,7 +128,8 @@ impl ClusterModel {
         }
     }
 
-    /// Applies a crash or a disk loss, and marks the node's messages in flight as orphans.
+    /// Applies a crash or a disk loss to `node`. The node's messages in flight become *orphans*:
+    /// they may now be lost without a further fault.
     pub(super) fn go_down(
         &self,
         state: &mut State,
@@ -142,8 +144,8 @@ impl ClusterModel {
     pub(super) fn recover(&self, state: &mut State, node: NodeId, driver: &mut Driver<'_>) {
         let start = self.next_start(state, node);
         let verify = self.verify(state);
-        // Unlike `handle`, this does not make the first reap timer wait for older messages. That
-        // only adds runs, so it is sound.
+        // A reap timer normally waits for all older messages (see `handle`). The first reap timer
+        // after a restart does not wait. That only allows more runs, so it is sound.
         if let Some(handled) = driver.run(self, state, node, &Event::Start(node, start)) {
             (driver.watch)(node, &handled.effects);
             state.nodes[node.0 as usize] = handled.host.clone();
@@ -154,8 +156,8 @@ impl ClusterModel {
         }
     }
 
-    /// The event that makes a restarted node verify its disk, if the scenario allows unnoticed
-    /// rollbacks.
+    /// Returns the event that makes a restarted node check whether its disk was rolled back.
+    /// Returns `None` unless the scenario allows unnoticed rollbacks.
     pub(super) fn verify(&self, state: &State) -> Option<Event> {
         self.faults()
             .unnoticed
@@ -174,8 +176,8 @@ impl ClusterModel {
     pub(super) fn next_start(&self, state: &State, node: NodeId) -> Start {
         let latest = latest_session(state);
         let disk = state.host(node).disk();
-        // Incarnations of a node must be unique. With restorable disks, any crash can start a new
-        // one.
+        // Each incarnation of a node needs a unique number. If the disk can be restored from a
+        // backup, any crash can start a new incarnation, so crashes are counted too.
         let restored = if disk.goes_back() { state.spent[Fault::Crash] } else { 0 };
         let incarnation = match self.faults().unnoticed {
             true => next_incarnation(state),
@@ -204,8 +206,8 @@ impl ClusterModel {
     }
 }
 
-/// Whether a timer must wait until `envelope` has arrived. These rules restrict the runs that the
-/// model covers.
+/// Whether the `timer` of `node` must wait until the message `envelope` has arrived. These waits
+/// are assumptions: the model does not cover runs in which the timer fires earlier.
 pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> bool {
     let Envelope { from, to, ref message, .. } = *envelope;
     match timer {
@@ -215,8 +217,8 @@ pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> b
         }
         // The cluster runs one gossip at a time.
         Timer::Gossip(_) => network::is_gossip(message),
-        // The model assumes that the reap delay outlasts every message that was in flight when it
-        // began.
+        // The reap timer waits for every message that was in flight when the timer was set. The
+        // model assumes that no message takes longer than the reap delay.
         Timer::Reap => envelope.dies_for(node),
         _ => false,
     }
@@ -232,7 +234,8 @@ pub(super) fn is_rollback_check(message: &Message) -> bool {
     matches!(message, AskMark { .. } | KnownMark { .. } | Marked { .. })
 }
 
-/// An unused incarnation, for scenarios in which any restart may need one.
+/// Returns an unused incarnation number: the total number of faults so far. This is for scenarios
+/// in which any restart may start a new incarnation.
 fn next_incarnation(state: &State) -> Incarnation {
     Incarnation(u64::from(state.spent.total()))
 }

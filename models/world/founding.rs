@@ -1,5 +1,5 @@
-//! Builds the founded cluster, including the scenario's `past` writes. Each past copy is delivered
-//! as a message, so that the real protocol stores it.
+//! Builds the cluster's first state, including the writes that the scenario lists under `past`.
+//! Each copy of a past write is delivered as a message, so that the protocol code itself stores it.
 
 use super::action::Action;
 use super::cart::cart_in;
@@ -22,7 +22,7 @@ use dynamo_protocol::versions::{
 use smallvec::smallvec;
 use std::collections::BTreeSet;
 
-/// A past write, with the object that its replicas store.
+/// A write from the scenario's `past` section, together with the object that its replicas store.
 struct Stored<'a> {
     write: &'a PastWrite,
     client: usize,
@@ -33,8 +33,8 @@ struct Stored<'a> {
 }
 
 impl ClusterModel {
-    /// The founded cluster: all nodes have just bootstrapped and hold the scenario's past. No
-    /// message is in flight.
+    /// Returns the state of a newly founded cluster. All nodes have just bootstrapped, and hold the
+    /// writes from the scenario's `past` section. No message is in flight.
     pub fn founded(&self) -> State {
         let nodes = u64::from(self.scenario.cluster.nodes);
         let disk = Disk::empty(self.scenario.batches == Batches::Small);
@@ -92,8 +92,9 @@ impl ClusterModel {
         }
     }
 
-    /// The inputs that found the cluster, in order: each node starts, then the copies of past
-    /// writes arrive. Messages that the nodes send meanwhile are discarded.
+    /// Returns the node inputs that create the cluster, in order. First each node starts, then the
+    /// copies of the scenario's past writes arrive. Messages that the nodes send meanwhile are
+    /// discarded.
     #[doc(hidden)]
     pub fn founding(&self) -> Vec<(NodeId, Input)> {
         let nodes = (0..u64::from(self.scenario.cluster.nodes)).map(NodeId);
@@ -155,7 +156,8 @@ impl ClusterModel {
         own.chain(hints).map(input).collect()
     }
 
-    /// Records the past writes in the history and advances their clients, each to a new session.
+    /// Records the scenario's past writes in the history. Each writing client moves to its next
+    /// script step, and starts a new session.
     fn remember(&self, run: &mut Run) {
         for Stored { write, client, step, coordinator, .. } in self.past() {
             let (put, operation) = (write.put(), self.plan.operation(client, step));

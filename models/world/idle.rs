@@ -19,22 +19,24 @@ use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::policy::Wrong;
 use std::sync::Arc;
 
-/// The longest chain of replies between two nodes that still counts as idle if it changes neither
-/// node.
+/// The maximum number of replies in an *idle* conversation between two nodes. A conversation is
+/// idle, and can be pruned, if it changes neither node.
 const LONGEST_CHAT: u8 = 3;
 
 impl ClusterModel {
-    /// Turns pruning off: idle anti-entropy rounds run, and messages that can no longer have an
-    /// effect stay in flight until they arrive or are lost. Verdicts are the same. The final read
-    /// waits for an empty network, so it comes later.
+    /// Turns off the pruning of steps that change nothing. Anti-entropy then runs even if the
+    /// replicas are equal, and useless messages stay in flight until they arrive or are lost. The
+    /// verdicts do not change. The final read happens later in a run, because it waits for an empty
+    /// network.
     #[must_use]
     pub fn without_pruning(mut self) -> ClusterModel {
         self.is_unpruned = true;
         self
     }
 
-    /// Prunes every candidate of [`Self::is_dead`] without running it on the core. Only for
-    /// replaying trace files of earlier versions, which did that.
+    /// Makes the model prune each message that [`Self::is_dead`] considers, without first testing
+    /// the message on the protocol core. Use this only to replay trace files from earlier versions,
+    /// which pruned in this way.
     #[must_use]
     pub(crate) fn pruning_unchecked(mut self) -> ClusterModel {
         self.prunes_unchecked = true;
@@ -45,15 +47,16 @@ impl ClusterModel {
         !self.is_unpruned && !self.may_begin_again()
     }
 
-    /// Whether a node can coordinate a finished put a second time. That needs a repeated message,
-    /// and a museum bug under which a node with an empty disk accepts old sessions.
+    /// Whether a node can coordinate a finished put a second time. This needs both a duplicated
+    /// message or put, and a museum bug that lets a node with an empty disk accept old sessions.
     fn may_begin_again(&self) -> bool {
         let policy = self.config().policy();
         self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
             && (policy.has(Wrong::EmptyDiskFoundsCluster) || policy.has(Wrong::EmptyDiskIgnored))
     }
 
-    /// Removes the dead messages, so that states which differ only in them become one.
+    /// Removes the *dead* messages: those that can no longer have an effect. States that differ
+    /// only in dead messages then become equal.
     pub(super) fn prune(&self, state: &mut State) {
         if self.prunes() {
             let mut network = std::mem::take(&mut state.network);
@@ -82,7 +85,7 @@ impl ClusterModel {
         self.scenario().membership.is_some() && (message.is_bound() || is_gossip(message))
     }
 
-    /// Whether delivering a message would only make the receiver reply to it, without changing
+    /// Whether the receiver of this message would only send a reply, and would not change its own
     /// state.
     pub(super) fn is_only_answered(&self, state: &State, envelope: &Hashed<Envelope>) -> bool {
         self.sends_only(state, envelope, |sent| {
@@ -91,17 +94,18 @@ impl ClusterModel {
         })
     }
 
-    /// Whether a message would change neither node, and cause a chain of at most `replies` further
-    /// messages between the two.
+    /// Whether a message is *idle*: it changes neither its sender nor its receiver. The message may
+    /// start a chain of at most `replies` further messages between these two nodes, which must be
+    /// idle too.
     fn is_idle(&self, state: &State, envelope: &Hashed<Envelope>, replies: u8) -> bool {
         self.sends_only(state, envelope, |sent| {
             replies > 0 && sent.to == envelope.from && self.is_idle(state, sent, replies - 1)
         })
     }
 
-    /// Whether a message would leave its receiver unchanged, and cause only `allowed` messages.
-    /// Ending the suspicion of its sender does not count as a change, because the retry timer can
-    /// do that at any time.
+    /// Whether the receiver of a message would stay unchanged, and would send only messages that
+    /// `allowed` accepts. The receiver may stop suspecting the sender. That does not count as a
+    /// change, because the retry timer can end a suspicion at any time.
     fn sends_only(
         &self,
         state: &State,
@@ -132,9 +136,9 @@ impl ClusterModel {
         })
     }
 
-    /// Whether firing a timer left the node unchanged, except perhaps that the timer is no longer
-    /// set. The exception does not apply while the node verifies its disk, because it then ignores
-    /// timers that do have work.
+    /// Whether the node is unchanged after `timer` has fired. A timer that only stops being set
+    /// normally counts as no change. It does count as a change while the node verifies its disk,
+    /// because the node then ignores even timers that have work.
     fn is_same(&self, host: &Hashed<Host>, timer: Timer, after: &Handled) -> bool {
         let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {
@@ -146,8 +150,8 @@ impl ClusterModel {
         after.host == *host || (!self.is_unpruned && serves && has_lapsed())
     }
 
-    /// Whether a timer of background work has something to do, given what the node and its peer
-    /// hold.
+    /// Whether a background timer of `node` would do useful work if it fired now. That depends on
+    /// the data of the node and of the timer's peer.
     pub(super) fn has_work(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         match timer {
             Timer::Exchange(peer) => self.is_unpruned || self.finds_something(state, node, peer),
@@ -160,12 +164,14 @@ impl ClusterModel {
         }
     }
 
-    /// Whether an exchange that `node` starts now would change `peer`, or get an answer.
+    /// Whether anti-entropy from `node` to `peer` would find something now: its first message would
+    /// change `peer`, or make `peer` reply.
     pub(super) fn finds_something(&self, state: &State, node: NodeId, peer: NodeId) -> bool {
         self.causes(state, node, Timer::Exchange(peer), 0)
     }
 
-    /// Whether firing the timer sends its peer a message that is not idle (see [`Self::is_idle`]).
+    /// Whether firing `timer` sends a message with a real effect to the timer's peer. See
+    /// [`Self::is_idle`] for the messages that have no effect.
     fn causes(&self, state: &State, node: NodeId, timer: Timer, replies: u8) -> bool {
         let is_busy = |sent: &Hashed<Envelope>| {
             peer_of(timer) == Some(sent.to) && !self.is_idle(state, sent, replies)
@@ -181,7 +187,7 @@ impl ClusterModel {
     }
 }
 
-/// The node that a timer of background work sends to.
+/// Returns the peer that a handoff, anti-entropy or gossip timer sends to. `None` for other timers.
 pub(super) fn peer_of(timer: Timer) -> Option<NodeId> {
     match timer {
         Timer::Handoff(peer) | Timer::Exchange(peer) | Timer::Gossip(peer) => Some(peer),
@@ -189,7 +195,8 @@ pub(super) fn peer_of(timer: Timer) -> Option<NodeId> {
     }
 }
 
-/// For a replica read or a response, the coordinator of its request. `None` for other messages.
+/// If the message is a read request to a replica, or a response, returns the node that coordinates
+/// the client's request. Returns `None` for other messages.
 pub(super) fn coordinator_of(envelope: &Envelope) -> Option<NodeId> {
     match &envelope.message {
         Message::SameLayout(SameLayout::Read { .. }) => Some(envelope.from),

@@ -1,5 +1,5 @@
-//! The inputs that the nodes get in a step. A replay gives the same ones to nodes outside the
-//! model.
+//! Computes the inputs that nodes receive in one step of the model. A trace replay gives these
+//! inputs to nodes that run outside the model.
 
 use super::driver::Driver;
 use super::{Action, ClusterModel, Event, State};
@@ -7,8 +7,9 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 
 impl ClusterModel {
-    /// The inputs that nodes handle in the step from `before` by `action`, in order. Empty if the
-    /// action does something else: a crash, a flush, a partition, the loss of a message.
+    /// Returns the inputs that nodes handle, in order, when `action` happens in the state `before`.
+    /// The list is empty for actions that give no node an input, such as a crash, a flush, a
+    /// partition or a lost message.
     #[doc(hidden)]
     pub fn inputs(&self, before: &State, action: &Action) -> Vec<(NodeId, Input)> {
         let events = match action {
@@ -24,7 +25,8 @@ impl ClusterModel {
         events.into_iter().flat_map(inputs).collect()
     }
 
-    /// Calls [`ClusterModel::tell`] with the cached driver, and ignores the effects.
+    /// Starts `action` on the state `after`, and returns the event that a node must handle next, if
+    /// any. This is [`ClusterModel::tell`] with the default driver, ignoring the nodes' effects.
     pub(super) fn event_of(&self, after: &mut State, action: &Action) -> Option<(NodeId, Event)> {
         self.tell(after, action, &mut Driver::cached(&mut |_, _| {}))
     }

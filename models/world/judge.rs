@@ -44,8 +44,8 @@ impl ClusterModel {
         }
     }
 
-    /// Whether a step has only merged into the copies of its node. Crashes, lost disks and expiry
-    /// are exempt.
+    /// Checks `only-merges` for one step: the node may merge data into its copies, but must not
+    /// drop any. Crashes, lost disks and tombstone expiry are exempt.
     pub(super) fn only_merges(&self, before: &State, action: &Action, after: &State) -> bool {
         matches!(action, Action::Crash(_) | Action::LoseDisk(_) | Action::Wipe(_))
             || matches!(action, Action::ExpireTombstones(_))
@@ -73,27 +73,30 @@ impl ClusterModel {
         old.disk().untouched_since(new.disk()) || old.disk().records().all(is_kept)
     }
 
-    /// Checks `no-false-failure` for a request that its node has lost. The client sees a failure,
-    /// which is allowed only after a fault.
+    /// Checks `no-false-failure` when a node has lost a client's request. The client sees this as a
+    /// failure, and a failure is allowed only after a fault.
     pub(super) fn judge_lost_request(&self, after: &mut State) {
         if self.asked().any(|property| property == Property::NoFalseFailure) {
             after.violated.judge(Property::NoFalseFailure, self.has_met_a_fault(after));
         }
     }
 
-    /// Whether a fault has happened since the exploration began. Faults of the setup do not count.
+    /// Whether a fault has happened since the search began. Faults in the scenario's `setup` steps
+    /// do not count.
     fn has_met_a_fault(&self, state: &State) -> bool {
         let before = self.setup().iter().filter(|action| action.is_fault()).count();
         usize::from(state.spent.total()) > before
     }
 
-    /// Re-evaluates the store invariants that the step from `before` to `after` can have changed.
-    /// If a property is in the wrong arm below, its violations are found late or never.
+    /// Re-evaluates the invariants about stored data after the step from `before` to `after`. To
+    /// save time, skips the invariants that this step cannot affect. If the `match` below puts a
+    /// property in the wrong arm, violations of that property are found late or never.
     pub(super) fn judge_stores(&self, before: &State, after: &mut State) {
         let (wrote, may_lose) = (has_written(before, after), may_lose(before, after));
         let may_have_changed = |property: &Property| match property {
             Property::NoLostWrite | Property::DurableF => may_lose,
-            // Removing a message cannot violate this invariant, only restore it.
+            // A step that only removes a message cannot violate `unique-dots`. But it can end a
+            // violation, so check again if the invariant was violated before.
             Property::UniqueDots => {
                 wrote || has_sent_objects(before, after) || before.violated.has(*property)
             }
@@ -107,8 +110,9 @@ impl ClusterModel {
         }
     }
 
-    /// Checks the store invariants in the founded cluster, whose past writes may already violate
-    /// them. Later checks are incremental, and would find such a violation late or never.
+    /// Checks the invariants about stored data in the cluster's first state. The scenario's `past`
+    /// writes may already violate them. Later checks look only at what a step changed, so they
+    /// would find such a violation late or never.
     pub(super) fn judge_past(&self, state: &mut State) {
         let asked = |property: &Property| self.asked().any(|asked| asked == *property);
         if asked(&Property::NoResurrection) {
@@ -168,7 +172,7 @@ impl ClusterModel {
             Property::Regular => {
                 of_get(&|returned| ghost.is_regular(returned, answered.acknowledged))
             }
-            // An answer alone cannot break these.
+            // A single answer to a client cannot violate the following properties.
             Property::NoLostWrite
             | Property::UniqueDots
             | Property::NoFalseConcurrency
@@ -202,8 +206,8 @@ impl ClusterModel {
             let (client, step) = step_of(operation);
             match plan.step(client, step) {
                 Some(step) => plan.key(step) == key,
-                // The final read. The history contains at most one, and it is of the key that was
-                // just answered.
+                // An operation outside the scripts is the final read. The history contains at most
+                // one final read, and its key is the key being checked.
                 None => true,
             }
         };
@@ -212,8 +216,8 @@ impl ClusterModel {
             .is_linearizable()
     }
 
-    /// The violated store invariants, except `unique-dots`. They depend only on the disks and the
-    /// history, so the result is cached.
+    /// Returns the violated invariants about stored data, except `unique-dots`. These invariants
+    /// depend only on the disks and the history, so the result is cached.
     fn false_of_stores(&self, state: &State, disks: &Disks) -> Violated {
         let ghost = &state.run.ghost;
         self.stores(disks, ghost, || {
@@ -229,9 +233,10 @@ impl ClusterModel {
         })
     }
 
-    /// The acknowledged puts that would be lost if the disks in the bit set `removed` were lost. A
-    /// put survives if it is in the merge of the remaining owner copies and hints, or if a put in
-    /// that merge or a reaped tombstone covers it.
+    /// Returns the acknowledged puts that would be lost if the disks in the bit set `removed`
+    /// failed. The function merges the owners' copies and the hints on the remaining disks. A put
+    /// survives if the merged data contains it, or contains a put that replaced it. A put also
+    /// survives if a reaped tombstone replaced it.
     #[doc(hidden)]
     pub fn lost(&self, state: &State, removed: u32) -> Puts {
         self.lost_by(&self.disks(state), &state.run.ghost, removed)
@@ -241,14 +246,16 @@ impl ClusterModel {
         ghost.lost(self.held_by(disks, removed))
     }
 
-    /// The puts in the merge of all disks, for all keys and including hints.
+    /// Merges the copies and hints on all disks, and returns the puts that the result contains, for
+    /// all keys.
     #[doc(hidden)]
     pub fn held(&self, state: &State) -> Puts {
         self.held_by(&self.disks(state), 0)
     }
 
-    /// Whether no value has reappeared that was gone before this step, and no get has returned a
-    /// value whose tombstone was removed. Also records which values are gone now.
+    /// Checks `no-resurrection` after a step, and records which values are now gone from the
+    /// cluster. Returns false if a value that was gone has reappeared. Also returns false if a get
+    /// has returned a deleted value after its tombstone was removed.
     pub(super) fn no_resurrection(&self, after: &mut State) -> bool {
         let (held, before) = (self.held(after), after.run.ghost.gone);
         let gone = after.run.ghost.gone_from(held);
@@ -273,7 +280,8 @@ impl ClusterModel {
         }
     }
 
-    /// Every set of disks in exactly `f` zones, or in all zones if there are fewer.
+    /// Returns the sets of disks whose loss `durable-f` must tolerate, as bit sets. Each set spans
+    /// exactly `f` zones, or all zones if the cluster has fewer than `f`.
     #[doc(hidden)]
     pub fn removals(&self, state: &State) -> impl Iterator<Item = u32> {
         let (placement, sets) = (&self.scenario().placement, 1u32 << state.nodes.len());
@@ -296,7 +304,8 @@ impl ClusterModel {
             && carriers.all(|envelope| self.in_flight(envelope, &mut agree))
     }
 
-    /// Whether no copy holds more siblings than there are concurrent puts of its key.
+    /// Checks `bounded-siblings`: a copy may hold at most as many siblings as its key has
+    /// concurrent puts.
     fn bounded_siblings(&self, disks: &Disks, ghost: &Ghost) -> bool {
         let most = |key| ghost.most_concurrent(self.plan().puts_of(key));
         let is_bounded = |copy: &Copy| copy.siblings < 2 || copy.siblings <= most(copy.key);
@@ -304,8 +313,8 @@ impl ClusterModel {
     }
 }
 
-/// Whether no copy holds two siblings of which one covers the other. Two siblings of one put are
-/// wrong, too.
+/// Checks `no-false-concurrency`: the siblings in each copy must really be concurrent. The check
+/// fails if one sibling replaced another, or if two siblings come from the same put.
 fn no_false_concurrency(disks: &Disks, ghost: &Ghost) -> bool {
     let is_right =
         |copy: &Copy| copy.siblings == copy.held.len() && !ghost.has_order_within(copy.held);
@@ -316,7 +325,8 @@ fn has_written(before: &State, after: &State) -> bool {
     changed(before, after).any(|(a, b)| !a.disk().untouched_since(b.disk()))
 }
 
-/// Whether a step can have lost a value or brought one back.
+/// Whether the step from `before` to `after` may have lost a value, or brought back a removed
+/// value.
 fn may_lose(before: &State, after: &State) -> bool {
     has_written(before, after)
         || changed(before, after).any(|(a, b)| is_outside(a) != is_outside(b))
@@ -331,7 +341,7 @@ fn changed<'a>(
     before.nodes.iter().zip(&after.nodes).filter(|(a, b)| !a.is(b))
 }
 
-/// Whether a step has put new messages with objects in flight.
+/// Whether a step has sent a new message that carries a stored object.
 fn has_sent_objects(before: &State, after: &State) -> bool {
     let is_new = |sent: &&Hashed<Envelope>| !before.network.iter().any(|old| old.is(sent));
     after.network.iter().filter(is_new).any(|envelope| carries_objects(envelope))

@@ -1,4 +1,4 @@
-//! The kinds of action, with their names in trace files. Each kind of timer is a kind of its own.
+//! The kinds of action, and their names in trace files. Each type of timer has its own action kind.
 
 use super::action::Action;
 use crate::scenario::{Durability, Fault, Faults, ReadRepair, Scenario};
@@ -117,7 +117,7 @@ impl Kind {
         }
     }
 
-    /// The fault that actions of this kind spend, if any.
+    /// The kind of fault whose budget these actions use up. `None` if they are not faults.
     pub const fn fault(self) -> Option<Fault> {
         match self {
             Kind::Crash => Some(Fault::Crash),
@@ -135,8 +135,8 @@ impl Kind {
         }
     }
 
-    /// Whether the scenario's budgets and settings allow this kind of action. It may still never
-    /// occur.
+    /// Whether the scenario's fault budgets and settings allow this kind of action. An allowed
+    /// action may still never occur in a run.
     pub fn is_allowed(self, scenario: &Scenario) -> bool {
         let (cluster, changes) = (&scenario.cluster, scenario.membership.is_some());
         let faults = match scenario.faults.total {
@@ -161,13 +161,15 @@ impl Kind {
             Kind::Duplicate => may(Fault::Duplicate),
             Kind::RequestTimeout | Kind::Retry => cluster.nodes > 1 && suspects,
             Kind::PrematureTimeout => cluster.nodes > 1 && may(Fault::Timeout),
-            // An old owner keeps a hint for a new owner that is declared down.
+            // Hints also arise with strict quorums: during a layout change, an old owner keeps a
+            // hint for a new owner that was declared down.
             Kind::Handoff => {
                 let gives_hints = scenario.asks_sloppily() || scenario.declares_down();
                 // Past writes may have left hints.
                 gives_hints && cluster.handoff && (suspects || !scenario.past.is_empty())
             }
-            // The same timer drives refills, after a lost disk or a change of the layout.
+            // The anti-entropy timer also drives refills, which follow a lost disk or a layout
+            // change.
             Kind::Exchange => {
                 let refills = may(Fault::DiskLoss) || faults.restored_disks || changes;
                 cluster.anti_entropy || refills

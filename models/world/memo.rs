@@ -35,7 +35,8 @@ pub(crate) enum Event {
     Suspect(NodeId),
     /// The protocol commands that make up one operator order.
     Commands(Vec<Command>),
-    /// The node merges an object. Only the abstraction uses this event.
+    /// The node merges this object into its copy of the key. Only the abstraction
+    /// (`packed/abstraction/`) uses this event.
     Import(Key, Object),
     /// The node crashes and keeps what is durable on its disk.
     Crash,
@@ -52,7 +53,8 @@ pub(crate) struct Handled {
     pub(super) effects: Effects,
     /// The messages in `effects`, in the same order, with their hashes computed.
     pub(super) sent: Vec<Hashed<Envelope>>,
-    /// The result of the refinement check, once a search has taken the step.
+    /// The cached result of the refinement check for this step. It is computed when a search first
+    /// checks the step.
     pub(super) deviation: OnceLock<Option<Box<Deviation>>>,
 }
 
@@ -64,7 +66,8 @@ impl Handled {
     }
 }
 
-/// The cache, for one configuration of the cluster.
+/// The cache of node steps: maps a host and an event to the result. One cache is valid for only one
+/// cluster configuration.
 #[derive(Debug, Default)]
 pub(super) struct Memo {
     pub(super) variant: Variant,
@@ -106,7 +109,7 @@ impl Memo {
         Some(Handled { host, effects, sent, deviation: OnceLock::new() })
     }
 
-    /// The same message, marked as one whose sender has crashed.
+    /// Returns a copy of `sent` with the `orphan` flag set, which says that the sender has crashed.
     pub(super) fn orphaned(&self, sent: &Hashed<Envelope>) -> Hashed<Envelope> {
         self.orphans.answer(
             sent.short_hash(),
@@ -128,8 +131,8 @@ impl Memo {
 }
 
 impl Host {
-    /// The host after an event in the shipped protocol, and the effects; `None` if the event is
-    /// impossible.
+    /// Applies `event` to this host with the standard protocol, not a user's variant. Returns the
+    /// new host and the effects, or `None` if the event is impossible.
     pub(super) fn after(&self, config: &Arc<Config>, event: &Event) -> Option<(Host, Effects)> {
         self.after_in(&Variant::default(), config, event)
     }
@@ -188,7 +191,7 @@ impl Host {
 }
 
 impl Event {
-    /// The inputs that the node gets, in order.
+    /// Converts this event to the inputs for `Node::handle`, in order.
     pub(super) fn inputs(&self) -> Vec<Input> {
         vec![match self {
             Event::Commands(commands) => {
@@ -241,7 +244,8 @@ impl Event {
         }
     }
 
-    /// The same event with a clock that is one tick later.
+    /// Returns this event with its timestamp increased by one. Only requests and messages carry a
+    /// timestamp.
     #[must_use]
     pub(super) fn later(mut self) -> Event {
         if let Event::Request(_, ambient) | Event::Message(_, ambient) = &mut self {

@@ -32,8 +32,8 @@ impl ClusterModel {
     }
 }
 
-/// Calls `offer` with each action that can happen to a message. `arrives` says whether it can reach
-/// its receiver now.
+/// Calls `offer` with each kind of action that can happen to one message: delivery, loss or
+/// duplication. `arrives` says whether the message can reach its receiver now.
 #[inline(always)]
 pub(super) fn fates(
     arrives: bool,
@@ -72,8 +72,8 @@ pub(super) fn is_exchange(message: &Message) -> bool {
     )
 }
 
-/// The answers that a step gives to clients. A change of the layout can finish several requests at
-/// once.
+/// The answers that one step gives to clients. There can be several, because a layout change can
+/// finish several requests at once.
 pub(super) type Replies<'a> = SmallVec<[(RequestId, &'a Answer); 1]>;
 
 pub(super) fn set_timers(effects: &Effects, timers: &mut BTreeSet<Timer>) {

@@ -1,5 +1,6 @@
 //! Checks a cluster using only the answers that each client saw, without the global order of
-//! operations. The Stateright actors need this, because no actor knows that order.
+//! operations. The Stateright actor model needs this, because no single actor knows the global
+//! order.
 //!
 //! The answers are replayed through the cluster model's own bookkeeping, each get after the puts
 //! that it returned. This is exact for every property that needs only each client's own order and
@@ -63,7 +64,8 @@ impl ClusterModel {
         state
     }
 
-    /// A client's next request after these answers; none when its script has ended.
+    /// Returns the request that `client` sends next, after it has received `answers`. Returns
+    /// `None` if the client's script has ended.
     #[doc(hidden)]
     pub fn next_request(&self, client: usize, answers: &[Answer]) -> Option<Request> {
         self.plan().step(client, answers.len())?;
@@ -77,8 +79,9 @@ impl ClusterModel {
         Some(self.request(&state, client, answers.len()))
     }
 
-    /// Replays each call that is known to have begun, even if it has no answer yet: another client
-    /// may already have read the put.
+    /// Records in `state` the start of each client's next request, if the client is known to have
+    /// sent it. This includes requests without an answer, because another client may already have
+    /// read the value of such a put.
     fn call_all(&self, state: &mut State, clients: &[Seen]) {
         for (client, seen) in clients.iter().enumerate() {
             let step = usize::from(state.run.clients[client].done);
@@ -89,7 +92,8 @@ impl ClusterModel {
         }
     }
 
-    /// The next answer that can be replayed: all puts that it returned have been called.
+    /// Finds the next answer that can be replayed, and the client that received it. A get's answer
+    /// must wait until every put that it returned has been started in `state`.
     fn next_answer<'a>(&self, state: &State, clients: &'a [Seen]) -> Option<(usize, &'a Answer)> {
         clients.iter().enumerate().find_map(|(client, seen)| {
             let answer = seen.answers.get(usize::from(state.run.clients[client].done))?;

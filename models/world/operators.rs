@@ -34,8 +34,9 @@ impl ClusterModel {
         self.scenario().membership.as_ref().map_or(&[], |membership| &membership.operators)
     }
 
-    /// Gives an operator's next order to its contact. If the order declares a node down, requests
-    /// that wait for this node may finish.
+    /// Advances an operator by one order. Returns the node that the operator contacts, and the
+    /// event for that node. If the order declares a node down, requests that wait for the down node
+    /// may finish.
     pub(super) fn order(&self, state: &mut State, operator: usize) -> (NodeId, Event) {
         let order = &self.operators()[operator][usize::from(state.run.ordered[operator])];
         state.run.ordered[operator] += 1;
@@ -44,7 +45,8 @@ impl ClusterModel {
         (contact, Event::Commands(commands.unwrap_or_default()))
     }
 
-    /// The commands that make up an order; `None` if the node would refuse one.
+    /// Translates an operator's order into protocol commands. Returns `None` if `node` would refuse
+    /// one of the commands.
     fn commands(&self, node: &Node<Disk>, order: &Order) -> Option<Vec<Command>> {
         let mut commands = Vec::new();
         obey(&mut node.clone(), order, &self.scenario().placement, &mut |node, command| {
@@ -61,19 +63,20 @@ impl ClusterModel {
         membership.is_some_and(|membership| membership.gossips(node.0, peer.0))
     }
 
-    /// Whether a gossip between two nodes can change anything: they know different layouts, or one
-    /// has finished the present stage of a change and the other does not know it yet.
+    /// Whether gossip between `node` and `peer` can change anything. It can if the two nodes know
+    /// different layouts. It also can if one node has finished the current stage of a layout
+    /// change, and the other does not know that yet.
     pub(super) fn gossip_matters(&self, state: &State, node: NodeId, peer: NodeId) -> bool {
         let (Some(mine), Some(theirs)) = (state.up(node), state.up(peer)) else { return false };
         digest(mine) != digest(theirs) || hears(mine, theirs) || hears(theirs, mine)
     }
 
-    /// Whether a gossip message, or a message that is valid only under its sender's view of the
-    /// layout, can still have an effect.
+    /// Whether a message about the layout can still have an effect. This applies to gossip, and to
+    /// messages that are valid only under their sender's view of the layout.
     ///
-    /// A node's view never goes back, unless its disk is lost or restored. So gossip has no effect
-    /// once sender and receiver know the same layouts. A request of a view that both have left is
-    /// never served.
+    /// A node never returns to an older view, unless its disk is lost or restored. So gossip has no
+    /// effect once sender and receiver know the same layouts. And a request is never served once
+    /// both nodes have moved past the request's view.
     pub(super) fn view_matters(&self, state: &State, envelope: &Envelope) -> bool {
         let (Some(from), Some(to)) = (state.up(envelope.from), state.up(envelope.to)) else {
             return true;
@@ -84,15 +87,15 @@ impl ClusterModel {
         if envelope.message.is_bound() {
             return !envelope.view.is_before(&to.view()) || from.view().is_before(&to.view());
         }
-        // Keep the message unless it is gossip between nodes that know the same layouts and can
-        // gossip again later.
+        // Only gossip may be pruned, and only if both nodes know the same layouts and can gossip
+        // again later. Keep every other message.
         let may_begin =
             self.begins_gossips(from.id(), to.id()) || self.begins_gossips(to.id(), from.id());
         if !network::is_gossip(&envelope.message) || !may_begin || digest(from) != digest(to) {
             return true;
         }
-        // A node repeats a refused request once it hears that the other node has the same view.
-        // This message may be the one that says so.
+        // A node whose request was refused for a view mismatch retries once it hears that the peer
+        // has the same view. This gossip may carry that news, so keep it if either node is waiting.
         let asks_again = |asker: &Node<Disk>, of: &Node<Disk>| {
             asker.is_behind(of.id()) || asker.waits_for(of.id())
         };
@@ -112,8 +115,8 @@ fn digest(node: &Node<Disk>) -> Option<LayoutHash> {
     node.membership().map(|membership| membership.digest())
 }
 
-/// Whether `of` has finished the current stage of a layout change, and `hearer` still waits to
-/// learn that.
+/// Whether the node `of` has finished the current stage of a layout change, while the node `hearer`
+/// is still waiting for that news.
 fn hears(hearer: &Node<Disk>, of: &Node<Disk>) -> bool {
     hearer.awaited().contains(&of.id()) && of.has_done()
 }

@@ -1,5 +1,5 @@
-//! The clients' scripts, indexed for the search: numbers for all operations and puts, and what each
-//! client must remember between steps.
+//! An index over the clients' scripts. It numbers all operations and puts, and tells what each
+//! client must remember between its steps.
 
 use crate::scenario::{Op, Scenario, Step};
 use dynamo_judge::small::Puts;
@@ -11,7 +11,7 @@ use dynamo_protocol::message::Answer;
 pub struct Plan {
     scripts: Vec<Vec<Step>>,
     keys: Vec<Key>,
-    /// (client, step) of each put, in script order.
+    /// The position of each put, as (client index, step index), in script order.
     puts: Vec<(usize, usize)>,
     /// The index of each client's first operation, followed by the total number of operations.
     first_operation: Vec<usize>,
@@ -103,14 +103,14 @@ impl Plan {
         self.put(client_of(id.client), step)
     }
 
-    /// The key of a put.
+    /// Returns the key that the request `id` writes. `None` if the request is not a put.
     pub fn key_of_put(&self, id: RequestId) -> Option<&Key> {
         let (client, step) = self.place_of(self.put_of_request(id)?)?;
         Some(&self.keys[self.key(self.step(client, step)?)])
     }
 
-    /// Whether a client starts a new session after this answer: its put may still be applied later,
-    /// or no node has answered.
+    /// Whether a client must start a new session after this answer. It must if no node has
+    /// answered, or if its failed put may still be applied later.
     pub fn ends_session(&self, client: usize, step: usize, answer: &Answer) -> bool {
         match answer {
             Answer::TimedOut | Answer::OtherSession { .. } => true,
@@ -119,15 +119,16 @@ impl Plan {
         }
     }
 
-    /// The session in which a client sends its next request after these answers.
+    /// Returns the session number for the client's next request, given the `answers` that the
+    /// client has received so far.
     pub fn session_after(&self, client: usize, answers: &[Answer]) -> u8 {
         let last = (0..answers.len()).rfind(|&i| self.ends_session(client, i, &answers[i]));
         last.map_or(0, |step| step as u8 + 1)
     }
 
-    /// Whether the client must still remember its last read of `key` before step `next`, because a
-    /// later put may use it as context. A get in between does not replace it for certain, because
-    /// the get can fail.
+    /// Whether the client has a put or delete of `key` at step `next` or later. The client must
+    /// then remember the context of its last read of `key`. This holds even if another get comes
+    /// first, because that get can fail.
     pub fn needs_context(&self, client: usize, next: usize, key: usize) -> bool {
         let mut later = self.scripts.get(client).into_iter().flatten().skip(next);
         later.any(|step| self.key(step) == key && matches!(step.op, Op::Put | Op::Delete))
@@ -139,10 +140,12 @@ impl Plan {
     }
 }
 
-/// Session ids that are equal modulo this number belong to one client.
+/// A session id is `client + SESSION_STRIDE * session`, so the id modulo this number is the
+/// client's index.
 const SESSION_STRIDE: u64 = 16;
 
-/// The request id of a client's step, in the session that began at step `session`.
+/// Returns the request id for step `step` of a client's script. `session` is the step at which the
+/// client's current session began.
 #[doc(hidden)]
 pub fn request_id(client: usize, session: u8, step: usize) -> RequestId {
     let client = client as u64 + SESSION_STRIDE * u64::from(session);

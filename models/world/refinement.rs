@@ -1,7 +1,7 @@
 //! Evaluates `refines`: gives each step of a node to the refinement check of `models/proofs/`.
 //!
-//! The check reads one node and nothing else. So it adds nothing to a state, and runs once for each
-//! entry of the cache of node steps.
+//! The check looks at only one node. So it adds no data to the model's states, and runs only once
+//! for each cached node step.
 
 use super::driver::Driver;
 use super::memo::{Event, Handled};
@@ -11,7 +11,8 @@ use dynamo_proofs::refinement::{Deviation, Outside, Step};
 use dynamo_protocol::store::Store as _;
 
 impl Scenario {
-    /// Why the proved model does not describe this scenario; `None` if it does.
+    /// Returns the reason why the proofs in `models/proofs/` do not cover this scenario. Returns
+    /// `None` if they cover it.
     pub fn outside_the_proof(&self) -> Option<Outside> {
         Outside::of(&self.cluster.settings)
             .or(self.membership.is_some().then_some(Outside::LayoutChange))
@@ -22,8 +23,9 @@ impl Scenario {
 }
 
 impl ClusterModel {
-    /// Whether searches check `refines` although the scenario does not ask for it. A variant of the
-    /// protocol and a bug of the museum are meant to deviate.
+    /// Whether searches check the property `refines` automatically, although the scenario does not
+    /// list it. They do not check it for a protocol variant or a museum bug, because those differ
+    /// from the proved model on purpose.
     pub(crate) fn watches_refinement(&self) -> bool {
         let scenario = self.scenario();
         scenario.outside_the_proof().is_none()
@@ -32,7 +34,8 @@ impl ClusterModel {
             && scenario.expect.iter().all(|(asked, _)| *asked != Property::Refines)
     }
 
-    /// Why the proved model does not allow an action; `None` if it does.
+    /// Runs the refinement check on `action`. Returns how the step deviates from the proved
+    /// abstract model, or `None` if that model allows the step.
     pub(crate) fn deviation(&self, before: &State, action: &Action) -> Option<Deviation> {
         let watch = &mut |_, _: &_| {};
         let mut driver = Driver { checks_refinement: true, ..Driver::cached(watch) };
@@ -40,18 +43,20 @@ impl ClusterModel {
         driver.deviation
     }
 
-    /// Checks the step by which `before` has handled an event.
+    /// Checks one node step against the proved abstract model. In the step, the host `before`
+    /// handled `event`, with the result `handled`.
     pub(super) fn refine(
         &self,
         before: &Host,
         event: &Event,
         handled: &Handled,
     ) -> Option<Deviation> {
-        // An event without an input is one of the machine.
+        // Skip events that give the node no input, such as a crash or a flush.
         let (node, [input]) = (handled.host.up()?, <[_; 1]>::try_from(event.inputs()).ok()?);
         let memory =
             |host: &Host| host.up().map(|it| it.progress(it.pending())).unwrap_or_default();
-        // A disk that goes back to a backup buffers everything. The model loses such a disk.
+        // A disk that can be restored from a backup keeps all writes as buffered. Ignore that
+        // buffer here: the proved model treats a restore as a lost disk.
         let disk = handled.host.disk();
         let buffered = (disk.has_buffered() && !disk.goes_back())
             .then(|| disk.writes_since(&disk.after_crash()));

@@ -5,8 +5,9 @@ use crate::scenario::Property;
 use dynamo_judge::small::{Ghost, Puts};
 
 impl ClusterModel {
-    /// Records whether a put replaces more than its client has read. Last-writer-wins keeps no
-    /// siblings, so only this record shows that two writes succeeded without seeing each other.
+    /// Marks `put` as *uninformed* if it replaces a value that its client has not read.
+    /// Last-writer-wins keeps no siblings, so this mark is the only evidence that two writes
+    /// succeeded without seeing each other.
     pub(super) fn note_uninformed(
         &self,
         ghost: &mut Ghost,
@@ -19,7 +20,8 @@ impl ClusterModel {
         }
     }
 
-    /// The puts that violate `no-siblings`, of the first key that has any.
+    /// Finds the first key that violates `no-siblings`, and returns the conflicting puts of that
+    /// key.
     pub(crate) fn rivals(&self, state: &State) -> Option<Puts> {
         let keys = 0..self.plan().keys().len();
         keys.map(|key| state.run.ghost.rivals(self.plan().puts_of(key))).find(|it| !it.is_empty())

@@ -65,8 +65,8 @@ impl SetupRun<'_> {
         (self.actions.len() < MAX_ACTIONS).then_some(())
     }
 
-    /// The timers that can fire now, as actions. Premature timeouts are left out, because they are
-    /// faults. So is a reap timer that must still wait for a message.
+    /// Returns an action for each timer that can fire now. Leaves out premature timeouts, because
+    /// they are faults. Also leaves out a reap timer that must still wait for a message.
     fn timers(&self) -> Vec<Action> {
         let nodes = (0..).map(NodeId).zip(&self.state.nodes);
         let set =
@@ -106,8 +106,9 @@ impl SetupRun<'_> {
         self.timers().into_iter().find(is_timeout)
     }
 
-    /// Drives a change of the layout until all members are in `phase`. The nodes gossip. For a
-    /// phase after `Moving` they also exchange copies, hand off hints, and settle.
+    /// Runs a layout change until all members are in `phase`, by firing the nodes' gossip timers.
+    /// To get past the phase `Moving`, the nodes also exchange copies, hand off hints, and clean
+    /// up.
     fn change_until(&mut self, phase: Phase) -> Option<()> {
         let is_there = |state: &State| has_come_to(state, phase);
         while !is_there(&self.state) {
@@ -135,7 +136,8 @@ impl SetupRun<'_> {
     }
 }
 
-/// A message without its `orphan` and `dying` flags, which can change while it is in flight.
+/// Returns the sender, receiver and body of a message. Omits the `orphan` and `dying` flags,
+/// because they can change while the message is in flight.
 fn content(sent: &Envelope) -> (NodeId, NodeId, Message) {
     (sent.from, sent.to, sent.message.clone())
 }
@@ -152,8 +154,8 @@ fn has_come_to(state: &State, phase: Phase) -> bool {
     })
 }
 
-/// The node, client or operator that an action belongs to, and the other node that takes part in
-/// it.
+/// Returns the two numbers by which a setup step refers to an action. The first is the node, client
+/// or operator that acts. The second is the other node involved, if any.
 fn names(action: &Action) -> (Option<u8>, Option<u8>) {
     let small = |node: &NodeId| u8::try_from(node.0).ok();
     match action {

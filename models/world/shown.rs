@@ -16,7 +16,8 @@ use std::sync::{Mutex, PoisonError};
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct DiskSummary {
     pub(super) copies: Vec<Copy>,
-    /// The dots in these copies, each with the put that it names.
+    /// The dots (write identifiers) in `copies`, each with the number of the put that it
+    /// identifies.
     pub(super) dots: Vec<(Dot, usize)>,
     /// Whether the node has left the cluster. Then its copies cannot be read any more.
     pub(super) is_outside: bool,
@@ -26,7 +27,7 @@ pub(super) struct DiskSummary {
 pub(super) struct Copy {
     /// The key, as an index into `Plan::keys`.
     pub(super) key: usize,
-    /// The puts whose values or tombstones are held.
+    /// The puts whose values or tombstones this copy holds.
     pub(super) held: Puts,
     /// The number of versions. Larger than the number of puts if a put was coordinated twice.
     pub(super) siblings: usize,
@@ -48,8 +49,8 @@ pub(super) struct Views {
     shown: Table<Hashed<DiskSummary>, Hashed<DiskSummary>>,
     held: Table<(Disks, u32), Puts>,
     stores: Table<(Disks, Ghost), Violated>,
-    /// The key and the text of each interned dot. Never cleared: the numbers must stay stable, and
-    /// there are few dots.
+    /// The interned dots, as (key index, dot text). A dot's position in this list is its number.
+    /// The list is never cleared, because the numbers must stay stable; it stays small.
     dots: Mutex<Vec<(usize, String)>>,
 }
 
@@ -90,7 +91,8 @@ impl ClusterModel {
         )
     }
 
-    /// Applies `read` to the dots in a message, each with the put that it names.
+    /// Calls `read` with the dots (write identifiers) that a message carries. Each dot is paired
+    /// with the number of the put that it identifies.
     pub(super) fn in_flight<R>(
         &self,
         envelope: &Hashed<Envelope>,
@@ -108,8 +110,8 @@ impl ClusterModel {
         )
     }
 
-    /// Evaluates the store invariants with `judge`, or returns the cached result for the same disks
-    /// and history.
+    /// Returns the violated invariants about stored data. Calls `judge` to compute them, unless the
+    /// result for the same disks and history is already cached.
     pub(super) fn stores(
         &self,
         disks: &Disks,
@@ -123,8 +125,8 @@ impl ClusterModel {
         )
     }
 
-    /// The puts that the merge of all owners' copies and hints holds, without the disks in the set
-    /// `removed`.
+    /// Merges the owners' copies and the hints, and returns the puts in the result. Skips the disks
+    /// in the bit set `removed`.
     pub(super) fn held_by(&self, disks: &Disks, removed: u32) -> Puts {
         self.views.held.answer(
             mixed(hashes(disks).chain([u64::from(removed)])),
@@ -138,15 +140,16 @@ impl ClusterModel {
         )
     }
 
-    /// Whether a copy is on an owner, or is a hint for an owner. No get or handoff would find any
-    /// other copy. If the layout can change, every copy counts: it may still move to the owners,
-    /// and `converges` checks that it does.
+    /// Whether a copy counts as stored: it must be on an owner of its key, or be a hint for an
+    /// owner. A get or a handoff would never find a copy elsewhere. If the layout can change, every
+    /// copy counts, because it may still move to the owners; `converges` checks that it does.
     fn is_in_place(&self, node: NodeId, copy: &Copy) -> bool {
         let owners = self.config().ring().preference_list(&self.plan().keys()[copy.key]);
         self.scenario().membership.is_some() || owners.contains_primary(copy.home.unwrap_or(node))
     }
 
-    /// The puts in the merge of those copies on member nodes that `counts` accepts.
+    /// Merges, for each key, the copies that the filter `counts` accepts, and returns the puts in
+    /// the results. Skips nodes that have left the cluster.
     pub(super) fn merge_of(&self, disks: &Disks, counts: impl Fn(NodeId, &Copy) -> bool) -> Puts {
         let objects = (0..self.plan().keys().len()).filter_map(|key| merge(disks, key, &counts));
         objects.map(|object| self.puts_in(&object)).fold(Puts::default(), Puts::with)
@@ -172,7 +175,8 @@ impl ClusterModel {
         self.puts(object.siblings().map(|written| written.by))
     }
 
-    /// The dots in these objects, each with the put that it identifies.
+    /// Returns the dots (write identifiers) in `objects`. Each dot is paired with the number of the
+    /// put that it identifies.
     pub(super) fn dots<'a>(
         &self,
         objects: impl Iterator<Item = (&'a Key, &'a Object)>,
@@ -194,7 +198,8 @@ impl ClusterModel {
     }
 }
 
-/// The merge of those copies of a key on member nodes that `counts` accepts.
+/// Merges the copies of `key` that the filter `counts` accepts. Skips nodes that have left the
+/// cluster.
 fn merge(disks: &Disks, key: usize, counts: impl Fn(NodeId, &Copy) -> bool) -> Option<Object> {
     let members = (0..).map(NodeId).zip(disks).filter(|(_, disk)| !disk.is_outside);
     let all = members.flat_map(|(node, disk)| disk.copies.iter().map(move |it| (node, it)));

@@ -1,5 +1,5 @@
-//! Implements [`Space`], the interface of the exploration engine, for the cluster model. Also
-//! decides which mechanism of the protocol a step has reached.
+//! Implements [`Space`], the interface of the search engine, for the cluster model. Also detects
+//! which protocol mechanisms, such as read repair, a step has used.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -16,10 +16,11 @@ use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::store::{Record, Store as _};
 
-/// The mark for a step that violates `only-merges`. Every search sets it, whether or not the
-/// property is checked.
+/// The bit in `Marks` that records a step which violates `only-merges`. Every search records such
+/// steps, even if the scenario does not check that property.
 const COPY_SHRANK: u32 = u32::BITS - 1;
-/// The mark for a step that violates `refines` ([`ClusterModel::watches_refinement`]).
+/// The bit in `Marks` that records a step which violates `refines`. See
+/// [`ClusterModel::watches_refinement`] for when steps are checked.
 pub(crate) const DEVIATED: u32 = COPY_SHRANK - 1;
 const _: () = assert!(Mechanism::ALL.len() <= DEVIATED as usize);
 
@@ -68,7 +69,8 @@ impl Space for ClusterModel {
 
     fn wanted(&self) -> Marks {
         let mut wanted = Marks::default();
-        // Only the main pass looks for the mechanisms that the scenario lists in `reaches`.
+        // The scenario's `reaches` list names mechanisms that must occur in some run. The main
+        // search looks for them; the extra search with a history (for `linearizable`) does not.
         if !self.has_history() {
             self.scenario().reaches.iter().for_each(|&it| wanted.add(it as u32));
         }
@@ -115,8 +117,8 @@ impl Space for ClusterModel {
 }
 
 impl ClusterModel {
-    /// Whether this model prunes messages although `marks` show that the premise for pruning is
-    /// violated.
+    /// Whether pruning made this search unsound. Pruning assumes that nodes only merge copies, and
+    /// `marks` records whether a step broke that assumption.
     #[cfg(feature = "stateright")]
     pub(crate) fn is_reduced_wrongly(&self, marks: Marks) -> bool {
         self.prunes() && self.is_broken(marks)
@@ -176,8 +178,8 @@ impl ClusterModel {
         if reconciles(state, action, after) {
             marks.add(Mechanism::Reconciled as u32);
         }
-        // `Note::Refilled` is sent for each peer, so only the state shows that the whole refill is
-        // complete.
+        // A node emits `Note::Refilled` once for each peer, so that note does not mean that the
+        // whole refill is complete. Compare the states before and after the step instead.
         if let Action::Deliver(envelope) = action
             && let Message::SameLayout(SameLayout::RefillPage { .. }) = envelope.message
             && is_whole(after, envelope.to)
@@ -188,8 +190,8 @@ impl ClusterModel {
     }
 }
 
-/// Whether the action brings a put to its coordinator, and the put replaces the siblings there by
-/// one version.
+/// Whether the action reconciles siblings. That happens when a put reaches its coordinator, and
+/// replaces several siblings on that node by one version.
 fn reconciles(before: &State, action: &Action, after: &State) -> bool {
     let node = match action {
         Action::Call { node, .. } | Action::LoseAnswer { node, .. } => *node,
@@ -210,13 +212,15 @@ fn is_whole(state: &State, node: NodeId) -> bool {
     state.up(node).is_some_and(|node| !node.is_refilling())
 }
 
-/// The mechanism that an effect is evidence of, if any.
+/// Returns the protocol mechanism, such as read repair, that must have run to produce `effect`.
+/// `None` if the effect shows no mechanism.
 pub(crate) fn reached(effect: &Effect) -> Option<Mechanism> {
     match effect {
         Effect::Send { message: Message::AnyLayout(AnyLayout::Forward(_)), .. } => {
             Some(Mechanism::Forwarded)
         }
-        // No wildcard in this match: the compiler must ask which mechanism a new note shows.
+        // Do not add a wildcard arm. A new `Note` variant must cause a compile error here, so that
+        // its author decides which mechanism it shows.
         Effect::Note(note) => match note {
             Note::Siblings(_) => Some(Mechanism::Siblings),
             Note::Repaired(_) => Some(Mechanism::ReadRepair),

@@ -34,26 +34,27 @@ pub struct State {
     pub network: Network,
     /// Clients, history, epochs and operators. Most steps leave them unchanged.
     pub run: Hashed<Run>,
-    /// The faults that the run has spent so far.
+    /// How many faults of each kind have happened so far in this run.
     pub spent: FaultCounts,
     /// The nodes that a partition separates from n0, as a bit set; 0 without a partition. If the
     /// highest bit is set, the partition is one-way: these nodes cannot send to the others.
     pub far_side: u8,
-    /// The properties that are false at this state. A property of answers is false only if the step
-    /// into this state gave a wrong answer.
+    /// The properties that are false in this state. A property about client answers is listed only
+    /// if the step that led to this state gave a wrong answer.
     pub violated: Violated,
 }
 
-/// The parts of a state that change only when a client calls or is answered, an operator gives an
-/// order, or a node takes an epoch.
+/// The rarely changing parts of a state. They change only when a client sends a request or gets an
+/// answer, an operator gives an order, or a node starts a new epoch.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Run {
-    /// The clients with scripts, then the client of the final read.
+    /// One entry for each scripted client, followed by an extra client that makes the final read.
     pub clients: SmallVec<[Hashed<Client>; 4]>,
     /// The history that properties are checked against. It is ghost state: the nodes cannot see it.
     pub ghost: Ghost,
-    /// How many epochs each node has taken. The next epoch gets this number.
+    /// The number of epochs that each node has started. This count is also the number of the node's
+    /// next epoch.
     pub epochs: SmallVec<[u8; 8]>,
     pub ordered: SmallVec<[u8; 8]>,
 }
@@ -94,11 +95,12 @@ pub struct Envelope {
     pub view: View,
     /// The message.
     pub message: Message,
-    /// Whether the sender has crashed since. Then the message may be lost without spending a fault.
+    /// Whether the sender crashed after sending this message. If so, the message may be lost
+    /// without using the fault budget.
     pub orphan: bool,
-    /// The nodes whose reap delay began while this message was in flight, as a bit set. Their reap
-    /// timers wait until the message arrives or is lost: the model assumes that no message outlives
-    /// that delay.
+    /// A bit set of the nodes that set their reap timer (for tombstone removal) while this message
+    /// was in flight. Those timers cannot fire until the message arrives or is lost. The model thus
+    /// assumes that no message takes longer than the reap delay.
     pub dying: u8,
 }
 
@@ -110,8 +112,8 @@ pub struct Client {
     /// The step at which the client's current session began. A timeout starts a new session.
     pub session: u8,
     pub waiting: Option<Waiting>,
-    /// What the client remembers for each key index. Holds only what a later step or property
-    /// needs.
+    /// What the client remembers about each key, by key index. Data is kept only while a later
+    /// script step or a property needs it.
     pub memory: BTreeMap<u8, Memory>,
 }
 
@@ -130,11 +132,12 @@ pub struct Waiting {
 pub struct Memory {
     /// The context of the client's last get, kept while a later put needs it.
     pub context: Option<Context>,
-    /// The cart that the last get returned, kept like its context.
+    /// The shopping cart that the client's last get returned, kept while a later put needs it.
     pub cart: Contents,
     /// The puts that the last get returned, kept while a later put or get needs them.
     pub read: Puts,
-    /// The client's own acknowledged puts, kept while a later get must cover them.
+    /// The client's own acknowledged puts. They are kept while the script has a later get, so that
+    /// `read-your-writes` can be checked.
     pub own: Puts,
 }
 
@@ -142,8 +145,9 @@ pub struct Memory {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Violated(pub u32);
 
-/// Leaves out the store invariants, which follow from the rest of the state. The engine
-/// fingerprints a state before it evaluates them, so they must not affect the hash.
+/// Hashes the set without the invariants about stored data, which are computed from the rest of the
+/// state. The engine fingerprints a state before it evaluates those invariants, so they must not
+/// affect the hash.
 impl Hash for Violated {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         const STORES: Violated = Violated::all_of(Subject::Stores);
@@ -240,15 +244,16 @@ impl State {
         is_cut_off(self.far_side, from, to)
     }
 
-    /// Starts the reap delay of `reaper`: its timer now waits for every message that is in flight.
+    /// Records that the node `reaper` has set its reap timer. The timer cannot fire until every
+    /// message that is now in flight has arrived or is lost.
     #[doc(hidden)]
     pub fn let_die(&mut self, reaper: NodeId) {
         let lives_on = |envelope: &Envelope| !envelope.dies_for(reaper);
         self.relabel(lives_on, |envelope| envelope.dying |= 1 << reaper.0);
     }
 
-    /// Marks the messages of a node that has crashed: from now on they may be lost without spending
-    /// a fault.
+    /// Marks the messages in flight from the crashed node `sender` as orphans. An orphan may be
+    /// lost without using the fault budget.
     pub(super) fn orphan(&mut self, sender: NodeId) {
         let is_its_own = |envelope: &Envelope| envelope.from == sender && !envelope.orphan;
         self.relabel(is_its_own, |envelope| envelope.orphan = true);
@@ -271,7 +276,7 @@ impl State {
         self.nodes[node.0 as usize] = Hashed::new(host);
     }
 
-    /// Puts a message in flight; one already in flight is not added twice.
+    /// Adds a message to the network, unless an equal message is already in flight.
     #[doc(hidden)]
     pub fn send(&mut self, envelope: Envelope) {
         self.put_in_flight(Hashed::new(envelope));

@@ -31,9 +31,9 @@ use std::collections::BTreeMap;
 type Exchange<'a> = BTreeMap<&'a str, &'a str>;
 
 impl ClusterModel {
-    /// Turns on symmetry reduction. Verdicts and the lengths of counterexamples do not change.
-    /// Without effect if it is not known to be sound for the scenario, or if no two clients are
-    /// alike: see [`ClusterModel::is_symmetric`].
+    /// Turns on symmetry reduction. Verdicts and the lengths of counterexamples do not change. The
+    /// call has no effect if the reduction is not known to be sound for this scenario, or if no two
+    /// clients are interchangeable. [`ClusterModel::is_symmetric`] tells whether it had an effect.
     #[must_use]
     pub fn up_to_symmetry(mut self) -> ClusterModel {
         let clients = self.scenario.clients.len();
@@ -50,7 +50,8 @@ impl ClusterModel {
         self.begins_after.iter().any(Option::is_some)
     }
 
-    /// Whether `client` may begin: the client that must start first has begun, or there is none.
+    /// Whether symmetry reduction lets `client` send its first request. Interchangeable clients
+    /// start in a fixed order, so the previous such client, if any, must have started.
     pub(super) fn is_next_of_its_like(&self, state: &State, client: usize) -> bool {
         let before = self.begins_after.get(client).copied().flatten();
         before.is_none_or(|before| {
@@ -76,7 +77,8 @@ impl ClusterModel {
     }
 }
 
-/// The swap of keys that turns each of two scripts into the other, if there is one.
+/// Finds a swap of keys that turns the script `one` into the script `other`. Returns `None` if the
+/// scripts differ in any other way.
 fn exchange<'a>(one: &'a [Step], other: &'a [Step]) -> Option<Exchange<'a>> {
     let mut exchange = Exchange::new();
     for (mine, theirs) in one.iter().zip(other) {

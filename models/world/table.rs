@@ -17,13 +17,13 @@ type Shard<Q, A> = HashTable<(u64, Q, A)>;
 /// The number of shards. Each has its own lock, so threads seldom wait for each other.
 const SHARDS: usize = 32;
 
-/// The most answers in a shard. A full shard is cleared.
+/// The maximum number of entries in a shard. A full shard is cleared.
 const SHARD_ANSWERS: usize = 4096;
 
 impl<Q, A: Clone> Table<Q, A> {
-    /// The value for the key with this hash; `same` tests a stored key for equality. On a miss,
-    /// `work_out` computes the key and the value. Two threads may compute the same entry at the
-    /// same time.
+    /// Looks up a value by the `hash` of its key. `same` must tell whether a stored key equals the
+    /// wanted key. On a miss, `work_out` computes the key and the value. Two threads may compute
+    /// the same entry at the same time.
     pub(super) fn answer(
         &self,
         hash: u64,

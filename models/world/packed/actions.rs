@@ -1,4 +1,4 @@
-//! The actions of a packed state.
+//! Lists the actions that are possible in a packed state.
 
 use super::cache::{Caches, List, Lists, key, spread};
 use super::parts::{OTHER_TOPICS, Scene};
@@ -9,7 +9,8 @@ use crate::world::{Action, ClusterModel, State};
 use dynamo_protocol::ids::NodeId;
 
 impl Packed {
-    /// The same as [`ClusterModel::actions`].
+    /// Appends the actions that are possible in `state` to `actions`. The result equals that of
+    /// [`ClusterModel::actions`], but comes from the caches where possible.
     pub(super) fn offer(
         &self,
         caches: &mut Caches,
@@ -53,8 +54,9 @@ impl Packed {
         }
     }
 
-    /// Adds the clients' actions. Their cache key is the scene, the nodes that are up, the outlines
-    /// of the nodes that clients wait for, and whether the network is empty.
+    /// Adds the clients' actions, from a cache. The cache key has four parts: the scene (clients,
+    /// history and faults), the nodes that are up, whether the network is empty, and a summary
+    /// (`reads::outline`) of each node that a client waits for.
     pub(super) fn client_actions(
         &self,
         caches: &mut Caches,
@@ -70,8 +72,9 @@ impl Packed {
         caches.actions.copy(list, actions);
     }
 
-    /// The sum of the outline hashes of the nodes in a bit set. The loop ends because
-    /// `trailing_zeros` of an empty set is out of range.
+    /// Sums the hashes of the host summaries (`reads::outline`) of the nodes in the bit set
+    /// `nodes`. The loop ends when the set is empty, because `trailing_zeros` is then not a valid
+    /// index.
     #[inline(always)]
     fn outlines(&self, state: &PackedState, mut nodes: u8) -> u128 {
         let mut sum = 0_u128;
@@ -104,7 +107,8 @@ impl Packed {
         }
     }
 
-    /// The sum of the hashes of a node's timers that have work.
+    /// Computes a cache key that tells which timers of `node` have work to do. The key is the sum
+    /// of the hashes of those timers.
     #[inline(always)]
     fn work(&self, caches: &mut Caches, state: &PackedState, scene: &Scene, node: NodeId) -> u128 {
         let (host, mut sum) = (state.hosts[node.0 as usize], 0_u128);

@@ -8,7 +8,8 @@ use crate::world::Violated;
 use std::cell::Cell;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
-/// A cache key: up to four part numbers, or a sum of part hashes.
+/// A cache key. It holds either up to four numbers of interned state parts, or a sum of the hashes
+/// of such parts.
 pub(super) type Key = u128;
 
 pub(super) fn key(numbers: [u32; 4]) -> Key {
@@ -24,12 +25,12 @@ pub(super) fn spread(number: u128) -> u128 {
 /// A hash table with linear probing. The search is bound by memory latency, and a lookup here needs
 /// one memory access where a Swiss table needs two.
 pub(super) struct Cache<A> {
-    /// The length is a power of two, and at least half of the slots are empty.
+    /// The table's slots. Their number is a power of two, and at least half of them are empty.
     slots: Vec<Option<([u64; 2], A)>>,
     answers: usize,
 }
 
-/// The most entries in a cache. A full cache is cleared.
+/// The maximum number of entries in a cache. A full cache is cleared.
 const MOST_ANSWERS: usize = 1 << 22;
 
 impl<A: Copy> Cache<A> {
@@ -60,7 +61,8 @@ impl<A: Copy> Cache<A> {
         ((low ^ high).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize & (self.slots.len() - 1)
     }
 
-    /// The slot of a key, or the empty one that it would take.
+    /// Returns the index of the slot that holds `key`. If the key is absent, returns the empty slot
+    /// where it would be inserted.
     #[inline(always)]
     fn place(&self, key: [u64; 2]) -> usize {
         let mut place = self.first_place(key);
@@ -144,15 +146,18 @@ pub(super) struct Caches {
     pub(super) partitions: Cache<List>,
     pub(super) actions: Lists<PackedAction>,
     pub(super) has_work: Cache<bool>,
-    /// Step results that depend on one host only. `None` means: look in `changes_in_scene`.
+    /// Cached step results that depend on only one host. The value `None` means that the step
+    /// depends on more, so the caller must look in `changes_in_scene`.
     pub(super) changes: Cache<Option<Change>>,
-    /// Step results that also depend on the scene. `None` means that the step cannot be cached.
+    /// Cached step results that depend on one host and on the scene (clients, history and faults).
+    /// The value `None` means that the step cannot be cached.
     pub(super) changes_in_scene: Cache<Option<Change>>,
     pub(super) sent: Lists<Packet>,
     pub(super) orphans: Cache<Packet>,
     pub(super) is_before: Cache<bool>,
     pub(super) is_dead: Cache<bool>,
-    /// The next scene, and whether `no-resurrection` holds.
+    /// Cached results of the `no-resurrection` check: the number of the updated scene, and whether
+    /// the property holds.
     pub(super) resurrections: Cache<(u32, bool)>,
     pub(super) stores: Cache<Violated>,
     pub(super) abstraction: super::abstraction::Cached,
@@ -160,7 +165,7 @@ pub(super) struct Caches {
     pub(super) scratch: (Vec<PackedAction>, PackedState),
 }
 
-/// Threads beyond this number share their caches.
+/// The number of cache sets. If there are more threads than this, threads share sets.
 const SHARDS: usize = 64;
 
 /// A thread's caches are cleared when their lists reach this many items.

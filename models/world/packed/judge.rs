@@ -1,5 +1,5 @@
-//! Checks the store invariants of a packed state. They depend on the contents of the disks and on
-//! the history.
+//! Checks the invariants about stored data in a packed state. These invariants depend on the
+//! contents of the disks and on the history.
 
 use super::cache::Caches;
 use super::{Packed, PackedState};
@@ -14,7 +14,8 @@ impl Packed {
             self.model.judge_anew(&mut whole, self.model.asked().filter(|it| is_judged(*it)));
             whole.violated
         };
-        // `unique-dots` also reads the messages.
+        // Cache all invariants except `unique-dots`. That invariant also reads the messages in
+        // flight, which are not part of the cache key.
         let is_of_disks =
             |it: Property| it.subject() == Subject::Stores && it != Property::UniqueDots;
         let read = self.shown(state).wrapping_add(self.parts.scenes[state.scene].ghost);

@@ -43,8 +43,8 @@ pub struct Packed {
     asks_unique_dots: bool,
 }
 
-/// A state as the interned numbers of its parts. They are valid only for the [`Packed`] that
-/// created the state.
+/// A compact state: each host, message and other part is stored as its number in an interning
+/// table. The numbers are valid only for the [`Packed`] that created the state.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct PackedState {
@@ -53,15 +53,15 @@ pub struct PackedState {
     sum: u128,
     hosts: [u32; MAX_NODES as usize],
     scene: u32,
-    /// The violated properties, except store invariants, which are computed from the parts on
+    /// The violated properties. Invariants about stored data are not included: they are computed on
     /// demand.
     violated: Violated,
     /// The messages in flight, sorted as in the unpacked state.
     network: Vec<Packet>,
 }
 
-/// An action in compact form. `number` is the interned message if the action has one, and otherwise
-/// the interned action.
+/// An action in compact form. For an action on a message, `number` identifies the interned message.
+/// For any other action, `number` identifies the interned action itself.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PackedAction {
@@ -87,7 +87,8 @@ impl ClusterModel {
         packed
     }
 
-    /// The same as [`explore`] on this model, in a fraction of the time.
+    /// Runs the breadth-first search [`explore`] on the packed form of this model. The result is
+    /// the same as without packing, but the search is much faster.
     #[doc(hidden)]
     pub fn search(
         &self,
@@ -99,7 +100,8 @@ impl ClusterModel {
         packed.unpacked(explore(&packed, asked, limits, report))
     }
 
-    /// The same as [`explore_frontier`] on this model, in a fraction of the time.
+    /// Runs [`explore_frontier`] on the packed form of this model. The result is the same as
+    /// without packing, but the search is much faster.
     #[doc(hidden)]
     pub fn search_frontier(
         &self,
@@ -111,7 +113,8 @@ impl ClusterModel {
         packed.unpacked(explore_frontier(&packed, asked, limits, report))
     }
 
-    /// The same as [`explore_depth_first`] on this model, in a fraction of the time.
+    /// Runs [`explore_depth_first`] on the packed form of this model. The result is the same as
+    /// without packing, but the search is much faster.
     #[doc(hidden)]
     pub fn search_depth_first(
         &self,
@@ -125,8 +128,8 @@ impl ClusterModel {
 }
 
 impl Packed {
-    /// The hash of the action's message; the action must have one. Unlike the message's number, the
-    /// hash is the same in every process.
+    /// Returns the hash of the message that `action` acts on. Call this only for actions on
+    /// messages. Unlike the message's interned number, the hash is the same in every process.
     pub(crate) fn hash_of_message(&self, action: PackedAction) -> u64 {
         self.envelope(action.number).short_hash()
     }
@@ -142,7 +145,8 @@ impl Packed {
 }
 
 impl PackedState {
-    /// A copy with an empty network. Its `sum` is not updated, so it must not be fingerprinted.
+    /// Returns a copy of this state with no messages in flight. The copy's `sum` is not updated, so
+    /// do not take its fingerprint.
     fn without_network(&self) -> PackedState {
         PackedState { network: Vec::new(), ..*self }
     }
@@ -263,8 +267,9 @@ impl Space for Packed {
     }
 
     fn agreement(&self, state: &PackedState) -> Agreement {
-        // Replicas never agree while a live message is in flight. Most states have one, and need
-        // not be unpacked.
+        // Pruning leaves only messages that can still have an effect, and replicas do not count as
+        // agreed while such a message is in flight. Most states have a message, so this test
+        // usually avoids unpacking the state.
         match state.network.is_empty() || !self.model.prunes() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,

@@ -11,8 +11,8 @@ use crate::world::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 
-/// The state limit of the nested search for agreement. `can-converge` is not refuted from a state
-/// that needs more.
+/// The maximum number of states in the nested search that looks for a way to agreement. If that
+/// search needs more states, it does not report a violation of `can-converge`.
 pub(crate) const MOST_STATES_AHEAD: usize = 20_000;
 
 /// Which interleavings to explore, from the fewest to all.
@@ -27,7 +27,7 @@ pub(crate) enum Orders {
 pub(crate) struct Narrowed<'a> {
     pub(crate) whole: &'a Packed,
     pub(crate) orders: Orders,
-    /// If set, clients contact the same nodes as in these actions.
+    /// If set, each client may contact only the nodes that it contacts in this list of actions.
     pub(crate) calls: Option<&'a [Action]>,
     /// The fault budget. It must not exceed the scenario's.
     pub(crate) faults: FaultCounts,
@@ -120,8 +120,8 @@ impl Space for Narrowed<'_> {
         self.whole.violated(state)
     }
 
-    /// Evaluates liveness on the whole model, not on the narrowed one. Convergence is evaluated
-    /// only once all scripts have ended.
+    /// Evaluates the liveness properties from `state` on the full model, because the narrowed model
+    /// lacks some actions. Convergence is evaluated only after all client scripts have ended.
     fn violated_ahead(
         &self,
         state: &PackedState,
@@ -141,8 +141,8 @@ impl Space for Narrowed<'_> {
         violated
     }
 
-    /// Reports every state as agreed. The narrowed graph lacks actions, so the engine must not find
-    /// convergence violations in it.
+    /// Reports that the replicas agree in every state. This turns off the engine's own convergence
+    /// check, which would find false violations because the narrowed model lacks some actions.
     fn agreement(&self, _: &PackedState) -> Agreement {
         Agreement::OnNothing
     }

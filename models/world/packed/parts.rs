@@ -23,35 +23,39 @@ pub(super) struct Parts {
     topics: Pool<()>,
 }
 
-/// An interned host of one particular node.
+/// An interned host, with precomputed facts about it. Equal hosts of different nodes are interned
+/// separately.
 pub(super) struct HostPart {
     pub(super) hash: u128,
-    /// The hash of [`reads::outline`].
+    /// The hash of the host's [`reads::outline`]: the parts of the host that decide which actions
+    /// are possible.
     pub(super) outline: u128,
     /// The hash of the disk contents that properties read.
     pub(super) shown: u128,
     pub(super) dots: Dots,
     pub(super) is_up: bool,
-    /// The message topics that affect this host's actions, as a bit set.
+    /// A bit set of the message classes (`reads::Topic`) that affect which actions this host can
+    /// take.
     pub(super) interests: u128,
-    /// The nodes whose outlines affect this host's actions, as a bit set.
+    /// A bit set of the nodes whose summaries (`outline`) affect which actions this host can take.
     pub(super) looks_at: u8,
-    /// The timers that fire only if there is work, each with its hash and the peer that the work
-    /// depends on.
+    /// The timers that fire only if they have work to do. Each entry holds the timer, its hash, and
+    /// the peer whose state decides whether there is work.
     pub(super) chores: Vec<(Timer, u128, NodeId)>,
     pub(super) host: Hashed<Host>,
 }
 
 pub(super) struct EnvelopePart {
     pub(super) hash: u128,
-    /// The message's [`reads::topics`], as a bit set.
+    /// The classes that this message belongs to ([`reads::topics`]), as a bit set.
     pub(super) topics: u128,
     pub(super) dots: Dots,
     pub(super) duty: Duty,
     pub(super) envelope: Hashed<Envelope>,
 }
 
-/// The bit shared by all topics beyond the first 127.
+/// The last bit of a set of message topics. The first 127 topics each have their own bit, and all
+/// further topics share this one.
 pub(super) const OTHER_TOPICS: u32 = u128::BITS - 1;
 
 /// A message in a packed state.
@@ -74,10 +78,11 @@ impl Packet {
     }
 }
 
-/// The parts of a state that are neither hosts nor messages.
+/// The parts of a state other than hosts and messages: clients, history, faults so far and the
+/// partition.
 pub(super) struct Scene {
     pub(super) hash: u128,
-    /// The hash of `spent` and `far_side`.
+    /// A hash of the fault state: the fields `spent` and `far_side`.
     pub(super) faults: u128,
     /// The hash of the history.
     pub(super) ghost: u128,
@@ -91,9 +96,10 @@ pub(super) struct Scene {
     pub(super) far_side: u8,
 }
 
-/// A fast filter for `unique-dots`. Each dot has five bits in both words: the number of its put in
-/// the first, and the complement in the second. Two different puts for one dot make the words
-/// overlap.
+/// A fast filter for violations of `unique-dots`. Each dot owns five bits in each of the two words.
+/// The first word stores the number of the dot's put, and the second stores the complement of that
+/// number. Filters are combined with OR. So if two different puts use one dot, the two words have a
+/// bit in common.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Dots([u128; 2]);
 
@@ -109,7 +115,8 @@ impl Dots {
         Dots([self.0[0] | other.0[0], self.0[1] | other.0[1]])
     }
 
-    /// Whether two puts may share a dot. False is certain; true can be a false positive.
+    /// Whether two puts may share a dot. The result `false` is always right; `true` can be a false
+    /// positive.
     pub(super) fn may_clash(self) -> bool {
         self.0[0] & self.0[1] != 0
     }
@@ -122,8 +129,8 @@ pub(super) struct Pool<T> {
 }
 
 impl<T> Pool<T> {
-    /// The number of the value with this hash. Equal hashes of 128 bits count as equal values, as
-    /// in a fingerprint.
+    /// Returns the number of the value with this hash. If the hash is new, calls `make` and stores
+    /// the value. Values are not compared: equal 128-bit hashes count as equal values.
     pub(super) fn number(&self, hash: u128, make: impl FnOnce() -> T) -> u32 {
         let mut numbers = self.numbers.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = numbers.entry(hash as u64, |it| it.0 == hash, |it| it.0 as u64);
@@ -173,7 +180,8 @@ impl Packed {
         packed
     }
 
-    /// Expands a packed state. Its store invariants are not evaluated.
+    /// Converts a packed state back to a full `State`. The invariants about stored data are not
+    /// evaluated, so `violated` does not include them.
     pub fn unpack(&self, state: &PackedState) -> State {
         let network = state.network.iter().map(|packet| self.envelope(packet.number).clone());
         State { network: network.collect(), ..self.unpack_without_network(state) }

@@ -12,8 +12,9 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use std::hash::Hash;
 
-/// The *outline* of a host: the parts that `client_actions` and `actions_of` read, except through
-/// `has_work`.
+/// Returns the *outline* of a host: the parts that decide which actions are possible. It must
+/// contain everything that `client_actions` and `actions_of` read from the host. Only what they
+/// read through `has_work` is left out, because that has its own cache.
 pub(super) fn outline(model: &ClusterModel, host: &Hashed<Host>) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
@@ -25,14 +26,15 @@ pub(super) fn outline(model: &ClusterModel, host: &Hashed<Host>) -> impl Hash {
     (requests, timers, disk.has_buffered(), disk.is_full, disk.records().next().is_some())
 }
 
-/// Whether `actions_of` reads the outlines of other hosts for this host, and not only whether they
-/// are up.
+/// Whether this host's possible actions depend on the other hosts' outlines (see `outline`). That
+/// is the case while its node has forwarded a request. Otherwise `actions_of` only reads whether
+/// the other hosts are up.
 pub(super) fn looks_at_all(host: &Host) -> bool {
     host.up().is_some_and(|node| node.pending().any(|id| node.is_forwarded(id)))
 }
 
-/// A class of messages. All that `actions_of` reads of the network is which topics have a message
-/// in flight.
+/// A class of messages. The rule `actions_of` does not depend on individual messages. It depends
+/// only on which of these classes have a message in flight.
 #[derive(Hash)]
 pub(super) enum Topic {
     Request(RequestId),
@@ -61,7 +63,8 @@ pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
     topics
 }
 
-/// The topics that `actions_of` reads for this host, in a cluster of `nodes` nodes.
+/// Returns the message classes that affect which actions this host can take (`actions_of`). `nodes`
+/// is the size of the cluster.
 pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     let of_timer = |timer: &Timer| match *timer {
         Timer::Request(id) | Timer::Straggler(id) => vec![Topic::Request(id), Topic::Gossip(node)],
@@ -74,8 +77,9 @@ pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     host.timers.iter().flat_map(of_timer).chain([Topic::RollbackUpdateFrom(node)]).collect()
 }
 
-/// The peer whose host and clock `has_work` reads for this timer, besides those of the timer's own
-/// node. `None` for a timer that always has work.
+/// Returns the peer whose state decides whether `timer` has work to do. The rule `has_work` reads
+/// the host and clock of this peer, and of `node` itself. Returns `None` for a timer that always
+/// has work.
 pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     match timer {
         Timer::Exchange(peer) | Timer::Gossip(peer) => Some(peer),
@@ -84,8 +88,9 @@ pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     }
 }
 
-/// A bit set of dependencies. Bit `n` is the outline of node `n`; bit `8 + n` is its whole host,
-/// with its clock and fresh epoch.
+/// A bit set of the state parts that a cached result depends on. Bit `n` stands for the summary
+/// (`outline`) of node `n`. Bit `8 + n` stands for the whole host of node `n`, including its clock
+/// and next epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Watch(pub(super) u16);
 
@@ -103,8 +108,10 @@ impl Watch {
     }
 }
 
-/// The parts that `is_dead` reads to decide about a message: none, the hosts of sender and
-/// receiver, or the outline of a request's coordinator and the host of the receiver.
+/// Returns the state parts that `is_dead` reads to decide whether this message can be pruned. For
+/// layout messages and Merkle tree comparisons, these are the hosts of sender and receiver. For
+/// reads and responses, they are the coordinator's outline and the receiver's host. Other messages
+/// are never pruned, and depend on nothing.
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
     match coordinator_of(envelope) {
@@ -117,8 +124,9 @@ pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     }
 }
 
-/// The only host that an action reads and changes; n0 if there is none. Expiry reads all hosts, so
-/// neither its actions nor its steps are cached.
+/// Returns the only node whose host `action` reads and changes, or n0 if the action involves no
+/// host. Expiry is an exception: it reads all hosts, so expiry actions and their results are never
+/// cached.
 pub(super) fn seat(action: &Action) -> NodeId {
     match action {
         Action::Deliver(envelope)

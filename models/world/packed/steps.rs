@@ -1,4 +1,4 @@
-//! The steps of a packed state.
+//! Applies an action to a packed state.
 
 use super::cache::{Cache, Caches, Key, List, Lists, halves, key, spread};
 use super::parts::Packet;
@@ -12,16 +12,18 @@ use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use smallvec::SmallVec;
 
-/// The effect of an action on a state, except on the messages that are already in flight.
+/// The cached effect of an action on a packed state. It does not include changes to the messages
+/// that are already in flight.
 #[derive(Clone, Copy)]
 pub(super) struct Change {
-    /// The differences in the numbers of the action's host and of the scene.
+    /// The amount to add to the interned number of the action's host. The next field does the same
+    /// for the scene (clients, history and faults).
     host: u32,
     scene: u32,
-    /// The difference that host and scene make in the sum of hashes.
+    /// The amount to add to the state's hash sum, for the new host and the new scene.
     sum: [u64; 2],
-    /// The outlines and hosts that changed. Messages that depend on them must be tested with
-    /// `is_dead` again.
+    /// The hosts and host summaries that the action changed. A message that depends on one of them
+    /// may have become useless, so `is_dead` must test that message again.
     stirs: Watch,
     has_new_disk: bool,
     sent: List,
@@ -32,10 +34,10 @@ pub(super) struct Change {
 /// The parts of a state that a [`Change`] depends on.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Reads {
-    /// Only the host and the clock of the action's node.
+    /// The change depends only on the host and the clock of the action's node.
     Host,
     HostAndScene,
-    /// The network or other hosts, too.
+    /// The change also depends on the network or on other hosts, so it cannot be cached.
     All,
 }
 
@@ -58,8 +60,8 @@ impl Packed {
         action: PackedAction,
         marks: &mut Marks,
     ) {
-        // A cached change prunes only the messages that it affects. The initial state is not pruned
-        // yet, so it takes the slow path.
+        // A cached change prunes only the messages that the step affects, so the old state must
+        // already be pruned. The initial state is not, so its steps use the unpacked model.
         let change = self.change(caches, state, action).filter(|_| state.sum != self.initial.sum);
         let Some(change) = change else { return self.go_unpacked(after, state, action, marks) };
         let node = usize::from(action.node);
@@ -80,8 +82,9 @@ impl Packed {
         }
     }
 
-    /// The result of an action, ignoring the network: (messages sent, next scene, violated
-    /// properties, next host). The action must not set a reap timer.
+    /// Computes the result of an action without looking at the messages in flight. Returns the
+    /// messages sent, the next scene, the violated properties and the next host. The action must
+    /// not set a reap timer, because that would change the messages in flight.
     pub(super) fn effect(
         &self,
         caches: &mut Caches,
@@ -109,8 +112,8 @@ impl Packed {
         *after = self.pack(&next);
     }
 
-    /// Copies the network of `state` to `after`, without the message that the action consumes and
-    /// without dead messages.
+    /// Copies the messages in flight from `state` to `after`. Leaves out the message that the
+    /// action consumes, and messages that can no longer have an effect.
     #[inline(always)]
     fn carry_over(
         &self,
@@ -149,7 +152,8 @@ impl Packed {
         }
     }
 
-    /// Inserts a message into the sorted network, unless it is already there or dead.
+    /// Inserts a message into the sorted network. Skips the message if it is already in flight, or
+    /// if it can no longer have an effect.
     fn send(
         &self,
         is_dead: &mut Cache<bool>,
@@ -174,9 +178,11 @@ impl Packed {
         state.sum = state.sum.wrapping_add(self.parts.envelopes[packet.number].hash);
     }
 
-    /// Whether a message can no longer have an effect. Its [`Watch`] must not be empty. If that
-    /// contains an outline, its lowest bit is the coordinator; otherwise the lowest bit is out of
-    /// range for `hosts`.
+    /// Whether a message can no longer have an effect. `packet.watches` must not be empty.
+    ///
+    /// The lowest bit of `packet.watches` selects the test. For a message of a request, that bit is
+    /// the number of the coordinator. For other messages, the bit is not a valid index into
+    /// `hosts`.
     #[inline(always)]
     pub(super) fn is_dead(
         &self,
@@ -228,8 +234,9 @@ impl Packed {
         }
     }
 
-    /// The cache keys of an action: one for [`Reads::Host`] if that may suffice, and one for
-    /// [`Reads::HostAndScene`].
+    /// Returns two cache keys for the result of an action. The first covers only the action's host
+    /// ([`Reads::Host`]), and is `None` if that is never enough. The second also covers the scene
+    /// ([`Reads::HostAndScene`]).
     #[inline(always)]
     fn keys(&self, state: &PackedState, action: PackedAction) -> (Option<Key>, Key) {
         let PackedAction { kind, node, number } = action;
@@ -255,7 +262,8 @@ impl Packed {
             reads = Reads::All;
         }
         let mut watch = |effect: &Effect| match effect {
-            // Setting the reap timer flags every message in flight.
+            // Setting the reap timer sets a flag on every message in flight, so the step cannot be
+            // cached.
             Effect::SetTimer { timer: Timer::Reap, .. } => reads = Reads::All,
             Effect::Reply { .. } | Effect::Note(Note::Reaped) if reads == Reads::Host => {
                 reads = Reads::HostAndScene;
@@ -292,7 +300,8 @@ impl Packed {
     }
 }
 
-/// Whether actions of a kind always read the scene.
+/// Whether actions of this kind always depend on the scene: the clients, the history or the faults
+/// so far.
 fn reads_scene(kind: Kind) -> bool {
     use Kind::{Call, FinalRead, GiveUp, Heal, Order, Recover};
     kind.fault().is_some() || matches!(kind, Call | FinalRead | GiveUp | Heal | Order | Recover)

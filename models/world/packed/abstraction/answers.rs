@@ -45,14 +45,15 @@ impl Abstraction {
         });
     }
 
-    /// Whether it is sound to ignore that this response might arrive after the quorum. A blocking
-    /// get counts such a late copy as a confirmation, so it needs three conditions:
+    /// Whether the abstraction may ignore runs in which this response arrives after the quorum is
+    /// reached. It always may, except for a get with blocking read repair. Such a get counts a late
+    /// copy as a confirmation, so three conditions must hold:
     ///
     /// - The abstraction reads the copy when it arrives, so the replica must still hold it: no disk
     ///   is lost, and the copy is not a hint.
     /// - The get writes when it reaches its quorum, so the coordinator's disk must not fill up.
-    /// - No drop is left: a copy and an equal confirmation are one message in the model's network,
-    ///   so one drop could lose both.
+    /// - No `Drop` fault is left in the budget. The model's network stores a copy and an equal
+    ///   confirmation as one message, so one drop could lose both.
     fn may_skip_late_copy(&self, state: &AbstractState, answer: Packet) -> bool {
         let (model, envelope) = (self.model(), self.real.envelope(answer.number));
         let is_of_put = |id| model.plan().put_of_request(id).is_some();
@@ -64,8 +65,8 @@ impl Abstraction {
                 && model.plan().keys().iter().all(owns))
     }
 
-    /// Delivers a response immediately. `None` if a later delivery could have a different result,
-    /// or if `is_allowed` rejects the new state.
+    /// Delivers the response `answer` immediately, and returns the new state. Returns `None` if a
+    /// later delivery could have a different result, or if `is_allowed` rejects the new state.
     pub(super) fn hurried(
         &self,
         caches: &mut Caches,
@@ -92,16 +93,18 @@ impl Abstraction {
         Some(after)
     }
 
-    /// Whether a response may be delivered early: it cannot be duplicated or overtaken by a
-    /// timeout, and it ends no suspicion.
+    /// Whether the response `answer` may be delivered early. That requires three things: no fault
+    /// can duplicate it, no premature timeout can send the request to fallbacks first, and its
+    /// receiver does not suspect its sender.
     fn may_hurry(&self, state: &AbstractState, answer: Packet) -> bool {
         self.left(state)[Fault::Duplicate] == 0
             && !(self.has_fallbacks && self.in_all(state, Fault::Timeout) > 0)
             && !self.ends_suspicion(state, answer)
     }
 
-    /// Takes the steps whose order does not matter. Delivers responses to puts that no fault can
-    /// stop any more. Removes owed objects (see `is_owed`) that may be lost or would change
+    /// Simplifies a state by taking, at once, the steps whose order does not matter. First, a
+    /// response to a put is delivered if no fault can stop it any more. Second, a copy that its
+    /// coordinator no longer waits for (`is_owed`) is removed if it may be lost or would change
     /// nothing.
     pub(super) fn tidied(&self, caches: &mut Caches, mut state: AbstractState) -> AbstractState {
         let mut place = 0;

@@ -1,11 +1,14 @@
-//! Decides `available-writes` and `available-reads` for an abstract state by finding a *witness*: a
-//! run of the real nodes in which a fresh request succeeds while all other messages wait.
+//! Decides `available-writes` and `available-reads` for an abstract state by finding a *witness*. A
+//! witness is a run of the protocol code in which a new request succeeds, while all other messages
+//! stay in flight.
 //!
-//! A witness uses only the messages and timers of the fresh request, and the retry timers of
-//! suspects. So it is possible whatever else is in flight, and depends only on the few hosts that
-//! it touches. It is run on each combination of their silent merges, and cached by these hosts.
-//! Without a witness the property may still hold once other work has finished, so the state is only
-//! a candidate violation.
+//! A witness uses only the messages and timers of the new request, and the retry timers that end
+//! suspicions. So a witness is possible whatever else is in flight, and depends only on the few
+//! hosts that it touches. The witness must succeed for each combination of background merges on
+//! these hosts (`silent.rs`). Results are cached, with these hosts as the key.
+//!
+//! If there is no witness, the property may still hold after other work has finished. So such a
+//! state is only a candidate violation.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::hashed::Hashed;
@@ -18,18 +21,20 @@ use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::RequestId;
 use smallvec::SmallVec;
 
-/// The step limit of a witness. A longer run counts as a failure.
+/// The maximum number of steps in a run that tests whether a new request succeeds. A longer run
+/// counts as a failure.
 const MOST_STEPS: usize = 256;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::world::packed) enum Witness {
     Succeeds,
     Fails,
-    /// The result also depends on this node.
+    /// The result is not known yet, because it also depends on the state of this node.
     Needs(u8),
 }
 
-/// The fresh request of a witness, and the nodes that the witness may look at so far.
+/// The fixed inputs of one availability test: the new request, its coordinator, and the nodes that
+/// are `down`. `seen` is the bit set of nodes whose state the test may read so far.
 struct Attempt<'a> {
     state: &'a AbstractState,
     id: RequestId,
@@ -40,7 +45,7 @@ struct Attempt<'a> {
 
 #[derive(Clone, Default)]
 struct Run {
-    /// The hosts that have taken a step.
+    /// The current state of each host that has taken a step in this run; `None` for the others.
     hosts: [Option<Hashed<Host>>; MAX_NODES as usize],
     network: SmallVec<[Hashed<Envelope>; 8]>,
     steps: usize,
@@ -65,8 +70,9 @@ impl Abstraction {
         })
     }
 
-    /// Whether a fresh request at `coordinator` succeeds. The cache is a decision tree: each entry
-    /// gives the result, or the next host that it depends on.
+    /// Whether a new request to `coordinator` succeeds while the nodes in `down` are down. The
+    /// results are cached as a decision tree. Each entry holds either the result, or the next node
+    /// whose state must be added to the cache key.
     fn succeeds(
         &self,
         caches: &mut Caches,
@@ -107,8 +113,9 @@ impl Abstraction {
         witness == Witness::Succeeds
     }
 
-    /// Lets a node handle an event, and continues the witness. On a node's first step, tries every
-    /// state that its silent merges can lead to.
+    /// Lets `node` handle `event`, then continues the run that tests availability. Before its first
+    /// step, the node may have merged objects in the background (`silent.rs`). The run must then
+    /// succeed from every state that those merges can lead to.
     fn at_each_copy(
         &self,
         caches: &mut Caches,
@@ -160,8 +167,8 @@ impl Abstraction {
                 return self.at_each_copy(caches, attempt, &run, to, &event.later());
             }
         }
-        // No response can arrive any more, so a timeout fires: first at a node to which the request
-        // was forwarded, last at the original node.
+        // No response can arrive any more, so a request timeout fires. Nodes to which the request
+        // was forwarded time out first. The node that the client contacted times out last.
         let timer = Timer::Request(attempt.id);
         let waits = |node: &u8| {
             run.hosts[usize::from(*node)].as_ref().is_some_and(|it| it.timers.contains(&timer))

@@ -22,8 +22,9 @@ use crate::world::packed::cache::Caches;
 use crate::world::packed::parts::Packet;
 
 impl Abstraction {
-    /// Whether a timer leaves its node unchanged, whichever silent steps came before. Only then can
-    /// it be postponed until its message arrives.
+    /// Whether the timer in `action` only sends messages, and leaves its node unchanged. This must
+    /// hold after any background merges (`silent.rs`). Only such a timer can be postponed until its
+    /// message arrives.
     pub(super) fn only_sends(
         &self,
         caches: &mut Caches,
@@ -37,7 +38,7 @@ impl Abstraction {
         })
     }
 
-    /// A refilling node asks a peer for a page.
+    /// Takes the step in which a refilling node asks `peer` for the next page of data.
     pub(super) fn refill(
         &self,
         caches: &mut Caches,
@@ -48,8 +49,8 @@ impl Abstraction {
     ) {
         let (sent, ..) = self.real.effect(caches, &state.real, action);
         if sent.iter().all(|packet| self.facts(caches, *packet).role == Role::Repair) {
-            // The refill from this peer is finished, so this is ordinary anti-entropy, which silent
-            // merges cover.
+            // The refill from this peer is finished, so the timer starts ordinary anti-entropy.
+            // That needs no step: the abstraction already lets owners merge at any time.
             return;
         }
         let pair = [action.node, peer];
@@ -88,8 +89,8 @@ impl Abstraction {
         });
     }
 
-    /// Delivers the refill page that responds to `question`. `None` if the page brings new data or
-    /// ends the refill.
+    /// Delivers the refill page that answers the request `question`, provided that the page makes
+    /// no difference. Returns `None` if the page brings new data or ends the refill.
     fn with_idle_page(
         &self,
         caches: &mut Caches,
@@ -134,9 +135,9 @@ impl Abstraction {
         });
     }
 
-    /// Completes a handoff: the home merges the hint, and the fallback gets the confirmation. The
-    /// home keeps suspecting the fallback if it did, because in a real run the hint may have
-    /// arrived before the suspicion.
+    /// Completes a hinted handoff: the owner merges the hint, and the fallback gets the
+    /// confirmation. If the owner suspects the fallback, the suspicion stays. In a real run, the
+    /// hint may have arrived before the suspicion began.
     fn go_home(
         &self,
         caches: &mut Caches,

@@ -1,6 +1,7 @@
-//! Checks the premise that reordered steps commute. The abstraction delivers responses early, and
-//! ends answered gets at once. This file reruns each following step of such a node in the opposite
-//! order, and demands the same messages, answers and node state.
+//! Checks the abstraction's assumption that reordered steps commute. The abstraction moves two
+//! kinds of step earlier: it delivers responses at once, and it ends a get as soon as the client is
+//! answered. This file swaps each such step with the node's next step. Both orders must give the
+//! same messages, answers and node state.
 
 use super::Abstraction;
 use super::met::Met;
@@ -15,7 +16,8 @@ use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::Answer;
 use std::collections::BTreeSet;
 
-/// A host after some events, and the hashes of all that it has sent and answered, sorted.
+/// The result of some events at one host: its new state, and the sorted hashes of the messages and
+/// client answers that it sent.
 #[derive(Clone, PartialEq)]
 struct Outcome {
     host: Host,
@@ -56,8 +58,9 @@ impl Abstraction {
         event: &Event,
     ) -> Checked {
         let first = self.then(before, event);
-        // Within one request, the abstraction reorders only responses from different replicas
-        // before the quorum. The request cannot time out while a response is in flight.
+        // If both events belong to one request, only one case needs a check: two responses from
+        // different replicas, both before the quorum is reached. The abstraction reorders nothing
+        // else, because a request cannot time out while a response is in flight.
         if request_of(event) == request_of(answer) {
             let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
                 return Ok(());
@@ -74,7 +77,8 @@ impl Abstraction {
         })
     }
 
-    /// The outcome after one more event, as the abstraction sees it.
+    /// Applies one more event to `before`. Like the abstraction, this ignores repair messages, and
+    /// ends gets that have already answered their client.
     fn then(&self, before: &Outcome, event: &Event) -> Outcome {
         let Some((host, effects)) = before.host.after(self.model().config(), event) else {
             return before.clone();

@@ -1,7 +1,8 @@
 //! Checks the store invariants and `converges` on abstract states.
 //!
-//! An abstract state represents every combination of its nodes' closures (`silent.rs`), so each
-//! combination is checked.
+//! An abstract state stands for many real states, because each node may have made background
+//! merges. The states that one node can reach in this way are its *closure* (`silent.rs`). The
+//! invariants are checked for every combination of one state from each closure.
 //!
 //! The argument for `converges` has three parts:
 //!
@@ -23,13 +24,14 @@ use crate::world::packed::PackedState;
 use crate::world::packed::cache::Caches;
 use crate::world::{Kind, Violated};
 
-/// The step limit for the real nodes to get from rest to agreement. A longer run counts as a
-/// failure.
+/// The maximum number of steps in which the nodes must reach agreement, after all scripts have
+/// ended and the network is empty. A longer run counts as a failure.
 const MOST_STEPS: usize = 4096;
 
 impl Abstraction {
-    /// Whether `test` holds for every combination of silent merges, after all suspicions have
-    /// ended.
+    /// Whether `test` holds in every real state that `state` stands for. These are all combinations
+    /// of the background merges (`silent.rs`) that the nodes can make. Each node first stops
+    /// suspecting its peers.
     pub(super) fn in_all_combinations(
         &self,
         caches: &mut Caches,
@@ -52,7 +54,8 @@ impl Abstraction {
         })
     }
 
-    /// The states in a host's closure in which all retry timers have fired, ending its suspicions.
+    /// Returns the states that `host` can reach by background steps (`silent.rs`), keeping only
+    /// those in which the retry timers have ended its suspicions.
     pub(super) fn trusting(
         &self,
         caches: &mut Caches,
@@ -69,8 +72,9 @@ impl Abstraction {
         closure
     }
 
-    /// The store invariants that some combination of silent merges violates, and whether such a
-    /// merge can change the set of values that the cluster holds.
+    /// Checks the invariants about stored data for every combination of background merges
+    /// (`silent.rs`). Returns the invariants that some combination violates. Also returns whether
+    /// such a merge can change the set of values that the cluster holds.
     pub(super) fn false_of_stores(
         &self,
         caches: &mut Caches,
@@ -100,8 +104,9 @@ impl Abstraction {
         (violated.with(self.real.false_of_stores(caches, &state.real)), is_visible)
     }
 
-    /// Emits silent merges as explicit steps if they change which values the cluster holds.
-    /// `no-resurrection` is checked on steps, and would otherwise miss them.
+    /// Turns background merges into explicit steps if they can change which values the cluster
+    /// holds. `no-resurrection` is checked only on explicit steps, so it would otherwise miss these
+    /// merges.
     pub(super) fn visible_merges(
         &self,
         caches: &mut Caches,
@@ -125,14 +130,16 @@ impl Abstraction {
         scripts.all(|(client, script)| plan.step(client, script.done.into()).is_none())
     }
 
-    /// Whether all scripts have ended, and all messages that are left are owed objects.
+    /// Whether all client scripts have ended, and the network is as good as empty. The only
+    /// messages allowed are copies that their coordinators no longer wait for (`is_owed`).
     pub(super) fn comes_to_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
         let mut packets = state.real.network.iter();
         self.have_finished(state)
             && packets.all(|&packet| self.is_owed(state, packet, self.facts(caches, packet)))
     }
 
-    /// The states in which the network has been emptied. Empty if some script has not ended.
+    /// Returns the states that result from emptying the network, by delivering or losing each
+    /// message. Returns no states if a client script has not ended yet.
     fn rests(&self, caches: &mut Caches, state: &AbstractState) -> Vec<AbstractState> {
         let mut cleared = Vec::new();
         if self.have_finished(state) {
@@ -141,8 +148,8 @@ impl Abstraction {
         cleared.into_iter().map(|(state, _)| state).collect()
     }
 
-    /// Emits an explicit step for each way to empty the network that needs a fault, so that a
-    /// candidate counterexample lists all its faults.
+    /// Emits an explicit step for each way to empty the network that costs a fault. Without these
+    /// steps, a candidate counterexample would not list all its faults.
     pub(super) fn rests_by_faults(
         &self,
         caches: &mut Caches,
@@ -157,8 +164,9 @@ impl Abstraction {
         }
     }
 
-    /// Whether the real nodes reach agreement from every state at rest that is reachable without a
-    /// fault.
+    /// Whether the replicas converge after the client scripts have ended. The function empties the
+    /// network in every way that needs no new fault. From each resulting state, the protocol code
+    /// must reach agreement.
     pub(super) fn converges_at_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
         let mut rests = self.rests(caches, state);
         rests.retain(|rest| self.spent(rest) == self.spent(state));
@@ -187,8 +195,9 @@ impl Abstraction {
         }
     }
 
-    /// Whether one run of the real model reaches agreement: messages arrive in order, then the
-    /// first timer fires that leads to a new state.
+    /// Whether the replicas reach agreement in one fixed run of the full model from `start`. The
+    /// run repeats two steps: fire the first timer that changes a host, and deliver the resulting
+    /// messages in order.
     fn agrees(&self, caches: &mut Caches, start: &PackedState) -> bool {
         let (mut here, mut walked) = (start.clone(), Vec::new());
         let agrees = loop {
@@ -211,8 +220,8 @@ impl Abstraction {
         agrees
     }
 
-    /// The first action that changes a host, and all messages that follow from it; `None` if there
-    /// is none.
+    /// Takes the first fault-free action that changes a host, and delivers all messages that result
+    /// from it. Returns the new state, or `None` if no action changes a host.
     fn next_round(&self, caches: &mut Caches, state: &PackedState) -> Option<PackedState> {
         let mut actions = Vec::new();
         self.real.offer(caches, state, &mut actions);

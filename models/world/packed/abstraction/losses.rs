@@ -1,8 +1,9 @@
 //! Lost messages, and the faults that explain them.
 //!
-//! A message that never arrives differs from a lost one only in that it blocks a timeout, the next
-//! refill request, or the final read. So the abstraction loses a message only together with such a
-//! step. It spends a fault only if no earlier fault explains the loss.
+//! A message that stays in flight for ever has almost the same effect as a lost message. The only
+//! difference is that it blocks certain steps: a timeout, the next refill request, or the final
+//! read. So the abstraction loses a message only right before such a step. The loss costs a fault
+//! only if no earlier fault explains it.
 //!
 //! The abstraction does not track when a fault ends. After a crash, a lost disk or a full disk, the
 //! node may miss any message, except responses to its new requests. After a partition, any message
@@ -17,7 +18,8 @@ use crate::world::Kind;
 use crate::world::packed::cache::{Caches, key};
 use crate::world::packed::parts::Packet;
 
-/// The messages that may be lost without spending a further fault.
+/// Describes which messages may be lost because of earlier faults. Losing these messages does not
+/// use the fault budget again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Lossy {
     /// The nodes that may miss messages, as a set of bits.
@@ -70,8 +72,10 @@ impl Abstraction {
         after
     }
 
-    /// Adds to `cleared` each way to remove `packets` from the network, with a flag that says
-    /// whether a message was lost. An owed object is delivered or lost; any other message is lost.
+    /// Finds every way to remove `packets` from the network, and adds the resulting states to
+    /// `cleared`. Each state comes with a flag that says whether a message was lost. A copy that
+    /// its coordinator no longer waits for (`is_owed`) may be delivered or lost. Any other message
+    /// is lost.
     pub(super) fn clear(
         &self,
         caches: &mut Caches,
@@ -82,7 +86,9 @@ impl Abstraction {
         let [packet, rest @ ..] = packets else { return cleared.push((state, loses)) };
         let (packet, facts) = (*packet, self.facts(caches, *packet));
         let is_owed = self.is_owed(&state, packet, facts);
-        // In the real run an owed object may have arrived before its sender was suspected.
+        // Removing the message costs no fault if an earlier fault explains the loss. It is also
+        // free for a late copy (`is_owed`) from a suspected sender: in the real run, that copy may
+        // have arrived before the suspicion began.
         let is_free = state.lossy.may_lose(packet, facts.role)
             || (is_owed && self.ends_suspicion(&state, packet));
         if is_owed && !is_free {
@@ -103,9 +109,9 @@ impl Abstraction {
         }
     }
 
-    /// The faults still in the budget that can explain the loss of this message, each with the
-    /// further losses that it allows. A crash here does not change its node; `steps.rs` handles
-    /// crashes that do.
+    /// Returns the faults that could explain the loss of `packet`, and that the budget still
+    /// allows. Each fault comes with the set of messages that may be lost after it. A crash here
+    /// only loses messages; `steps.rs` handles crashes that change a node's state.
     fn explanations(
         &self,
         state: &AbstractState,

@@ -1,5 +1,5 @@
-//! Records what a search of the abstraction has encountered, so that the premises can be checked on
-//! it afterwards.
+//! Records the hosts, messages and steps that a search of the abstraction has encountered. After
+//! the search, `premises.rs` checks the abstraction's assumptions on these records.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::world::Kind;
@@ -10,7 +10,8 @@ use crate::world::packed::{PackedAction, PackedState};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{MutexGuard, PoisonError};
 
-/// The record of a search. Hosts, messages and pools are identified by their interned numbers.
+/// Everything that a search of the abstraction has encountered. Hosts, messages and object pools
+/// are identified by their interned numbers.
 #[derive(Default)]
 pub(super) struct Met {
     pub(super) pools: BTreeMap<u32, InPool>,
@@ -26,21 +27,23 @@ pub(super) struct Met {
     pub(super) is_incomplete: bool,
 }
 
-/// The hosts and messages that the search encountered together with one pool of objects.
+/// The hosts and messages that the search encountered in states with one particular *pool*. A pool
+/// is the set of objects that owners may merge in the background.
 #[derive(Default)]
 pub(super) struct InPool {
-    /// The hosts, as (node, host).
+    /// The hosts encountered, as (node id, interned host number).
     pub(super) hosts: BTreeSet<(u8, u32)>,
-    /// Gets that were answered but still wait to repair, as (node, host with the get, host without
-    /// it).
+    /// Hosts with a get that has answered its client, but still waits for late responses to do read
+    /// repair. Each entry is (node, host with that get, host after the get was ended).
     pub(super) stragglers: BTreeSet<(u8, u32, u32)>,
-    /// Messages that were dropped on the assumption that a silent step covers their delivery at any
-    /// later time.
+    /// Messages that the search removed from the network. The abstraction assumes that delivering
+    /// one of them, at any later time, does no more than a background merge.
     pub(super) packets: BTreeSet<u32>,
 }
 
-/// Tags for the cache keys that deduplicate the records. `Event` must be last: the kind of action
-/// is added to it.
+/// The kinds of record. Each is a tag in the cache key that prevents recording the same thing
+/// twice. `Event` must be the last variant, because the number of the action's kind is added to its
+/// tag.
 enum Noted {
     Packet,
     Crashed,
@@ -60,8 +63,8 @@ impl Abstraction {
         });
     }
 
-    /// Removes a message that silent steps cover from the network, and records it for the premise
-    /// check.
+    /// Removes a message from the network, because background merges (`silent.rs`) stand in for its
+    /// delivery. Records the message, so that `premises.rs` can check this assumption later.
     pub(super) fn set_aside(
         &self,
         caches: &mut Caches,
@@ -105,8 +108,8 @@ impl Abstraction {
         });
     }
 
-    /// Records that the action's event was handled by `host`, one possible state of the action's
-    /// node.
+    /// Records that `host` has handled the event of `action`. `host` is one of the states that the
+    /// action's node can be in.
     pub(super) fn note_event(
         &self,
         caches: &mut Caches,
@@ -124,7 +127,7 @@ impl Abstraction {
         });
     }
 
-    /// The request, message or timer that an action gives its node.
+    /// Returns the request, message or timer event that `action` gives to its node, if any.
     fn event(&self, state: &AbstractState, action: PackedAction) -> Option<Event> {
         let mut whole = self.real.unpack_without_network(&state.real);
         let action = self.real.unpack_action(action);

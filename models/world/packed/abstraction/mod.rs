@@ -54,15 +54,16 @@ pub struct Abstraction {
     /// The sets of nodes that `available-*` takes down.
     sets_down: Vec<u32>,
     asks_convergence: bool,
-    /// Whether a request that times out can turn to fallbacks while still accepting late responses
-    /// from owners.
+    /// Whether a coordinator can send a request to fallbacks after a timeout, while it still
+    /// accepts late responses from the owners.
     has_fallbacks: bool,
     /// Whether the final read also happens in runs with faults.
     reads_after_faults: bool,
 }
 
-/// An abstract state. It represents all real states that differ from `real` only by silent steps
-/// and repair messages.
+/// A state of the abstraction. It stands for all real states that differ from `real` only by repair
+/// messages and by *silent steps*. A silent step is a background merge, or the end of a suspicion
+/// (`silent.rs`).
 #[derive(Clone, Debug)]
 pub struct AbstractState {
     real: PackedState,
@@ -79,8 +80,8 @@ pub struct AbstractStep {
     place: usize,
     /// The main real action of this step. `None` if the step only merges objects or loses messages.
     lead: Option<PackedAction>,
-    /// Whether the step needs a fault, a loss or a silent step. The real cluster may be unable to
-    /// take such a step.
+    /// Whether the step relies on a fault, a lost message or a background merge. The real cluster
+    /// may be unable to take such a step.
     may_be_spurious: bool,
 }
 
@@ -102,8 +103,8 @@ pub(in crate::world::packed) struct Cached {
     noted: Cache<()>,
 }
 
-/// Looks up `key`, and calls `ask` on a miss. Unlike with [`Cache::answer`], `ask` may itself use
-/// all caches.
+/// Looks up `key` in the cache that `cache` selects, and calls `ask` on a miss. Here `ask` may use
+/// all caches itself, which [`Cache::answer`] does not allow.
 #[inline(always)]
 fn cached<A: Copy>(
     caches: &mut Caches,
@@ -118,7 +119,8 @@ fn cached<A: Copy>(
 }
 
 impl Abstraction {
-    /// Why the abstraction is not sound for a scenario; `None` if it applies.
+    /// Returns the reason why the abstraction is not sound for `scenario`, or `None` if the
+    /// abstraction can be used.
     pub fn refusal(scenario: &Scenario) -> Option<&'static str> {
         let reasons = [
             (scenario.membership.is_some(), "the layout changes"),
@@ -165,15 +167,18 @@ impl Abstraction {
         })
     }
 
-    /// The property to check on the abstraction in place of `property`. Given the premises,
-    /// `can-converge` here implies `converges` in the real model (`judge.rs`).
+    /// Returns the property that the abstraction checks in place of `property`. Only `converges` is
+    /// replaced, by `can-converge`. If the abstraction's premises hold, `can-converge` in the
+    /// abstraction implies `converges` in the real model (see `judge.rs`).
     pub fn stand_in(property: Property) -> Property {
         if property == Property::Converges { Property::CanConverge } else { property }
     }
 
-    /// Prepares the next search, which checks only `open`. Skips the final read after faults where
-    /// possible: only `regular` and `linearizable` check its answer, and without read repair it
-    /// writes nothing. `no-resurrection` checks it too, if a delete leaves no tombstone.
+    /// Prepares the next search, which checks only the properties in `open`.
+    ///
+    /// To save states, the search skips the final read in runs with faults, unless that read
+    /// matters. The read matters if `regular` or `linearizable` checks its answer, or if read
+    /// repair lets it write. It also matters for `no-resurrection` if a delete leaves no tombstone.
     pub fn judge_only(&mut self, open: &[Property]) {
         self.reads_after_faults = open.contains(&Property::Regular)
             || open.contains(&Property::Linearizable)
@@ -181,8 +186,9 @@ impl Abstraction {
             || self.model().scenario().cluster.read_repair != ReadRepair::Off;
     }
 
-    /// The main real actions of a candidate counterexample, and the faults that it spends. The
-    /// actions are not a run of the model, but they guide the search for one.
+    /// Summarises a counterexample of the abstraction. Returns the main real action of each step,
+    /// and the faults used. These actions do not form a complete run of the real model, but they
+    /// guide the search for such a run.
     pub fn outline(&self, candidate: &[AbstractStep]) -> (Vec<Action>, FaultCounts) {
         let step = |state, step| self.step(&state, step, &mut Marks::default());
         let last = candidate.iter().fold(self.initial(), step);
@@ -190,13 +196,15 @@ impl Abstraction {
         (leads.map(|action| self.real.unpack_action(action)).collect(), self.spent(&last))
     }
 
-    /// The underlying packed model. Its caches already hold most steps of a candidate's real run.
+    /// The packed real model that this abstraction runs on. Reuse it to search for a real
+    /// counterexample: its caches already hold most of the needed steps.
     pub(crate) fn real(&self) -> &Packed {
         &self.real
     }
 
-    /// The real states that an abstract state represents, without their messages: one for each
-    /// combination of silent merges. Tests compare them with the whole model.
+    /// Returns the real states that `state` stands for, without their messages. There is one state
+    /// for each combination of background merges. Tests compare these states with those of the full
+    /// model.
     pub fn combinations(&self, state: &AbstractState) -> Vec<State> {
         let mut all = Vec::new();
         self.in_all_combinations(&mut self.real.caches.mine(), state, &mut |_, real| {
@@ -218,12 +226,14 @@ impl Abstraction {
         self.real.parts.scenes[state.real.scene].left
     }
 
-    /// How many faults of this kind the run has spent or may still spend.
+    /// The total for this kind of fault: how many have happened in the run, plus how many may still
+    /// happen.
     fn in_all(&self, state: &AbstractState, fault: Fault) -> u8 {
         self.spent(state)[fault] + self.left(state)[fault]
     }
 
-    /// Whether no disk can still be lost, and no disk can be full in this run.
+    /// Whether the disks keep all writes from now on. That is the case if no further disk can be
+    /// lost, and no disk is ever full in this run.
     fn disks_are_sound(&self, state: &AbstractState) -> bool {
         self.left(state)[Fault::DiskLoss] + self.in_all(state, Fault::FullDisk) == 0
     }
@@ -272,8 +282,8 @@ impl Space for Abstraction {
         found.unwrap_or_else(|| unreachable!("a state has the same steps each time"))
     }
 
-    /// Reports no reached mechanisms: one that is reached here may be unreachable in the real
-    /// cluster.
+    /// Calls `meet` with each successor of `state`. Records no protocol mechanisms in the marks,
+    /// because a mechanism that occurs in the abstraction may be unreachable in the real cluster.
     fn successors(
         &self,
         state: &AbstractState,

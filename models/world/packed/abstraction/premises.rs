@@ -27,7 +27,7 @@ use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Why the premises are not known to hold.
+/// Why the check of the abstraction's assumptions (its *premises*) did not pass.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PremiseError {
     /// The check was stopped by a time limit or an interrupt.
@@ -38,7 +38,8 @@ pub enum PremiseError {
 
 pub(super) type Checked<T = ()> = Result<T, PremiseError>;
 
-/// Polled between chunks of work. The check stops when it returns false.
+/// A callback that the premise check calls between chunks of work. The check stops when the
+/// callback returns false.
 pub(super) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
 
 type Packets = BTreeSet<Hashed<Envelope>>;
@@ -46,8 +47,8 @@ type Packets = BTreeSet<Hashed<Envelope>>;
 /// The number of hosts that a thread takes at a time.
 const PIECE: usize = 64;
 
-/// Runs `check` on all items in parallel, and collects its outputs. Of several errors the smallest
-/// is returned, so that the result does not depend on thread scheduling.
+/// Runs `check` on all items in parallel, and collects its outputs. If several items fail, returns
+/// the smallest error, so that the result does not depend on thread scheduling.
 pub(super) fn each<T: Sync, F: Send>(
     (threads, goes_on): (Threads, GoesOn<'_>),
     items: &[T],
@@ -71,8 +72,8 @@ pub(super) fn each<T: Sync, F: Send>(
 }
 
 impl Abstraction {
-    /// Checks the premises on everything that the searches have encountered. Call it once, after
-    /// the last search.
+    /// Checks the abstraction's assumptions (its *premises*) on everything that the searches have
+    /// encountered. Call this once, after the last search.
     ///
     /// # Errors
     /// A premise is violated, or `goes_on` returned false.
@@ -84,7 +85,8 @@ impl Abstraction {
         pools.sort_by_key(|(pool, _)| (self.pools[*pool].all.len(), self.pools[*pool].hash));
         let mut checked: Vec<(u32, Packets)> = Vec::new();
         for (pool, in_pool) in pools {
-            // A message can arrive after later puts have made the pool larger.
+            // Also check the messages from smaller pools of objects. Such a message can still
+            // arrive after later puts have added objects to the pool.
             let earlier =
                 checked.iter().filter(|(other, _)| self.pools[*other].is_within(&self.pools[pool]));
             let earlier = earlier.flat_map(|(_, packets)| packets).cloned().collect();
@@ -95,7 +97,8 @@ impl Abstraction {
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }
 
-    /// Checks premises 1 and 2 for one pool. Returns all messages that silent steps replace.
+    /// Checks two premises for one pool of objects: repair only merges, and an answered get only
+    /// repairs. Returns all messages that the abstraction replaces by background merges.
     fn only_merges(
         &self,
         threads: (Threads, GoesOn<'_>),
@@ -149,10 +152,12 @@ impl Abstraction {
             };
             let is_repair = |packet: &Envelope| self.role(packet) == Role::Repair;
             if is_refilling && !network::sent(&effects, site.node).all(|it| is_repair(&it)) {
-                // A refill request is an explicit step of the search, not a silent one.
+                // Skip refill requests. The search takes them as explicit steps, so they need not
+                // behave like a background merge.
                 continue;
             }
-            // The timer of a finished refill sends nothing, and is not set again.
+            // After a refill has finished, its timer sends nothing and is not set again. Put the
+            // timer back, so that the comparison below ignores this difference.
             if network::sent(&effects, site.node).next().is_none() {
                 after.timers.insert(timer);
             }
@@ -194,8 +199,9 @@ impl Abstraction {
         ensure(is_silent, || format!("repair does more than merge: {}", **packet))
     }
 
-    /// Checks that an answered get of `host` only repairs: tries each late response and its timer,
-    /// recursively up to `depth` events.
+    /// Checks that a get which has answered its client does nothing more than read repair. Gives
+    /// `host` each possible late response, and the get's timeout. Recurses for up to `depth`
+    /// further events.
     fn only_repairs(
         &self,
         site: &Site<'_>,
@@ -259,19 +265,23 @@ impl Abstraction {
     }
 }
 
-/// A node, with the states and objects that its silent steps are allowed to produce.
+/// The limits for background steps at one node: the states that the node may reach, and the objects
+/// that it may send.
 struct Site<'a> {
     node: NodeId,
-    /// The states that silent steps can lead to, starting with the current one.
+    /// The states that the node can reach by background steps (`silent.rs`). The first entry is the
+    /// current state.
     closure: Vec<&'a Host>,
     objects: &'a [(Key, Object, u128)],
 }
 
 impl Site<'_> {
-    /// Whether a step answers no client, and sends only allowed messages whose objects are in the
-    /// pool. Adds the messages to `sent`, so that they are checked in turn. Responses and refill
-    /// pages are not added: the model prunes responses to a finished request, and the search itself
-    /// delivers pages.
+    /// Whether `effects` are acceptable for a background step. They must not answer a client. Each
+    /// message must pass `is_allowed`, and may carry only objects from `self.objects`.
+    ///
+    /// Adds the messages to `sent`, so that the caller checks them next. Responses are not added,
+    /// because the model prunes responses to a finished request. Refill pages are not added,
+    /// because the search delivers them explicitly.
     fn sends(
         &self,
         effects: &Effects,
@@ -297,8 +307,8 @@ pub(super) fn ensure(holds: bool, premise: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(PremiseError::Broken(premise())) }
 }
 
-/// An upper bound on the chain of messages that a repair message can cause. `None` for other
-/// messages.
+/// Returns an upper bound on the length of the chain of messages that this repair message can
+/// cause. Returns `None` if the message is not a repair message.
 fn steps_left(message: &Message) -> Option<u8> {
     match message {
         Message::SameLayout(SameLayout::Roots { .. }) => Some(MAX_DEPTH + 3),
@@ -313,8 +323,8 @@ fn holds(host: &Host, key: &Key, object: &Object) -> bool {
     matches!(host.disk().get(&RecordKey::Object(key.clone())), Some(Record::Object(copy)) if copy.includes(object))
 }
 
-/// Whether a message confirms exactly the hint that its receiver holds. Releasing the hint is an
-/// explicit step of the search.
+/// Whether `packet` confirms the handoff of exactly the hint that `host` holds. The host then
+/// deletes the hint. The search takes that as an explicit step, so it needs no premise check.
 fn releases_its_hint(host: &Host, packet: &Envelope) -> bool {
     let Message::AnyLayout(AnyLayout::HandedOff { key, hash }) = &packet.message else {
         return false;

@@ -11,8 +11,8 @@ use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Anti-entropy or read repair. Silent merges replace these messages, so they are never in
-    /// flight.
+    /// An anti-entropy or read repair message. The abstraction never keeps these messages in
+    /// flight: it lets owners merge objects at any time instead.
     Repair,
     /// A hint that is being handed off to its home.
     Hint,
@@ -61,9 +61,9 @@ impl Abstraction {
         cached(caches, |answers| &mut answers.roles, packet.number.into(), ask)
     }
 
-    /// Whether a message is an *owed object*: a copy for an owner, whose coordinator no longer
-    /// waits for the response. Delivering it equals a silent merge, so it is delivered only when it
-    /// blocks another step.
+    /// Whether a message is an *owed object*: a copy on its way to an owner, for which the
+    /// coordinator no longer awaits a response. Delivering the copy has the same effect as a
+    /// background merge. So the abstraction delivers it only when it blocks another step.
     pub(super) fn is_owed(&self, state: &AbstractState, packet: Packet, facts: Facts) -> bool {
         let sender = self.host(state, packet.from()).up();
         let waits = |id| sender.is_some_and(|sender| sender.is_pending(id));

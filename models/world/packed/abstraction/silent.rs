@@ -24,7 +24,8 @@ use dynamo_protocol::versions::Object;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
-/// A pool: a sorted set of objects, each with its hash, closed under merging.
+/// A *pool*: the objects that owners may merge in the background. The objects are sorted, and each
+/// has its hash. The merge of any two objects of one key is also in the pool.
 pub(super) struct Objects {
     pub(super) hash: u128,
     pub(super) all: Vec<(Key, Object, u128)>,
@@ -43,7 +44,8 @@ impl Objects {
     }
 }
 
-/// The size limit of a pool and of a closure. If it is reached, the abstraction gives no `holds`.
+/// The maximum number of objects in a pool, and of states that one node can reach by background
+/// merges. If a search reaches this limit, the abstraction cannot give the verdict `holds`.
 const MOST_OBJECTS: usize = 512;
 
 /// Possible states of one node, as interned host numbers.
@@ -60,7 +62,8 @@ impl Abstraction {
         *old = host;
     }
 
-    /// The number of the pool that holds `known`, the objects of `hosts`, and all their merges.
+    /// Builds a pool of objects, and returns its interned number. The pool contains `known`, the
+    /// objects on the disks of `hosts`, and all merges of these objects.
     pub(super) fn pool_of(
         &self,
         hosts: impl Iterator<Item = u32>,
@@ -80,7 +83,8 @@ impl Abstraction {
         self.pools.number(hash, || Objects { hash, all: all.into_iter().map(hashed).collect() })
     }
 
-    /// The host after an event that sends nothing.
+    /// Applies `event` to `host`, and returns the interned number of the new host. The event must
+    /// not send messages.
     fn after(&self, node: u8, host: u32, event: &Event) -> u32 {
         let before = &self.real.parts.hosts[host].host;
         match self.model().handled(before, event) {
@@ -91,7 +95,8 @@ impl Abstraction {
         }
     }
 
-    /// The host after it has merged an object. A node that does not own the key stays as it is.
+    /// Merges an object into `host`, and returns the interned number of the new host. A node that
+    /// does not own the key stays unchanged.
     pub(super) fn merged(
         &self,
         caches: &mut Caches,
@@ -102,7 +107,8 @@ impl Abstraction {
         cached(caches, |answers| &mut answers.imports, hash.wrapping_add(host.into()), ask)
     }
 
-    /// The states that silent steps lead to from a host, the host itself first.
+    /// Returns the *closure* of `host`: every state that it can reach by merging objects from
+    /// `pool` and by ending suspicions. The first entry is `host` itself.
     pub(super) fn closure(&self, caches: &mut Caches, node: u8, host: u32, pool: u32) -> Hosts {
         let ask = |caches: &mut Caches| -> List {
             let (mut all, mut done) = (vec![host], 0);
@@ -138,8 +144,8 @@ impl Abstraction {
         self.closure(caches, node, state.real.hosts[usize::from(node)], state.pool)
     }
 
-    /// A get at this host that has answered its client, and waits for late responses only to repair
-    /// replicas.
+    /// Finds a get at this host that has already answered its client. Such a get still waits for
+    /// late responses, but only to do read repair.
     pub(super) fn straggler(&self, host: &Host) -> Option<RequestId> {
         host.timers.iter().find_map(|timer| match *timer {
             Timer::Straggler(id) if !self.is_of_put(Some(id)) => Some(id),
@@ -147,8 +153,9 @@ impl Abstraction {
         })
     }
 
-    /// The host with its answered gets ended by their timers, and its disk unchanged. `None` if it
-    /// has no such get.
+    /// Ends each get that has already answered its client, by firing the get's straggler timer.
+    /// Returns the resulting host, with the disk unchanged. Returns `None` if the host has no such
+    /// get.
     pub(super) fn without_stragglers(&self, host: &Host) -> Option<Host> {
         let mut settled: Option<Host> = None;
         for _ in 0..host.timers.len() {
@@ -163,8 +170,9 @@ impl Abstraction {
         settled
     }
 
-    /// Takes one real step, and removes the messages that silent merges replace. Violations
-    /// accumulate, because one abstract step can consist of several real steps.
+    /// Takes one step of the real model. Then removes the repair messages, because background
+    /// merges stand in for them. Violations from earlier steps are kept, because one abstract step
+    /// can consist of several real steps.
     pub(super) fn go(
         &self,
         caches: &mut Caches,
@@ -192,8 +200,8 @@ impl Abstraction {
         AbstractState { real, pool, ..*state }
     }
 
-    /// Normalises a host after a step with [`Self::without_stragglers`]. Returns it together with
-    /// the pool, extended by the host's objects.
+    /// Normalises a host after a step, by ending its answered gets ([`Self::without_stragglers`]).
+    /// Returns the new host, and the pool with the host's objects added.
     fn settled(&self, caches: &mut Caches, node: u8, host: u32, pool: u32) -> (u32, u32) {
         let ask = |_: &mut Caches| {
             let known = &self.pools[pool].all;
@@ -211,8 +219,9 @@ impl Abstraction {
         cached(caches, |answers| &mut answers.settled, key([host, pool, 0, 0]), ask)
     }
 
-    /// The states in the closure of the action's node on which the action must be run. Running it
-    /// on the others gives no new outcome.
+    /// Returns the states of the action's node on which `action` must be tried. The candidates are
+    /// all states that the node can reach by background steps. A candidate is left out if it gives
+    /// no new outcome.
     pub(super) fn choices(
         &self,
         caches: &mut Caches,
@@ -264,7 +273,8 @@ impl Abstraction {
         (long_fingerprint(&(rest, scene, wrong.0, pool)), after, pool)
     }
 
-    /// The state in which silent steps have changed `node` to `host`.
+    /// Returns a copy of `state` in which `node` has the state `host`, as the result of background
+    /// steps.
     pub(super) fn with_host(
         &self,
         caches: &mut Caches,

@@ -1,4 +1,5 @@
-//! The steps of the abstraction. Each is one main real step, fused with the real steps around it.
+//! The steps of the abstraction. Each abstract step combines one main step of the real model with
+//! the real steps around it.
 //!
 //! **A crashed node restarts immediately.** Its disk is unchanged, and `losses.rs` lets it miss
 //! messages. A node that has lost its disk stays down, because the time of its restart decides
@@ -15,8 +16,9 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use smallvec::SmallVec;
 
-/// A callback for each successor. Its arguments are the `lead` and `may_be_spurious` of an
-/// `AbstractStep`, and the new state.
+/// A callback that receives each successor state. Its arguments are the step's main action
+/// (`AbstractStep::lead`), whether the step may be impossible in the real cluster, and the new
+/// state.
 pub(super) type Meet<'a> = dyn FnMut(Option<PackedAction>, bool, AbstractState) + 'a;
 
 pub(super) type Packets = SmallVec<[Packet; 8]>;
@@ -74,8 +76,8 @@ impl Abstraction {
         actions
     }
 
-    /// The timers and faults that are possible at a node, ignoring the network. Retry timers are
-    /// left out: they are silent steps.
+    /// Returns the timer and fault actions that are possible at `node`, ignoring the network. Retry
+    /// timers are left out, because the abstraction fires them implicitly (`silent.rs`).
     fn moves(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Actions {
         self.closure_at(caches, state, node);
         let ask = |caches: &mut Caches| -> List {
@@ -143,8 +145,9 @@ impl Abstraction {
         }
     }
 
-    /// Fires a timeout: for free once all messages of the request are lost, or prematurely at the
-    /// cost of a fault.
+    /// Fires the timeout of request `id`, in up to two ways. A regular timeout first loses all
+    /// messages of the request. A premature timeout leaves them in flight, and costs a `Timeout`
+    /// fault.
     fn time_out(
         &self,
         caches: &mut Caches,
@@ -167,7 +170,8 @@ impl Abstraction {
         }
     }
 
-    /// Takes an action once for each way to remove the messages that block it.
+    /// Removes `packets`, the messages that block `action`, and then takes the action. Emits
+    /// successors for each possible way to deliver or lose these messages.
     pub(super) fn unblocked(
         &self,
         caches: &mut Caches,
@@ -183,8 +187,9 @@ impl Abstraction {
         }
     }
 
-    /// Takes an action after each choice of silent steps that affects its result. `each` gets the
-    /// states before and after the action, and whether a silent step was needed.
+    /// Takes `action` once for each choice of earlier background steps (`silent.rs`) that affects
+    /// its result. `each` receives the states before and after the action, and whether a background
+    /// step was needed.
     pub(super) fn lazily(
         &self,
         caches: &mut Caches,
@@ -217,8 +222,9 @@ impl Abstraction {
         });
     }
 
-    /// Crashes and restarts a node in one step. Skipped if that changes no node and no message:
-    /// `losses.rs` can still spend the crash later to explain a loss.
+    /// Crashes and restarts a node in one step. The step is skipped if it changes no node and no
+    /// message. The crash then stays in the fault budget, and `losses.rs` can use it later to
+    /// explain a lost message.
     fn crash(
         &self,
         caches: &mut Caches,
