@@ -365,8 +365,7 @@ impl ClusterModel {
         self.answer_all(state, replies)
     }
 
-    /// Returns the result of `event` at `host`, using the cache if possible. Returns `None` if the
-    /// event is impossible there.
+    /// Returns the result of `event` at `host`, cached if possible; `None` if it is impossible.
     pub(super) fn handled(&self, host: &Hashed<Host>, event: &Event) -> Option<Arc<Handled>> {
         self.memo.handle(&self.config, host, event)
     }

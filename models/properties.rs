@@ -1,5 +1,5 @@
-//! The properties that Stateright checks on the actors, and the view of a state on which users
-//! write their own.
+//! Defines the properties that Stateright checks on the actors. Also defines `Snapshot`, the view
+//! of a state that user-defined properties inspect.
 //!
 //! | property | Stateright checks |
 //! |---|---|
@@ -8,8 +8,8 @@
 //! | `linearizable` | `always`: its `LinearizabilityTester` accepts the clients' history |
 //! | a mechanism of `reaches` | `sometimes` |
 //!
-//! `converges` is not an `eventually`, because that misses cycles in Stateright 0.31, and depends
-//! on the order of actions.
+//! `converges` is not checked with Stateright's `eventually`. In Stateright 0.31, `eventually`
+//! misses cycles, and its result depends on the order of actions.
 
 use super::actor_model::{ActorCluster, ActorState};
 use super::numbered::{Numbered, numbered};
@@ -45,7 +45,8 @@ pub(crate) struct UserProperty {
 }
 
 impl UserProperty {
-    /// Why these properties cannot be checked together; `None` if they can.
+    /// Returns the reason why the user-defined properties in `all` cannot be checked together, or
+    /// `None` if they can.
     pub(crate) fn refusal(all: &[UserProperty]) -> Option<&'static str> {
         let is_taken = |(place, own): (usize, &UserProperty)| {
             own.name.parse::<Property>().is_ok()
@@ -180,7 +181,8 @@ impl Stored<'_> {
 }
 
 impl<'a> Snapshot<'a> {
-    /// The nodes' own copies, also on the disks of nodes that are down.
+    /// Returns the copies that nodes store as owners, without hints. Includes the disks of nodes
+    /// that are down.
     pub fn copies(&self) -> impl Iterator<Item = Stored<'a>> + use<'a> {
         self.stored(|node, name| match name {
             RecordKey::Object(key) => Some((node, key)),
@@ -202,9 +204,10 @@ impl<'a> Snapshot<'a> {
         self.state.cluster.network.iter().map(|envelope| &**envelope)
     }
 
-    /// The answers that clients have received so far, each with the client's index, sorted by
-    /// client and then by step. The final read belongs to an extra client after the last one. The
-    /// writes of `[past]` have no answers.
+    /// Returns the answers that clients have received so far, each with the client's index. They
+    /// are sorted by client and then by step. The final read, which the checker adds after the
+    /// scripts, belongs to an extra last client. The writes in the scenario's `[past]` have no
+    /// answers.
     pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
         let answers = self.state.actors.history.answers.iter().flatten();
         answers.map(|(id, answer)| (client_of(id.client), answer))

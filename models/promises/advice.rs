@@ -16,7 +16,7 @@ pub struct Remedy {
     pub changes: Vec<(&'static str, Given)>,
     /// The sets of faults that still break the guarantee after the change. Empty if it then holds.
     pub broken_by: Vec<FaultCounts>,
-    /// Whether other faults may still break it, too.
+    /// Whether faults that `broken_by` does not list may also break the guarantee after the change.
     pub is_example: bool,
 }
 
@@ -90,8 +90,9 @@ pub fn remedies(
     whole.into_iter().chain(partly).map(|(_, remedy)| remedy.clone()).collect()
 }
 
-/// All combinations of the settings that can affect the guarantee, none weaker than now. A weaker
-/// setting could break another guarantee without the table of theorems showing it.
+/// Returns variants of `cluster` with every combination of the settings that can affect the
+/// guarantee. No setting is made weaker than it is now, because that could break another guarantee
+/// without the table of theorems showing it.
 fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
     let mut all = vec![*cluster];
     match promise {
@@ -144,8 +145,9 @@ pub fn changes(from: &Settings, to: &Settings) -> Vec<(&'static str, Given)> {
     to.filter(|entry| !from.contains(entry)).collect()
 }
 
-/// The sets of faults that break the guarantee in a neighbour, and whether that list may be
-/// incomplete. `None` if it is neither known nor quickly found.
+/// Returns the sets of faults that break the guarantee in the changed cluster `other`, and whether
+/// that list may be incomplete. Returns `None` if the answer is not known and a brief search cannot
+/// find it.
 fn broken_by(
     other: &Cluster,
     promise: Promise,

@@ -5,7 +5,8 @@ use super::{LARGEST_SEARCHED, Promise, Source, smallest};
 use crate::numbers::{counted, grouped};
 
 impl Source {
-    /// The value of `basis` in JSON. The table holds the results of searches.
+    /// Returns the value of the JSON field `basis`. `Table` counts as `search`, because the table
+    /// of theorems stores the results of earlier searches.
     pub(super) fn name(self) -> &'static str {
         match self {
             Source::Proof => "proof",

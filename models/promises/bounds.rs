@@ -12,7 +12,8 @@ pub fn bounds(most: u8) -> String {
     )
 }
 
-/// Like [`bounds`], for the answers of [`Answer::searched`](super::words::Answer::searched).
+/// Like [`bounds`], but for answers that come only from searches
+/// ([`Answer::searched`](super::words::Answer::searched)).
 pub fn bounds_of_searches(most: u8) -> String {
     format!(
         "{} Of more than {} nodes, a rule says how many may be down. Anti-entropy is off, except in the question \

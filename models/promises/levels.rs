@@ -1,7 +1,8 @@
 //! Answers about consistency levels of single requests, and about a cut between zones.
 //!
-//! They follow from the demands that the core makes of each preference list of the ring, and assume
-//! no further fault. `tests/falsifier/levels.rs` checks each answer's scenario on random clusters.
+//! The answers are computed from the replicas that the core requires for each level, in each
+//! preference list of the ring. They assume that no other fault happens.
+//! `tests/falsifier/levels.rs` checks each answer with the model checker, on random clusters.
 
 use super::zones::share_of_keys;
 use crate::scenario::{Property, Settings};
@@ -10,10 +11,11 @@ use dynamo_protocol::level::{Count, Demand, Level};
 use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
 use serde_json::{Value, json};
 
-/// A question about levels.
+/// A yes/no question about what a request's consistency level guarantees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Do writes with the cluster's W succeed in every zone, while no zone reaches another?
+    /// Do writes with the cluster's W succeed in every zone, while all zones are cut off from each
+    /// other?
     UsualWritesWhenCut,
     /// Do writes at this level succeed in every zone, while the other zones are down or cut off?
     Available(Count),
@@ -21,7 +23,8 @@ pub enum Question {
     Durable(Count),
     /// Does a read with `local-quorum` see a write at this level?
     Fresh { write: Count, is_same_zone: bool },
-    /// Does a read see a write if each counts this many owners, whatever fallbacks do?
+    /// Does a read that waits for `pr` owners see a write that waited for `pw` owners, even when
+    /// fallbacks take part?
     Owners { pr: Count, pw: Count },
 }
 
@@ -35,7 +38,8 @@ pub struct LevelAnswer {
 const LOCAL: Count = Count::LocalQuorum;
 const EACH: Count = Count::EachQuorum;
 
-/// The answers for a layout; none unless it has two zones or more.
+/// Answers the questions about consistency levels and zones for a layout. Returns an empty list if
+/// the layout has fewer than two zones.
 pub fn in_zones(settings: &Settings, layout: &Layout) -> Vec<LevelAnswer> {
     if layout.members().iter().all(|member| member.zone == layout.members()[0].zone) {
         return Vec::new();
@@ -61,7 +65,8 @@ pub fn in_zones(settings: &Settings, layout: &Layout) -> Vec<LevelAnswer> {
     questions.map(answer).into()
 }
 
-/// The answer for Riak's `pr` and `pw`; `None` if one of them depends on zones or exceeds N.
+/// Answers whether a read with Riak's `pr` sees a write with `pw` (the numbers of owners that must
+/// reply). Returns `None` if either count depends on zones or exceeds N.
 pub fn of_owners(n: u8, pr: Count, pw: Count) -> Option<LevelAnswer> {
     let size = |count: Count| {
         Some(count.of(n)).filter(|size| *size <= n && !Level::from(count).has_zones())
@@ -70,7 +75,7 @@ pub fn of_owners(n: u8, pr: Count, pw: Count) -> Option<LevelAnswer> {
     Some(LevelAnswer { question: Question::Owners { pr, pw }, broken_for: f64::from(!overlaps) })
 }
 
-/// The owners of one key.
+/// The owners of one key, with the layout that gives their zones.
 struct KeyInZones<'a> {
     settings: &'a Settings,
     layout: &'a Layout,
@@ -94,15 +99,17 @@ impl KeyInZones<'_> {
         members.into_iter().map(|member| member.id).collect()
     }
 
-    /// Whether the nodes of the zone of `asked` alone can acknowledge a request at this level.
+    /// Whether a request at level `count`, sent to the node `asked`, can succeed with only the
+    /// nodes in that node's zone.
     fn zone_suffices(&self, count: Count, asked: NodeId) -> bool {
         let is_here = |node: &&NodeId| self.zone(**node) == self.zone(asked);
         let is_met = |it: &Demand| it.owners.iter().filter(is_here).count() >= it.need.into();
         self.demands(count, asked).iter().all(is_met)
     }
 
-    /// Whether every write quorum at `writer` meets every local read quorum at `reader`. A read in
-    /// a zone without replicas is refused, and so is not stale.
+    /// Whether every quorum of a write sent to `writer` intersects every `local-quorum` of a read
+    /// sent to `reader`. Also true if either request needs a zone without replicas: that request is
+    /// refused, so no stale value is returned.
     fn overlaps(&self, write: Count, writer: NodeId, reader: NodeId) -> bool {
         let (writes, reads) = (self.demands(write, writer), self.demands(LOCAL, reader));
         let is_refused = writes.iter().chain(&reads).any(|it| it.owners.is_empty());
@@ -136,7 +143,7 @@ impl LevelAnswer {
         self.broken_for == 0.0
     }
 
-    /// The property of a scenario that asks the same.
+    /// Returns the checker's property that corresponds to this answer's question.
     pub fn property(&self) -> Property {
         match self.question {
             Question::UsualWritesWhenCut | Question::Available(_) => Property::AvailableWrites,

@@ -85,9 +85,10 @@ impl Promise {
         matches!(self.property().subject(), Subject::Answer)
     }
 
-    /// Whether to search for all minimal sets of faults, or for one example. An example must do for
-    /// two writers and for reads from fallbacks: a full search takes minutes there, and almost any
-    /// fault breaks the guarantee.
+    /// Chooses whether to search for all minimal sets of faults that break the guarantee, or for
+    /// one example. One example is enough for `linearizable` (two writers) and for reads with
+    /// sloppy quorums. In those cases a full search takes minutes, and almost any fault breaks the
+    /// guarantee.
     pub(crate) fn aim(self, cluster: &Cluster) -> Aim {
         let has_fallbacks = self.is_about_reads() && cluster.quorum == Quorum::Sloppy;
         match has_fallbacks || self == Promise::Linearizable {
@@ -104,14 +105,17 @@ pub fn known(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCount
     (settled(cluster, promise)?.by == in_table).then_some(in_table)
 }
 
-/// The table's entry, which assumes a single put and so ignores the versioning scheme.
+/// Looks up the sets of faults that break the guarantee in the table of theorems; `None` if the
+/// table does not cover the case. The lookup assumes a single put, and so ignores the versioning
+/// scheme.
 fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
     let property = match promise {
         Promise::ConcurrentWrites => return None,
-        // The table is about clusters without anti-entropy, which only adds copies.
+        // The table covers only clusters without anti-entropy. That matters only for `converges`,
+        // because anti-entropy just adds copies.
         Promise::Converges if cluster.anti_entropy => return None,
-        // The table assumes dotted versions. Only this guarantee's scenarios have two puts, so only
-        // it depends on that.
+        // The table assumes dotted versions. The versioning scheme matters only for `linearizable`,
+        // because only its scenarios in the table have two puts.
         Promise::Linearizable if cluster.versioning != Versioning::Dotted => return None,
         _ => promise.property(),
     };
@@ -119,8 +123,9 @@ fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts
     if cluster.durability != Durability::Durable || (has_hints && !cluster.handoff) {
         return None;
     }
-    // The table covers reads only for its own cluster sizes. With fewer nodes, sloppy read and
-    // write quorums always intersect. In the strict rows, every node is an owner.
+    // For guarantees about reads, the table applies only to the cluster sizes that it searched. A
+    // smaller sloppy cluster differs, because its read and write quorums always intersect. A larger
+    // strict cluster differs, because the table's strict clusters have only owners.
     let has_bystanders = !has_hints && cluster.nodes > cluster.n;
     if promise.is_about_reads() && (cluster.nodes < enough_nodes(cluster) || has_bystanders) {
         return None;
@@ -144,17 +149,17 @@ pub enum Source {
 /// An answer that needs no search.
 #[derive(Clone, Debug)]
 pub(crate) struct Settled {
-    /// The sets of faults that break the guarantee. Empty if it holds.
+    /// The sets of faults that break the guarantee. Empty if the guarantee holds.
     pub by: Vec<FaultCounts>,
-    /// Whether other faults may break it, too.
+    /// Whether faults that `by` does not list may also break the guarantee.
     pub is_example: bool,
     pub source: Source,
     /// The states that were explored.
     pub states: u64,
 }
 
-/// The sets of at most one fault that break the guarantee, if a theorem, the table or a rule
-/// covers the cluster.
+/// Returns the answer for runs with at most one fault, without a search. Returns `None` if no
+/// theorem, table row or rule covers the cluster.
 pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
     if proved(cluster, promise, 1).is_some() {
         let (by, source) = (Vec::new(), Source::Proof);
@@ -169,15 +174,16 @@ pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
 
 /// Like [`settled`], but ignores violations in which one put replaces another.
 fn settled_for_one_put(cluster: &Cluster, promise: Promise) -> Option<Settled> {
-    // Keep the real number of nodes: the rules must know whether a non-owner exists, and `smallest`
-    // may drop it.
+    // Use the settings of the smallest equivalent cluster, but keep the actual number of nodes. The
+    // rules must know whether some node does not own the key, and `smallest` may drop that node.
     let cluster = &Cluster { nodes: cluster.nodes, ..smallest(*cluster) };
     let row = || {
         let (by, row) = (in_table(cluster, promise)?.to_vec(), table::of(cluster)?);
         let is_example = row.is_example(promise.property());
         Some(Settled { by, is_example, source: Source::Table, states: row.states })
     };
-    // The table lacks these cases. Rules cover them, and tests compare the rules with searches.
+    // The table of theorems has no rows for the following cases. Closed-form rules (`rules.rs`)
+    // answer them, and tests compare those rules with searches.
     let is_ruled = matches!(promise, Promise::ConcurrentWrites | Promise::Converges)
         || (promise == Promise::Linearizable && cluster.versioning == Versioning::LastWriterWins)
         || (cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n)
@@ -238,7 +244,7 @@ pub fn explored(
     Ok(Explored { broken_by, is_example, states: own.states + gets.states })
 }
 
-/// The sets of faults that contain no other one, each once.
+/// Removes duplicates from `ways`, and every set of faults that contains another set in the list.
 fn minimal(mut ways: Vec<FaultCounts>) -> Vec<FaultCounts> {
     ways.sort_by_key(|way| way.total());
     ways.into_iter().fold(Vec::new(), |mut minimal, way| {
@@ -249,12 +255,14 @@ fn minimal(mut ways: Vec<FaultCounts>) -> Vec<FaultCounts> {
     })
 }
 
-/// Whether these minimal sets show a violation, and every violation needs a fault.
+/// Whether the guarantee can be broken, but only with at least one fault. `ways` lists the minimal
+/// sets of faults that break it.
 fn needs_fault(ways: &[FaultCounts]) -> bool {
     ways.first().is_some_and(|way| !way.is_none())
 }
 
-/// Searches only the guarantee's own scenarios, without those of `regular`.
+/// Searches the standard scenarios of this guarantee only. Unlike `explored`, it never adds the
+/// results for `regular`.
 fn explored_alone(
     cluster: &Cluster,
     promise: Promise,
@@ -312,7 +320,8 @@ fn answers_needed(settings: &Settings, requests: Property) -> u8 {
 
 /// Computes [`may_be_down`] by a formula instead of a search.
 pub fn may_be_down_by_rule(cluster: &Cluster, requests: Property) -> u8 {
-    // With strict quorums only owners answer, and all nodes that are down may own the key.
+    // With strict quorums only the N owners can answer. In the worst case, every node that is down
+    // is an owner.
     let answering = if cluster.quorum == Quorum::Strict { cluster.n } else { cluster.nodes };
     answering - answers_needed(cluster, requests)
 }

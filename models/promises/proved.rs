@@ -12,13 +12,15 @@ use crate::scenario::{Cluster, Quorum, Settings};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Proved {
-    /// Their names, as `dynamo prove` prints them.
+    /// The names of the theorems, as `dynamo prove` prints them.
     pub theorems: &'static [&'static str],
-    /// The most lost disks that they allow at a time; `None` for any number.
+    /// The largest number of disks that the theorems allow to be lost at a time; `None` for any
+    /// number.
     pub lost_disks: Option<u8>,
 }
 
-/// The theorems that prove a guarantee for runs with at most `most` faults, if there are such.
+/// Returns the theorems that prove a guarantee for runs with at most `most` faults, or `None` if no
+/// theorem applies.
 pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
     let Settings { n, r, w, quorum, anti_entropy, handoff, .. } = cluster.settings;
     if Outside::of(cluster).is_some() || cluster.policy.unsafe_choices().next().is_some() {
@@ -28,7 +30,7 @@ pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
     let overlaps = is_strict && u16::from(r) + u16::from(w) > u16::from(n);
     let (theorems, lost_disks): (&[&str], _) = match promise {
         Promise::NoLostWrite => (&["no_lost_write"], Some(w.checked_sub(1)?)),
-        // The guarantee itself takes one more disk.
+        // `durable-f` itself assumes the loss of one disk, so the faults may lose one fewer.
         Promise::DurableF => (&["no_lost_write"], Some(w.checked_sub(2)?)),
         Promise::ConcurrentWrites => {
             (&["no_lost_write", "exact_siblings", "unique_dots"], Some(w.checked_sub(1)?))
@@ -36,13 +38,13 @@ pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
         Promise::ReadYourWrites | Promise::Regular if overlaps => {
             (&["regular"], Some(w.checked_sub(1)?))
         }
-        // `converged` needs exchanges, and the handoff of every hint.
+        // The theorem `converged` needs anti-entropy, and needs every hint to be handed off.
         Promise::Converges if anti_entropy && (handoff || is_strict) => {
             (&["never_further", "nearer", "converged"], None)
         }
         _ => return None,
     };
-    // Concurrent writes are asked about without faults.
+    // The guarantee `concurrent-writes` is always evaluated without faults.
     let most = if promise == Promise::ConcurrentWrites { 0 } else { most };
     lost_disks.is_none_or(|allowed| most <= allowed).then_some(Proved { theorems, lost_disks })
 }

@@ -2,11 +2,12 @@
 //! to search. For every N they also cover what the table lacks: concurrent writes, anti-entropy,
 //! buffered writes, strict quorums with more than N nodes, and versions other than dotted ones.
 //!
-//! No answer comes from a rule where a theorem applies (`proved.rs`). A rule says "Yes" only for
-//! the settings and guarantees that the proved model leaves out.
+//! A theorem (`proved.rs`) always takes priority over a rule. So a rule says "Yes" only for
+//! settings and guarantees that the proved model does not cover.
 //!
-//! A test compares the rules with every row of the table, and others with searches of some clusters
-//! with N up to 3. `tests/falsifier/` tries to refute each "Yes" in random scenarios.
+//! One test compares the rules with every row of the table of theorems. Other tests compare them
+//! with searches of some clusters with N up to 3. `tests/falsifier/` tries to refute each "Yes" in
+//! random scenarios.
 
 use super::{Promise, enough_nodes, minimal, needs_fault};
 use crate::scenario::{
@@ -16,13 +17,13 @@ use crate::scenario::{
 /// The smallest fault that breaks a guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Least {
-    /// It breaks although nothing fails.
+    /// The guarantee breaks even without a fault.
     Nothing,
-    /// This fault is enough, and no other.
+    /// This fault breaks the guarantee, and no other single fault does.
     Only(Fault),
-    /// This fault is enough, and others are, too.
+    /// This fault breaks the guarantee, and other faults do too.
     Example(Fault),
-    /// No single fault breaks it.
+    /// No single fault breaks the guarantee.
     More,
 }
 
@@ -47,7 +48,9 @@ pub fn broken_by(cluster: &Cluster, promise: Promise) -> Option<(Vec<FaultCounts
     with_replaced_writes(cluster, promise, &|promise| for_one_put(cluster, promise))
 }
 
-/// Extends the result of `for_one_put` with the violations in which one put replaces another.
+/// Returns the sets of faults that break the guarantee, and whether the list may be incomplete.
+/// Starts from the answer of `for_one_put`, and adds the violations in which a put wrongly replaces
+/// another put.
 pub(super) fn with_replaced_writes(
     cluster: &Cluster,
     promise: Promise,
@@ -81,17 +84,18 @@ fn minds_replaced_writes(promise: Promise) -> bool {
     !matches!(promise, Promise::ConcurrentWrites | Promise::Linearizable | Promise::Converges)
 }
 
-/// Whether the faults that break `regular` also break this guarantee. With vector clocks a put
-/// replaces all earlier puts of its coordinator, even one that the client's get missed.
+/// Whether the faults that break `regular` (a get misses an acknowledged write) also break this
+/// guarantee. That happens with vector clocks: a put replaces all earlier puts of the same
+/// coordinator, even a put that the client's get missed.
 pub(super) fn needs_fresh_gets(cluster: &Cluster, promise: Promise) -> bool {
     matches!(cluster.versioning, Versioning::VectorClock { .. })
         && minds_replaced_writes(promise)
         && promise != Promise::Regular
 }
 
-/// Whether a late put can break the guarantee. A forwarded put gets its timestamp or counter when
-/// it reaches an owner. By then its client may have given up and written a newer value. Only dotted
-/// versions keep both.
+/// Whether a delayed put can break the guarantee by overwriting a newer one. A forwarded put gets
+/// its timestamp or counter only when it reaches an owner. By then its client may have given up and
+/// written a newer value. Only dotted versions keep both values.
 pub(super) fn has_late_puts(cluster: &Cluster, promise: Promise) -> bool {
     cluster.versioning != Versioning::Dotted
         && cluster.nodes > cluster.n
@@ -102,8 +106,8 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
     let Settings { n, r, w, quorum, read_repair, versioning, anti_entropy, .. } = cluster.settings;
     let has_fallbacks = quorum == Quorum::Sloppy;
     let waits = read_repair == ReadRepair::Blocking;
-    // A crash loses buffered writes, and the node does not refill: it answers reads with what it
-    // has left.
+    // With buffered durability, a crash loses the writes that are not yet on disk. The node does
+    // not fetch them again from other nodes, so it answers reads without them.
     let forgets = cluster.durability == Durability::Buffered;
     let lost_disk =
         if forgets { Least::Example(Fault::Crash) } else { Least::Only(Fault::DiskLoss) };
@@ -132,13 +136,14 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
         Promise::MonotonicReads => match waits || r == n {
             false => Least::Nothing,
             true if has_fallbacks => Least::Example(Fault::Timeout),
-            // An owner that coordinates the read keeps the copy that it returns. A non-owner may
-            // rely on an owner that then loses its disk, and refills before the others have the
-            // write.
+            // With R = 1 and no non-owners, the coordinator of a read is an owner, and stores the
+            // copy that it returns. Otherwise a read may rely on an owner that then loses its disk,
+            // and that fetches its data again before the other owners have the write.
             true if waits && r == 1 && cluster.nodes == n && !forgets => Least::More,
             true => lost_disk,
         },
-        // Two writes become siblings, and a read can return the later one alone.
+        // Without last-writer-wins, two writes can become siblings. A read can then return the
+        // later write without the earlier one, which is not linearizable.
         Promise::Linearizable if versioning != Versioning::LastWriterWins => Least::Nothing,
         Promise::Linearizable => {
             least(cluster, Promise::Regular).min(least(cluster, Promise::MonotonicReads))

@@ -1,13 +1,13 @@
-//! The known theorems, from `theorems.jsonl`: one row a line. Each search ran to completion, which
-//! takes minutes for the whole table. `models/tests/table.rs` measures the rows again and renders
-//! the tables of `reports/theorems.md` from them.
+//! The table of theorems: stored search results, read from `theorems.jsonl` with one row per line.
+//! Each search ran to completion, which takes minutes for the whole table. `models/tests/table.rs`
+//! recomputes the rows and renders the tables of `reports/theorems.md` from them.
 
 use crate::scenario::{Cluster, Fault, FaultCounts, Property};
 use crate::theorems::{Configuration, PROPERTIES};
 use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
 
-/// A row of the table.
+/// A row of the table of theorems: the faults that break each property in one configuration.
 #[derive(Clone, Debug)]
 pub struct Row {
     /// The configuration.
@@ -41,7 +41,7 @@ pub struct Cell {
     pub property: Property,
     /// One counterexample for each minimal set of faults; none if the property holds.
     pub broken_by: Vec<Violation>,
-    /// Whether other faults may violate it, too.
+    /// Whether faults that `broken_by` does not list may also violate the property.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_example: bool,
 }
@@ -84,13 +84,13 @@ pub(super) fn of(cluster: &Cluster) -> Option<&'static Row> {
 }
 
 impl Row {
-    /// All minimal sets of faults that break a property; none if it holds. `None` if the tables do
-    /// not speak of the property.
+    /// Returns all minimal sets of faults that break `property`. The list is empty if the property
+    /// holds. Returns `None` if the table has no column for the property.
     pub fn broken_by(&self, property: Property) -> Option<&[FaultCounts]> {
         Some(&self.broken_by[column(property)?])
     }
 
-    /// Whether other faults may break a property, too.
+    /// Whether the row lists only examples for `property`, so that other faults may break it too.
     pub fn is_example(&self, property: Property) -> bool {
         column(property).is_some_and(|column| self.record.cells[column].is_example)
     }

@@ -1,4 +1,5 @@
-//! The terms of a "Yes" as data: the faults that it covers, and its conditions.
+//! The terms under which `dynamo promises` says "Yes" to a guarantee: the faults that the answer
+//! covers, and the conditions that clients and operators must meet.
 //!
 //! Both the printed answer and the random scenarios of `tests/falsifier/` are generated from the
 //! terms. So if a necessary condition is missing from the answer, the falsifier finds a
@@ -27,7 +28,8 @@ pub enum Condition {
     FewNodes,
 }
 
-/// The runs that a "Yes" covers. Within the conditions, clients may do anything, at any node.
+/// The terms under which a guarantee holds: the faults that it tolerates, and its conditions. As
+/// long as the conditions are met, clients may send any request to any node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Terms {
@@ -38,8 +40,8 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// The terms under which the cluster gives the guarantee, if it does, for runs with at most
-    /// `most` faults.
+    /// Computes the terms of a guarantee for runs with at most `most` faults. The result is
+    /// meaningful only if the cluster gives that guarantee.
     pub(super) fn of(cluster: &Cluster, promise: Promise, most: u8) -> Terms {
         let mut conditions = of_versions(cluster.versioning, promise, most);
         let coordinators = if cluster.quorum == Quorum::Strict { cluster.n } else { u8::MAX };
@@ -105,13 +107,13 @@ fn of_versions(versioning: Versioning, promise: Promise, most: u8) -> Vec<Condit
         (_, Versioning::LastWriterWins) => vec![OneWriter, ClocksAgree],
         (_, Versioning::VectorClock { .. }) => vec![OneWriter, GetsFirst],
     };
-    // A reader can see the value of a failed put. The next put replaces that value without knowing
-    // it.
+    // `monotonic-reads` also needs every put to succeed. Otherwise a reader can see the value of a
+    // failed put, and the next put replaces that value without having read it.
     conditions.extend((promise == Promise::MonotonicReads && most > 0).then_some(PutsSucceed));
     conditions
 }
 
-/// The items with commas between them, and `last` before the last one.
+/// Joins the items with commas, but uses the separator `last` before the last item.
 pub(super) fn listed(mut items: Vec<String>, last: &str) -> String {
     let end = items.pop().unwrap_or_default();
     if items.is_empty() { end } else { format!("{}{last}{end}", items.join(", ")) }

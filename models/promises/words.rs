@@ -21,16 +21,17 @@ pub struct Answer {
     pub promise: Promise,
     /// The largest number of faults that happen in one run.
     pub most: u8,
-    /// Minimal sets of faults that break it; empty if it holds; `None` if a limit ended the search.
+    /// The minimal sets of faults that break the guarantee. The list is empty if the guarantee
+    /// holds. `None` if the search hit a limit.
     pub broken_by: Option<Vec<FaultCounts>>,
-    /// Whether other faults may break it, too.
+    /// Whether faults that `broken_by` does not list may also break the guarantee.
     pub is_example: bool,
     pub source: Source,
     /// Unique states that were explored for this answer, now or for the table of theorems.
     pub states: u64,
-    /// The changes of settings that would make it hold, if it does not.
+    /// For a broken guarantee: suggested changes of settings that make it hold, or harder to break.
     pub remedies: Vec<Remedy>,
-    /// The runs in which it holds, if it does.
+    /// For a guarantee that holds: the faults that it tolerates, and its conditions.
     pub terms: Terms,
     pub(super) cluster: Cluster,
 }
@@ -55,8 +56,8 @@ impl Answer {
             let found = Explored { broken_by: Some(Vec::new()), is_example: false, states: 0 };
             return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
         }
-        // The table and the rules cover one fault. For two faults only their refutations carry
-        // over.
+        // The table and the rules consider at most one fault. With two faults their "No" is still
+        // valid, but their "Yes" is not, so a search is needed.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
             Some(super::Settled { by, is_example, source, states }) => {
@@ -74,8 +75,8 @@ impl Answer {
             _ => Vec::new(),
         };
         if most == 0 {
-            // With no faults allowed, a remedy that only a fault can break is complete. Drop the
-            // remedies after it.
+            // No faults are allowed here, so a remedy fully works if only a fault could defeat it.
+            // Keep the remedies up to the first one that fully works.
             remedies.iter_mut().for_each(|remedy| remedy.broken_by.retain(|way| way.is_none()));
             let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
             remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
@@ -100,8 +101,8 @@ impl Answer {
 
     fn of(cluster: &Cluster, promise: Promise, most: u8, found: Explored, source: Source) -> Self {
         let Explored { broken_by, is_example, states } = found;
-        // The list may be incomplete: the standard scenario ends with a read, whose repair can hide
-        // the damage of other faults.
+        // For `converges`, the list of faults may be incomplete. The standard scenario ends with a
+        // read, and its read repair can hide the damage that other faults did.
         let is_partial =
             promise == Promise::Converges && broken_by.as_deref().is_some_and(needs_fault);
         let is_example = is_example || is_partial;
@@ -142,7 +143,8 @@ impl Answer {
             (false, true) => format!("{changes}. Then it takes a fault, for example{still}."),
             (false, false) => format!("{changes}. Then it happens only{still}."),
         };
-        // `FewNodes` applies only to a guarantee that holds completely, and this remedy is partial.
+        // Do not print the condition on cluster size (`FewNodes`). It applies only when the
+        // guarantee holds completely, and some faults still break it after this remedy.
         terms.conditions.retain(|condition| *condition != Condition::FewNodes);
         with_conditions(text, &terms)
     }
@@ -213,7 +215,7 @@ pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
     format!("{broken}{}.", conditions(promise, ways))
 }
 
-/// The sentence for a guarantee that holds under the faults of its terms.
+/// Returns the sentence that says that a guarantee holds under the faults in `terms`.
 fn kept(promise: Promise, terms: &Terms) -> String {
     let most = terms.faults.left(FaultCounts::default()).iter().map(|(_, times)| times).max();
     let kept = match (promise, most.unwrap_or(0)) {
@@ -252,8 +254,8 @@ fn kept(promise: Promise, terms: &Terms) -> String {
     format!("{kept}{}.", if most.is_none() { ", as long as nothing fails" } else { "" })
 }
 
-/// The end of the sentence for a broken guarantee, such as
-/// ` if a disk is lost or the network splits`.
+/// Returns the clause that says when a guarantee breaks, such as ` if a disk is lost or the network
+/// splits`.
 fn conditions(promise: Promise, ways: &[FaultCounts]) -> String {
     let disk = |way: &FaultCounts| way[Fault::DiskLoss] == way.total();
     // `durable-f` itself removes one disk, in addition to the faults.

@@ -21,8 +21,8 @@ use crate::scenario::{
     Versioning,
 };
 
-/// The script of a client: operations on one key, and the owner that it asks; `None` tries every
-/// node.
+/// The script of a client: a list of operations on one key. Each operation names the owner to which
+/// it is sent; with `None`, the search tries every node.
 type Script = &'static [(Op, Option<u8>)];
 
 const PUT: (Op, Option<u8>) = (Op::Put, Some(0));
@@ -46,9 +46,9 @@ impl Promise {
         }
     }
 
-    /// The fault budget of these scenarios: any `most` faults. Concurrent writes are checked
-    /// without faults. With anti-entropy, `converges` omits lost disks and duplicates, which give
-    /// too many states.
+    /// Returns the fault budget of this guarantee's standard scenarios: any `most` faults. There
+    /// are two exceptions. `concurrent-writes` is checked without faults. With anti-entropy,
+    /// `converges` omits lost disks and duplicated messages, which would give too many states.
     pub(super) fn faults(self, cluster: &Cluster, most: u8) -> Faults {
         let mut faults = Faults::any(most, cluster);
         if self == Promise::ConcurrentWrites {
@@ -64,8 +64,8 @@ impl Promise {
     /// The smallest scenarios in which these faults can break the guarantee.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.searched_worlds(cluster, faults);
-        // This scenario only provides a counterexample. It cannot decide the guarantee, because its
-        // client also puts after a failed get, which the terms forbid.
+        // Add a scenario that serves only to show a counterexample. It cannot decide the guarantee,
+        // because its client puts even after a failed get, which the guarantee's conditions forbid.
         if rules::needs_fresh_gets(cluster, self) {
             let (put, get) = (|| Step::at(Op::Put, Some(0)), || Step::at(Op::Get, None));
             let mut clients = vec![vec![put(), get(), put()]];
@@ -92,8 +92,9 @@ impl Promise {
             late.cluster.nodes = cluster.n + 1;
             worlds.push(late);
         }
-        // A put at the only owner leaves no hint. A fallback keeps one once a get has made it
-        // suspect the owner.
+        // With N = 1, a put sent to the only owner creates no hint. So add a scenario that does: a
+        // get at a fallback makes it suspect the owner, and the following put is stored there as a
+        // hint.
         let small = worlds[0].cluster;
         if self == Promise::Converges && small.n == 1 && small.nodes > 1 && !small.handoff {
             let script = [Op::Get, Op::Put].map(|op| Step::at(op, Some(1)));
@@ -112,10 +113,11 @@ impl Promise {
         let mut small = *cluster;
         small.anti_entropy = false;
         if faults.budgets.is_none() {
-            // No node is suspected, so no fallback takes part.
+            // Without faults no node is suspected, so no fallback takes part and only owners
+            // matter.
             (small.quorum, small.nodes) = (Quorum::Strict, small.nodes.min(small.n));
         } else if !self.is_about_reads() {
-            // For a put, one fallback covers what several could do.
+            // For puts, one fallback is enough: more fallbacks add no new behaviour.
             small.nodes = small.nodes.min(small.least_nodes());
         }
         if self == Promise::Converges && cluster.anti_entropy {
@@ -126,9 +128,9 @@ impl Promise {
                 (small.quorum, small.nodes) = (Quorum::Strict, cluster.n);
             }
         }
-        // With last-writer-wins a put replaces everything that was acknowledged before it. In the
-        // model a put with W = 1 takes one step, so two of them never overlap, and the loss of one
-        // would not be seen.
+        // Use W of at least 2, so that two puts can overlap. In the model a put with W = 1 takes a
+        // single step. With last-writer-wins, the second put would then correctly replace the
+        // first, and the search would never see a concurrent write being lost.
         if self == Promise::ConcurrentWrites && cluster.versioning == Versioning::LastWriterWins {
             small.n = small.n.max(2);
             small.w = small.w.max(2);
@@ -143,8 +145,8 @@ impl Promise {
     }
 }
 
-/// The number of nodes that requests can involve in one run, which is the default cluster size.
-/// With R + W nodes, sloppy read and write quorums can be disjoint.
+/// Returns the default cluster size: as many nodes as requests can involve in one run. Sloppy
+/// quorums need R + W nodes, so that a read quorum and a write quorum can be disjoint.
 pub fn enough_nodes(settings: &Settings) -> u8 {
     match settings.quorum {
         Quorum::Strict | Quorum::Level(_) => settings.n,
@@ -160,7 +162,8 @@ pub(super) fn ample_nodes(settings: &Settings) -> u8 {
     enough_nodes(settings).max(capped(settings, settings.n.saturating_add(1)))
 }
 
-/// At most as many nodes as the checker can model, unless the settings alone need more.
+/// Caps `nodes` at the largest cluster that the checker can model. If the settings themselves need
+/// a larger cluster than that, returns `nodes` unchanged.
 fn capped(settings: &Settings, nodes: u8) -> u8 {
     if settings.least_nodes() > MAX_NODES { nodes } else { nodes.min(MAX_NODES) }
 }
@@ -170,8 +173,8 @@ pub fn smallest(cluster: Cluster) -> Cluster {
     at_most(ample_nodes(&cluster), cluster)
 }
 
-/// The cluster without the nodes that never store the key. It may give a guarantee that the whole
-/// cluster breaks.
+/// Shrinks the cluster by removing the nodes that never store the key. Beware: a guarantee may hold
+/// in the result although it breaks in the whole cluster.
 pub fn without_bystanders(cluster: Cluster) -> Cluster {
     at_most(enough_nodes(&cluster), cluster)
 }

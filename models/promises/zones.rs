@@ -59,7 +59,8 @@ fn has_zones(layout: &Layout) -> bool {
     layout.members().iter().any(|member| member.zone.is_some())
 }
 
-/// The answers for a layout; none if no member has a zone.
+/// Answers whether writes survive, and whether requests are served, when one zone is lost. Returns
+/// an empty list if no member has a zone.
 pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
     if !has_zones(layout) {
         return Vec::new();
@@ -90,9 +91,10 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
 /// Picks members for a small cluster that represents the whole one. Returns them in order of
 /// priority, and how many of them are needed. `None` if no member has a zone.
 ///
-/// The list starts with the owners of the key that has the most copies in one zone, that zone
-/// first. The other members follow, each from the zone with the fewest so far. One non-owner is
-/// needed; sloppy quorums need enough of them to leave a quorum after the loss of a zone.
+/// The list starts with the owners of the key that has the most copies in one zone; the owners in
+/// that zone come first. Each further member is taken from the zone that has the fewest members in
+/// the list so far. The needed count includes at least one non-owner, if there is one. With sloppy
+/// quorums it includes enough non-owners to leave a quorum after the loss of a zone.
 pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Member>, usize)> {
     if !has_zones(layout) {
         return None;

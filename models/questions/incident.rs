@@ -92,8 +92,9 @@ impl Incident {
         worlds
     }
 
-    /// The fault budgets to try for this number of faults. Liveness and availability need an
-    /// exhaustive search, so for a single fault each kind gets its own, smaller scenario.
+    /// Returns the fault budgets to try for this number of faults. Normally one budget allows all
+    /// kinds of fault together. Liveness and availability are costly, because they need an
+    /// exhaustive search. So for them, with a single fault, each kind gets a separate budget.
     fn budgets(&self, faults: u8) -> Vec<FaultCounts> {
         let most = self.faults.iter().map(|(fault, times)| (fault, times.min(faults)));
         match self.property.is_about_continuations() && faults == 1 {
@@ -122,9 +123,9 @@ impl Incident {
         }
     }
 
-    /// All scripts of one or two clients with `count` operations in total. The first operation is a
-    /// put, since there is nothing to read or delete before. The last is a get for a property of
-    /// answers, and otherwise a write.
+    /// Returns all ways to give `count` operations in total to one or two clients. The first
+    /// operation is a put, because there is nothing to read or delete before it. The last operation
+    /// is a get if the property constrains what gets return, and otherwise a write.
     fn clients(&self, count: usize) -> Vec<Vec<Vec<Op>>> {
         let is_about_reads = matches!(self.property.subject(), Subject::Answer);
         let mut scripts: Vec<Vec<Op>> = vec![vec![Op::Put]];

@@ -18,11 +18,12 @@ use dynamo_protocol::versions::{Context, Dot, Object};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The properties to check. The others concern a client's session, or follow from the settings
-/// alone.
+/// The properties that the generated scenario checks. All other properties concern a client's
+/// session, or are determined by the settings alone.
 const PROPERTIES: [Property; 2] = [Property::NoLostWrite, Property::Regular];
 
-/// Above this number of puts, the replaced ones are dropped from memory.
+/// When more than this many puts are tracked, those that later writes have replaced are dropped
+/// from memory.
 const MAX_PUTS: usize = 1024;
 
 /// The longest name of a key or a value in the scenario, in characters.
@@ -35,12 +36,12 @@ pub struct Moment {
     /// Each node's copies: its own under `None`, and each hint under the owner that it is for.
     copies: BTreeMap<NodeId, BTreeMap<Option<NodeId>, Object>>,
     puts: BTreeMap<RequestId, Put>,
-    /// The nodes that may hold more than is known, because they were killed before their last steps
-    /// reached their journals.
+    /// The nodes that may store more than their journals show, because they were killed before
+    /// their last steps were journalled.
     pub unsure: BTreeSet<NodeId>,
     /// The latest membership; `None` while the founding layout is in force.
     members: Option<Arc<Membership>>,
-    /// The size of `puts` at which irrelevant ones are dropped next.
+    /// When `puts` grows beyond this size, the puts that no longer matter are dropped from it.
     limit: usize,
 }
 
@@ -49,9 +50,10 @@ struct Put {
     id: RequestId,
     value: Option<Value>,
     context: Option<Context>,
-    /// Its dot, as soon as a node has written it.
+    /// The write's unique identifier. `None` until a node has stored the write.
     dot: Option<Dot>,
-    /// Whether the put was acknowledged, and no reaped tombstone has deleted it since.
+    /// True if the put was acknowledged. Reset to false when a tombstone that deleted the put is
+    /// garbage-collected, so that the put does not count as lost.
     is_acknowledged: bool,
 }
 
@@ -155,21 +157,23 @@ impl Moment {
             && is_reaped
             && home.is_none()
         {
-            // Puts that a reaped tombstone deleted must not count as lost.
+            // The node garbage-collected a tombstone. The puts that this tombstone deleted now
+            // leave no trace, but they must not count as lost.
             let gone = self.puts.values_mut().filter(|put| put.is_in(&before));
             gone.for_each(|put| put.is_acknowledged = false);
         }
         Ok(())
     }
 
-    /// The writes that copies hold.
+    /// Returns the ids of the writes that some node's copy or hint holds.
     fn held(&self) -> BTreeSet<RequestId> {
         let copies = self.copies.values().flat_map(BTreeMap::values);
         copies.flat_map(Object::dots).map(|(_, by)| by).collect()
     }
 
-    /// The relevant writes: those that some copy holds, and the acknowledged ones that no
-    /// acknowledged write has replaced. Some of the latter may be lost.
+    /// Returns the writes that the scenario must include. These are the writes that some copy
+    /// holds, and the acknowledged writes that no acknowledged write has replaced. A write of the
+    /// second kind may already be lost.
     fn matter(&self) -> Vec<&Put> {
         let known: Vec<&Put> = self.puts.values().filter(|put| put.dot.is_some()).collect();
         let (held, is_acknowledged) = (self.held(), |put: &&&Put| put.is_acknowledged);
@@ -217,8 +221,8 @@ impl Moment {
         let step = |put: &&Put| Step {
             edit: None,
             op: if put.value.is_none() { Op::Delete } else { Op::PutBlind },
-            // Real keys may contain characters that a scenario forbids. For `k`, the preference
-            // list is n0, n1, ...
+            // Always name the key `k`, because a real key may contain characters that a scenario
+            // forbids. The preference list of `k` is n0, n1, ...
             key: "k".into(),
             contact: Some(put.dot.and_then(|dot| place(&nodes, dot.actor.node)).unwrap_or(0)),
             quorum: None,
@@ -256,8 +260,9 @@ impl Moment {
         PastWrite { value, over, unanswered, on, hints }
     }
 
-    /// The scenario's cluster, and the real nodes that it includes, in preference-list order: the
-    /// owners, the nodes with hints, and as many others as can affect a verdict.
+    /// Returns the scenario's cluster, and the ids of the real nodes that it includes, in
+    /// preference-list order. It includes the key's owners, the nodes with hints, and as many other
+    /// nodes as can affect a verdict.
     fn cluster(&self, config: &Config) -> Result<(Cluster, Vec<NodeId>), String> {
         let ring = match &self.members {
             Some(members) if members.change().is_some() => {
@@ -277,8 +282,8 @@ impl Moment {
         let (owners, others) = list.split_at(settings.n.into());
         let has_hints =
             |node| self.copies.get(node).is_some_and(|it| it.keys().any(Option::is_some));
-        // Include all fallbacks up to the last one with a hint, because their order matters. A past
-        // needs at least two nodes.
+        // Include all fallbacks up to the last one with a hint, because their order matters. A
+        // scenario with `[past]` also needs at least two nodes.
         let holders = others.iter().rposition(has_hints).map_or(0, |last| last + 1);
         let enough = usize::from(cluster.nodes.max(2)).saturating_sub(owners.len());
         let count = owners.len() + others.len().min(holders.max(enough));
@@ -294,8 +299,8 @@ impl Moment {
         Ok((cluster, list[..count].to_vec()))
     }
 
-    /// The scenario's note: which real nodes and values its names stand for, and what it leaves
-    /// out.
+    /// Writes the scenario's note. It says which real nodes and values the names n0, v1, ... stand
+    /// for, and what the scenario leaves out.
     fn note(&self, writes: &[&Put], nodes: &[NodeId], names: &BTreeMap<NodeId, String>) -> String {
         let nodes = nodes.iter().enumerate().map(|(at, node)| format!("n{at} is {}", names[node]));
         let writes = (1..).zip(writes).map(|(at, put)| {

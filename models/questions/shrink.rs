@@ -18,7 +18,7 @@ pub enum Tried {
     TimeIsUp,
 }
 
-/// Which parts to add back first.
+/// Which parts of a scenario to restore first, after all removable parts have been left out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keep {
     /// The steps of clients.
@@ -27,25 +27,27 @@ pub enum Keep {
     Features,
 }
 
-/// The largest variant found that can be checked exhaustively.
+/// The largest reduced version of a scenario that was found to be small enough for an exhaustive
+/// check.
 #[derive(Debug)]
 pub struct Smaller {
     pub report: Report,
-    /// The parts that it leaves out, most expensive first.
+    /// The parts of the scenario that were left out. The part that multiplies the states most is
+    /// first.
     pub left_out: Vec<Costly>,
 }
 
-/// A part that was left out.
+/// A part of a scenario that was left out, with its cost in states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Costly {
     pub part: Part,
-    /// The number of states without and with the part, in the largest variant that was checked both
-    /// ways.
+    /// The number of states without the part, and with it. Measured on the largest reduced scenario
+    /// that was checked both ways.
     pub grew: Option<(u64, u64)>,
 }
 
-/// A part is skipped without a trial if its predicted size exceeds a size that already failed by
-/// this factor.
+/// Do not try to add a part back if the predicted number of states is more than this many times the
+/// size at which an earlier trial hit a limit.
 const HOPELESS: u64 = 2;
 
 /// Finds the largest variant of `scenario` that can be checked exhaustively; `explore` checks one
@@ -63,7 +65,8 @@ pub fn shrink<E>(
         let without: Vec<Part> = out.iter().copied().filter(|other| Some(*other) != part).collect();
         match scenario.without(&without) {
             Ok(smaller) => explore(&smaller),
-            // An invalid combination of parts must not affect the size estimate.
+            // Report an invalid combination of parts as too large. The huge size ensures that it
+            // does not lower the size above which trials are skipped.
             Err(_) => Ok(Tried::TooLarge(u64::MAX / HOPELESS)),
         }
     };

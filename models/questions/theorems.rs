@@ -36,8 +36,8 @@ pub struct Configuration {
     pub read_repair: ReadRepair,
 }
 
-/// The five (N,R,W) of the `lecture-*` scenarios. Each is combined with every kind of quorum and
-/// read repair.
+/// The five (N,R,W) triples that the `lecture-*` scenarios use. The table of theorems combines each
+/// triple with every kind of quorum and every kind of read repair.
 pub const LECTURE: [(u8, u8, u8); 5] = [(3, 1, 1), (3, 1, 3), (3, 2, 2), (3, 3, 1), (3, 3, 3)];
 
 /// The properties in the table.
@@ -180,7 +180,7 @@ impl Configuration {
         worlds
     }
 
-    /// Whether these properties depend on answers from fallbacks.
+    /// Whether the properties in `asked` are about reads that fallbacks may answer.
     fn has_fallbacks_in(&self, asked: &[Property]) -> bool {
         self.quorum == Quorum::Sloppy && asked[0].subject() == Subject::Answer
     }
@@ -193,8 +193,9 @@ impl Configuration {
         format!("{}-{}-{}{whole}", &crate::SOURCES[..16], &scenario[..16], effort.gets)
     }
 
-    /// Computes the row: searches without faults, then with one more at a time, until a limit is
-    /// hit. The search stops if `report` returns false.
+    /// Computes this configuration's row of the table. Searches without faults first, and then
+    /// allows one more fault in each round, up to `effort.most` or until a limit is hit. The search
+    /// stops if `report` returns false.
     ///
     /// # Errors
     /// The cluster's settings are invalid.
@@ -249,7 +250,8 @@ impl Row {
 }
 
 impl Theorem {
-    /// Builds the theorem for a property from a search that was to cover `most` faults.
+    /// Builds the theorem for a property from a search's results. `most` is the number of faults
+    /// that the search was asked to cover; it may have stopped earlier.
     fn of(
         property: Property,
         search: &Search,
@@ -270,12 +272,14 @@ impl Theorem {
         Ok(Theorem { property, verdict: verdict.into(), explored_faults, ways: ways?, is_example })
     }
 
-    /// The theorem as a short table cell, for a search that was to cover `faults` faults.
+    /// Formats the theorem as a short table cell. `faults` is the number of faults that the search
+    /// was asked to cover; the cell shows if it covered fewer.
     pub fn cell(&self, faults: u8) -> String {
         let ways: Vec<String> = self.ways.iter().map(Broken::cell).collect();
         let others = if self.is_example { " …" } else { "" };
         let found = if ways.is_empty() { "holds".into() } else { ways.join(" ") + others };
-        // A property that breaks without faults has no other minimal set, so its result is final.
+        // If the property breaks without any fault, allowing more faults cannot change the result.
+        // So the cell is final even if the search stopped early.
         let needs_none = self.ways.iter().any(|way| way.faults.is_empty());
         match self.explored_faults {
             Some(total) if total == faults || needs_none => found,

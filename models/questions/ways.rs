@@ -15,8 +15,8 @@ pub use crate::compat::ways::How;
 #[derive(Clone, Debug)]
 pub struct Way {
     pub spent: FaultCounts,
-    /// A shortest counterexample. In a large scenario it is only minimal: no single action can be
-    /// removed.
+    /// A shortest counterexample. In a large scenario a shorter one may exist, but no single action
+    /// can be removed from this one.
     pub trace: Vec<Action>,
     pub world: Scenario,
 }
@@ -88,8 +88,9 @@ impl Search {
         Ok(all)
     }
 
-    /// Searches each model in turn. A property is skipped in the remaining models once it is
-    /// violated without faults, or has a counterexample under [`Aim::Example`].
+    /// Searches the models one after another. The remaining models skip a property that has been
+    /// violated without faults. With [`Aim::Example`], they skip every property that has a
+    /// counterexample.
     pub fn through(
         worlds: &[ClusterModel],
         asked: &[Property],
@@ -156,7 +157,7 @@ impl Search {
 }
 
 impl Way {
-    /// Counts the faults that a counterexample spends.
+    /// Builds a `Way` from a counterexample, by replaying it on `whole` to count its faults.
     pub(crate) fn of(whole: &ClusterModel, trace: Vec<Action>) -> Way {
         let step = |state, action: &Action| whole.step(&state, action);
         let spent = trace.iter().fold(whole.initial(), step).spent;
@@ -164,8 +165,9 @@ impl Way {
     }
 }
 
-/// The same model with premature timeouts as its only faults; `None` if it has no timeouts, or no
-/// other faults. Timeouts expose most weaknesses of sloppy quorums, in a much smaller state space.
+/// Returns a copy of the model in which premature timeouts are the only faults. Timeouts expose
+/// most weaknesses of sloppy quorums, in a much smaller state space. Returns `None` if the model
+/// allows no timeouts, or allows only timeouts already.
 fn only_timeouts(world: &ClusterModel) -> Option<ClusterModel> {
     let mut scenario = world.scenario().clone();
     let timeouts = FaultCounts::from_iter([(Fault::Timeout, scenario.faults[Fault::Timeout])]);

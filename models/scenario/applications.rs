@@ -1,5 +1,5 @@
-//! Recognises kinds of application by their scripts, so that a scenario without `[expect]` also
-//! checks the properties that they need.
+//! Recognises application patterns, such as shopping carts, in the clients' scripts. A scenario
+//! without `[expect]` then also checks the properties that such an application needs.
 
 use super::{Op, Property, Scenario, Step};
 

@@ -9,7 +9,7 @@ use std::fmt;
 pub enum Edit {
     /// Adds this item.
     Add(String),
-    /// Removes this item, as far as the client has read it.
+    /// Removes this item. Only the additions of it that the client has read are removed.
     Remove(String),
 }
 
@@ -70,8 +70,8 @@ impl Scenario {
         self.clients.iter().flatten().any(|step| step.edit.is_some())
     }
 
-    /// Checks that a key is either a cart or a plain value, and that a property of carts has a cart
-    /// to check.
+    /// Validates the use of shopping carts. No key may be used both as a cart and for plain values.
+    /// A property about carts may be requested only if some step changes a cart.
     pub(crate) fn check_carts(&self) -> Result<(), Problem> {
         let steps = || self.clients.iter().flatten();
         let is_cart = |key: &str| steps().any(|step| step.key == key && step.edit.is_some());

@@ -34,9 +34,9 @@ impl Switch {
     }
 }
 
-/// The *implied* value of each setting that was added to the file format later. Content hashes and
-/// cluster descriptions omit a setting that has its implied value, so that both stay the same for
-/// older scenarios.
+/// The settings that older scenario files lack, each with the value that is *implied* for those
+/// files. Content hashes and cluster descriptions omit a setting that has its implied value, so
+/// that they do not change for older scenarios.
 const IMPLIED: [(&str, &str); 4] =
     [("handoff", "on"), ("anti-entropy", "off"), ("durability", "durable"), ("reap", "off")];
 
@@ -73,7 +73,8 @@ impl Cluster {
         )
     }
 
-    /// The non-implied settings and enabled bugs for [`Cluster::line`], such as `, handoff off`.
+    /// Returns the end of [`Cluster::line`], such as `, handoff off`. It lists the settings that
+    /// differ from their value in `IMPLIED`, and the enabled museum bugs.
     fn unusual(&self) -> String {
         let settings = self.settings.entries().filter_map(|(setting, value)| {
             let is_known = IMPLIED.iter().any(|(key, _)| *key == setting.key);

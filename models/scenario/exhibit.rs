@@ -9,10 +9,11 @@ use super::{
 use dynamo_protocol::{names, policy::Policy};
 use std::path::Path;
 
-/// The keys that an exhibit has in addition to those of a scenario. It has no `expect`.
+/// The top-level keys that a museum file has in addition to those of a scenario file. A museum file
+/// has no `expect` key.
 pub(super) const KEYS: &[&str] = &["exhibit", "unsafe"];
-/// The keys of `[exhibit]`: for a bug shown by a scenario, and for one shown by enumerating small
-/// cases.
+/// The keys of `[exhibit]` for a bug that a scenario shows. `CASES_KEYS` has the keys for a bug
+/// that is shown by enumerating small cases.
 pub(super) const WORLD_KEYS: &[&str] = &["bug", "source", "property", "within"];
 pub(super) const CASES_KEYS: &[&str] = &["bug", "source", "enumeration"];
 

@@ -1,13 +1,13 @@
-//! A scenario's `[expiry]`: the data that other stores drop after a time. Only the model can drop
-//! it; the configuration of a node has no such table.
+//! Parses a scenario's `[expiry]` table, which models data that other databases drop after a
+//! timeout. Expiry exists only in the model: a real node has no such setting.
 
 use super::table::Table;
 use super::{Cluster, Problem, ScenarioError, Switch};
 
 pub(super) const KEYS: &[&str] = &["tombstones", "hints"];
 
-/// The data that expires. The model has no clock: it may expire whenever no message and no request
-/// is under way.
+/// The kinds of data that expire in a scenario. The model has no clock, so the data may expire
+/// whenever no message or request is in flight.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Expiry {
     /// Whether the running nodes drop a tombstone after a grace period, even if a replica has

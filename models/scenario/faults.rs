@@ -64,8 +64,8 @@ pub struct Words {
 }
 
 impl Fault {
-    /// The kinds that "any fault" means in `dynamo promises` and `dynamo theorems`. A scenario must
-    /// enable the others explicitly.
+    /// The kinds of fault that "any fault" means in `dynamo promises` and `dynamo theorems`. The
+    /// other kinds happen only in a scenario that enables them explicitly.
     pub const USUAL: &[Fault] = &[
         Fault::Crash,
         Fault::Drop,
@@ -113,9 +113,9 @@ impl Fault {
         text == self.name() || text == self.budget()
     }
 
-    /// Whether a budget of 0 is included in a scenario's content hash. It must not be for faults
-    /// that were added to the format later: saved traces identify their scenario by that hash, and
-    /// would no longer match.
+    /// Whether a scenario's content hash includes this fault's budget even when it is 0. This must
+    /// be false for any new kind of fault. Otherwise the hashes of existing scenarios would change,
+    /// and saved traces, which identify their scenario by its hash, would no longer match.
     pub(super) const fn is_always_printed(self) -> bool {
         matches!(self, Fault::Crash | Fault::Drop | Fault::Duplicate | Fault::Timeout)
     }
@@ -158,7 +158,7 @@ impl IndexMut<Fault> for FaultCounts {
     }
 }
 
-/// Leaves out the length, which the derived hash of an array would include.
+/// Hashes only the counts. A derived `Hash` would also hash the length of the array.
 impl Hash for FaultCounts {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         hasher.write(&self.0);
@@ -174,7 +174,7 @@ impl FromIterator<(Fault, u8)> for FaultCounts {
 }
 
 impl FaultCounts {
-    /// The same number for each of [`Fault::USUAL`].
+    /// Returns counts of `times` for each kind in [`Fault::USUAL`], and of 0 for the other kinds.
     pub const fn each(times: u8) -> FaultCounts {
         let (mut counts, mut left) = ([0; Fault::ALL.len()], Fault::USUAL);
         while let [fault, rest @ ..] = left {
@@ -232,13 +232,15 @@ pub struct Faults {
     /// The node is told so, and starts a new incarnation. This changes what a crash does; it has no
     /// budget of its own.
     pub restored_disks: bool,
-    /// Whether the node is not told that its disk was restored, and must find out from its
-    /// neighbours. The backup is then taken at the founding, or at a `flush` in the setup.
+    /// With `restored_disks`: true if the node is not told that its disk was restored, and must
+    /// find out from its neighbours. The backup is then taken when the cluster is created, or at a
+    /// `flush` step of the setup.
     pub unnoticed: bool,
     /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
     pub skewed_clocks: bool,
-    /// Whether partitions and lost disks follow the zones.
+    /// Whether partitions and disk losses are restricted by zone: cuts only between zones, and
+    /// losses only in one zone.
     pub zones: ZoneFaults,
 }
 
@@ -251,7 +253,7 @@ impl Index<Fault> for Faults {
 }
 
 impl Faults {
-    /// These budgets, with no limit on their total.
+    /// Allows each kind of fault as often as `budgets` says, with no limit on the total.
     pub fn of(budgets: impl IntoIterator<Item = (Fault, u8)>) -> Faults {
         Faults { budgets: budgets.into_iter().collect(), ..Faults::default() }
     }
@@ -265,7 +267,7 @@ impl Faults {
         Faults { budgets, total: Some(total), ..Faults::default() }
     }
 
-    /// These budgets, with their sum as the total.
+    /// Allows each kind of fault as often as `budgets` says, and sets the total to the sum.
     pub fn at_most(budgets: FaultCounts) -> Faults {
         Faults { budgets, total: Some(budgets.total()), ..Faults::default() }
     }

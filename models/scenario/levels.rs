@@ -34,7 +34,8 @@ pub(super) fn read<'t>(
     Ok(Quorum::of_request(kind, level))
 }
 
-/// An unknown word after a put's key is usually meant as its value.
+/// Extends the error for an unknown word after the key of a write. The author probably meant the
+/// word as a value, so the message says that a write takes no value here.
 fn no_value(op: Op, Problem { message, help }: Problem) -> Problem {
     match op {
         Op::Get => Problem { message, help },
@@ -48,8 +49,9 @@ pub(super) fn write(f: &mut fmt::Formatter<'_>, step: &Step) -> fmt::Result {
     step.quorum.and_then(Quorum::kind).iter().try_for_each(|kind| write!(f, " {kind}"))
 }
 
-/// Refuses a level above the largest N. Its request would always be refused, so every property of
-/// the answer would hold without meaning anything.
+/// Rejects a scenario if a step's consistency level needs more replicas than the largest N that the
+/// cluster ever has. Nodes would always refuse that request, so properties about its answer would
+/// hold vacuously.
 pub(super) fn check(root: &Table<'_>, scenario: &Scenario) -> Result<(), ScenarioError> {
     let orders = scenario.membership.iter().flat_map(|it| it.operators.iter().flatten());
     let later = orders.flat_map(|order| &order.what).filter_map(|part| match part {
@@ -78,8 +80,8 @@ impl Scenario {
         self.clients.iter().flatten().filter_map(Step::level)
     }
 
-    /// The quorum with which `available-*` sends its put or get: that of the first such step with a
-    /// level.
+    /// Returns the quorum for the test put or get that the `available-*` properties send. It is the
+    /// quorum of the scenario's first put (or get) that has a consistency level, if there is one.
     pub(crate) fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
         let mut steps = self.clients.iter().flatten();
         steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum

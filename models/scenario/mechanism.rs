@@ -2,12 +2,8 @@
 //! results: `holds` means little if no run exercised the mechanism in question.
 //!
 //! To add a mechanism:
-//! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it
-//!    out.
-//! 2. Let the core note it (`Note` in `src/protocol/door.rs`). Follow the compiler to `reached` in
-//!    `world/space.rs`, which maps notes to mechanisms.
-//! 3. Demand it with `reaches` in two scenarios: a test names every mechanism that fewer demand.
-//! 4. Add its row to the table in `docs/scenarios.md`.
+//! 1. Add a variant to [`Mechanism`]. The compiler then makes you state, for [`Mechanism::check`],
+//! X
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
 //! (`world/kind.rs`).

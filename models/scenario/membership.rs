@@ -21,7 +21,7 @@ pub struct Membership {
     pub gossips: Vec<Gossip>,
 }
 
-/// A permitted gossip: the first node starts it, the second answers.
+/// A pair of nodes that may gossip. The first node starts the exchange, and the second answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Gossip(pub u8, pub u8);
 
@@ -66,7 +66,7 @@ impl Order {
         let named = self.what.iter().flat_map(|part| match *part {
             Move::Join(node) | Move::Leave(node) | Move::Down(node) | Move::Up(node) => vec![node],
             Move::Replace(old, new) => vec![old, new],
-            // N copies need the nodes 0 to N-1.
+            // A replication factor of N needs the nodes 0 to N-1, so report the highest of them.
             Move::Replication(Replication { n, .. }) => vec![n.saturating_sub(1)],
             Move::Abort => vec![],
         });

@@ -200,14 +200,15 @@ pub struct Scenario {
     /// Writes that were made before the search begins. They are the first steps of their clients'
     /// scripts.
     pub past: Vec<PastWrite>,
-    /// Changes of the layout. Without it all nodes are members and stay members.
+    /// The founding members and the operators' membership changes. With `None`, all nodes are
+    /// members and stay members.
     pub membership: Option<Membership>,
     /// The fault budgets.
     pub faults: Faults,
     /// The data that expires.
     pub expiry: Expiry,
-    /// The mechanisms that the search must exercise, so that `holds` is not vacuous. Sorted as in
-    /// [`Mechanism::ALL`], without duplicates.
+    /// The protocol mechanisms that some run must exercise, so that a `holds` verdict is not
+    /// vacuous. Sorted as in [`Mechanism::ALL`], without duplicates.
     pub reaches: Vec<Mechanism>,
     /// The properties to check, sorted as in [`Property::ALL`], each with the expected verdict.
     /// Without `[expect]` in the file: all properties, with no expectation.
