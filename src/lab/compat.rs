@@ -1,4 +1,4 @@
-//! Methods of earlier releases, as deprecated forwarders.
+//! Deprecated methods of `Processes`, kept so that code for earlier releases still compiles.
 
 use crate::processes::{Processes, examine};
 use anyhow::Result;

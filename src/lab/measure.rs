@@ -64,36 +64,36 @@ impl Options {
 
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// One entry for each of the times, in the same order.
+    /// One result for each delay in `Options::t`, in the same order.
     pub probes: Vec<Probe>,
     /// Latency of puts as clients see it, in milliseconds.
     pub put: Histogram,
     /// Latency of gets as clients see it, in milliseconds.
     pub get: Histogram,
-    /// Round-trip time of pings, in milliseconds: the part of the latency that is due to the
-    /// machine.
+    /// Round-trip time of pings, in milliseconds. It shows how much latency the machine itself
+    /// adds.
     pub ping: Histogram,
     /// Number of puts, gets and pings that failed.
     pub failed: u64,
     pub interrupted: bool,
 }
 
-/// The results of all gets that came a certain time after their put.
+/// The results of all gets that were sent with the same delay after their put.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Probe {
     /// Number of answered gets.
     pub gets: u64,
-    /// Number of gets that returned the value.
+    /// Number of gets that returned the value of the preceding put.
     pub fresh: u64,
-    /// The sum of the real times between a coordinator's acknowledgement and the arrival of the get
-    /// at the next one, in milliseconds. Each is the time that the client waited plus the
-    /// round-trip time of a ping.
+    /// The sum of the actual delays, in milliseconds. A delay runs from the put's acknowledgement
+    /// at its coordinator to the get's arrival at its coordinator. It is estimated as the client's
+    /// waiting time plus the round-trip time of a ping.
     pub after_ms: f64,
 }
 
-/// Runs a measurement with nodes of the program `binary`. Their messages to each other have this
-/// latency. `goes_on` gets the number of puts that have begun, and can stop it, with the results so
-/// far.
+/// Starts nodes from the program `binary`, and measures how stale their reads are. Messages between
+/// the nodes are delayed by `latency`. `goes_on` is called with the number of puts started so far.
+/// If it returns false, the measurement stops and returns its partial results.
 pub fn run(
     binary: &Path,
     latency: Latency,
@@ -148,7 +148,7 @@ fn start(binary: &Path, latency: Latency, options: &Options, folder: &Path) -> R
         FaultConfig { latency: Some(latency), seed: rand::random(), ..FaultConfig::default() };
     let adjust = move |config: &mut NodeConfig| {
         config.faults = Some(faults.clone());
-        // A node that syncs its disk delays all its messages.
+        // Flush as rarely as possible, because a disk sync would delay all of the node's messages.
         config.flush_ms = MAX_TIMEOUT_MS;
     };
     Processes::start(binary, folder, &plan, Box::new(adjust), &AtomicBool::new(false))
@@ -169,13 +169,14 @@ fn connect(nodes: &[SocketAddr]) -> Result<Vec<Client>> {
 /// One put, one get, and a ping to compare them with.
 struct Sample {
     put: Duration,
-    /// The time that the client really waited between the two.
+    /// The time that the client actually waited between the put and the get.
     waited: Duration,
     get: Duration,
     ping: Duration,
     is_fresh: bool,
 }
 
+/// Puts a new key, waits `after_ms`, gets the key, and pings the node. Returns the timings, or
 /// `None` if a request fails.
 fn sample(clients: &mut [Client], put: u64, after_ms: f64) -> Option<Sample> {
     let name = put.to_string();

@@ -14,7 +14,7 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// How long to wait for the answer to a ping before the next one.
+/// How long to wait for the answer to a ping before sending another ping.
 const PING_TIMEOUT: Duration = Duration::from_millis(100);
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,7 +24,8 @@ const TRIES: usize = 5;
 /// Changes the configuration of a node just before each of its starts.
 pub type Adjust = Box<dyn Fn(&mut NodeConfig) + Send>;
 
-/// The nodes, running or not. Dropping this value kills them.
+/// The node processes of a local cluster, including stopped ones. Dropping this value kills all
+/// running nodes.
 pub struct Processes {
     binary: PathBuf,
     folder: PathBuf,
@@ -83,7 +84,8 @@ impl Processes {
         bail!("the nodes do not start: {}", log.lines().last().unwrap_or("n0 has printed nothing"))
     }
 
-    /// Returns false if a node exited at once.
+    /// Starts all nodes on free ports, and waits until they answer. Returns false if a node exits
+    /// instead, for example because its port was taken.
     fn try_start(&mut self, plan: &Plan, stop: &AtomicBool) -> Result<bool> {
         let (configs, sockets) = plan.on_free_ports(&self.folder)?;
         let nodes = configs.into_iter().zip(sockets);
@@ -148,8 +150,8 @@ impl Processes {
         Ok(node)
     }
 
-    /// Commits a change of the members as an operator does, with `dynamo admin` at the node
-    /// `contact`.
+    /// Changes the membership as an operator would. Runs `dynamo admin` against the node `contact`
+    /// three times: to clear the plan, to stage `step`, and to commit.
     pub fn change_members(&self, contact: usize, step: &[&str]) -> Result<()> {
         [&["clear"][..], step, &["commit"]].iter().try_for_each(|it| self.admin(contact, it))
     }

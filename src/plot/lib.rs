@@ -12,9 +12,9 @@ use plotters::prelude::*;
 
 /// The first of three colours that colour-blind readers can tell apart (Okabe and Ito).
 pub const BLUE: RGBColor = RGBColor(0x00, 0x72, 0xb2);
-/// The second colour.
+/// The second colour of the colour-blind-safe palette that all plots share.
 pub const VERMILION: RGBColor = RGBColor(0xd5, 0x5e, 0x00);
-/// The third colour.
+/// The third colour of the colour-blind-safe palette that all plots share.
 pub const GREEN: RGBColor = RGBColor(0x00, 0x9e, 0x73);
 
 /// An area of an SVG to draw on.

@@ -16,6 +16,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// The maximum number of characters in one JSON string. It exceeds the size limit of a value,
 /// because Base64 needs four characters for three bytes.
 const MAX_STRING: usize = 2 * MAX_VALUE_BYTES;
+/// The maximum number of characters in all strings of one line together.
 const MAX_STRINGS: usize = MAX_PEER_FRAME_BYTES / 2 * 3;
 
 /// The limit on the bytes outside of strings, not counting white space.

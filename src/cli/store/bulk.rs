@@ -165,7 +165,8 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Opens an interrupted export for appending, after its last complete line.
+/// Creates the export file, or reopens that of an interrupted export. An existing file is truncated
+/// after its last complete line, so that the export can append to it.
 fn open(path: &Path, export: &mut Export, cluster: &mut Bulk) -> Result<File> {
     let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
     file.try_lock().ok().context("another export writes it")?;
@@ -209,7 +210,8 @@ pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
     }
     let keys = progress.position();
     progress.finish_and_clear();
-    // A failed export at the other end of a pipe must not look like a success.
+    // Treat input without any line to import as an error. Otherwise `export - | import -` would
+    // look successful when the export has failed.
     ensure!(
         import.lines >= args.from_line.max(1),
         "{name} has {} lines: nothing is imported",
@@ -222,8 +224,9 @@ pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A progress bar that counts keys. Also makes Ctrl-C stop after the current page, or at once if a
-/// pipe could block.
+/// Creates a progress bar that counts keys. Also catches Ctrl-C, so that the command stops after
+/// the current page of keys. If `file` is `-`, Ctrl-C still exits immediately, because a pipe could
+/// block.
 fn progress(file: &Path) -> Result<ProgressBar> {
     if file != Path::new("-") {
         heed_interruptions()?;

@@ -72,7 +72,8 @@ pub(crate) fn run(args: ClusterArgs) -> Result<ExitCode> {
 }
 
 impl ClusterArgs {
-    /// The cluster's plan: the one saved in the folder, if any, overridden by the flags.
+    /// Returns the configuration of the cluster to start. The flags override `living`, which is the
+    /// configuration that an earlier run saved in `folder`, if there is one.
     fn plan(&self, living: Option<Plan>, folder: &Path) -> Result<Plan> {
         let mut plan = living.clone().unwrap_or_default();
         plan.nodes = self.nodes.unwrap_or(plan.nodes);
@@ -89,7 +90,8 @@ impl ClusterArgs {
             }
         };
         match living {
-            // Ports may change between two runs; owners, quorums and versions may not.
+            // A restarted cluster may use different ports. It must keep its nodes, ring, quorum
+            // settings and versioning scheme.
             Some(living) if !continues(&living, &plan) => bail!(
                 "{} holds a cluster of {} nodes, founded with N={}, R={}, W={}, {} quorums and {} versions, \
                  which its files keep, like its ring; leave --nodes, --n, --r, --w, --quorum, \
@@ -142,7 +144,8 @@ fn await_start(cluster: &mut LocalCluster, inbox: &Receiver<Event>) -> Result<Op
     Ok(failed)
 }
 
-/// Says what runs and how to use it. Stops the nodes that were removed from the cluster.
+/// Prints the running nodes and some example commands. Also stops any node that is no longer a
+/// member of the cluster.
 fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bool) -> Result<()> {
     let Roll { members, removed, absent } = cluster.roll()?;
     cluster.dismiss(&removed);
@@ -166,7 +169,7 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
     let now = changed.unwrap_or(Replication::of(&plan.cluster));
     let nodes = members.len().max(now.n.into());
     let promises = super::promises(&plan.cluster, now, nodes, &folder.join("n0.toml"));
-    // A closed standard output does not end the cluster.
+    // Ignore a write error: the cluster must keep running if standard output is closed.
     let _ = super::say(format_args!(
         "{count} nodes are up: {all}\n{others}\
          data in {folder}{fate}\n\

@@ -15,7 +15,8 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// The exit code if a key has siblings, and the output is a file or a pipe that gets none of them.
+/// The exit code when a key has several siblings and standard output is a file or a pipe. No value
+/// is written in that case.
 const CONFLICT: u8 = 2;
 
 /// Read a key.
@@ -73,7 +74,8 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
         refuse(siblings);
         return Ok(CONFLICT.into());
     }
-    // Store the context before the value is printed: the reader of the pipe may put at once.
+    // Save the context before printing the value: a program that reads the value from a pipe may
+    // run `dynamo put` immediately.
     if let Read::Found { context, .. } | Read::NotFound { context, .. } = &read {
         let origin = contexts.are_kept().then(|| args.connect.origin(Origin::is_known));
         match contexts.store_with(context, origin.unwrap_or_default()) {
@@ -95,7 +97,8 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     Ok(if found { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Makes the folder, or refuses one with files: they would look like siblings.
+/// Creates the folder for `--into`. Fails if the folder already contains files, because those would
+/// be mistaken for siblings.
 fn make_empty(folder: &Path) -> Result<()> {
     let name = || format!("cannot use the folder {}", folder.display());
     fs::create_dir_all(folder).with_context(name)?;
@@ -104,8 +107,9 @@ fn make_empty(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Says why a pipe gets nothing. No context is stored: a script that goes on would replace siblings
-/// that it has not seen.
+/// Prints an error that explains why several siblings cannot be written to a file or pipe. The
+/// caller saves no context in this case. Otherwise a script that ignores the error could replace
+/// siblings that it has never seen.
 fn refuse(siblings: &[Written]) {
     tell(format_args!(
         "error: {} siblings, and a file or pipe takes one value; get them with --into FOLDER or --json",
@@ -172,7 +176,7 @@ fn line(written: &Written) -> String {
     written.value.as_ref().map_or_else(|| "(deleted)".into(), |value| escaped(&value.0))
 }
 
-/// A key or value as one line: control characters and bytes that are no text are escaped.
+/// Formats a key or value as one line. Control characters and invalid UTF-8 are escaped.
 pub(super) fn escaped(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains('\\') && visible(text) == text => text.into(),

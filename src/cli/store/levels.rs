@@ -25,8 +25,9 @@ pub(super) struct WriteLevel {
 }
 
 impl WriteLevel {
-    /// The level of the read of `--replace`. A write that stays in its zone reads there, too, so
-    /// that it succeeds while the other zones are cut off. Other writes read at the cluster's R.
+    /// Returns the consistency level of the read that `--replace` makes before the write. A
+    /// `local-quorum` write also reads with `local-quorum`, so that it succeeds while other zones
+    /// are unreachable. Any other write reads with the cluster's R.
     pub(super) fn of_replace(&self) -> Level {
         level(self.w.filter(|count| *count == Count::LocalQuorum), None)
     }

@@ -25,8 +25,9 @@ fn percent(share: f64) -> String {
     format!("{:.2} %", 100.0 * share)
 }
 
-/// The guarantees of a cluster with the settings of `file` and the N, R and W of `now`, and the
-/// command that explains them.
+/// Describes the cluster's guarantees, and names the command that explains them. `founding` holds
+/// the settings in the configuration `file`. `now` holds the current N, R and W, which override
+/// them.
 fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) -> String {
     let flags = match now == Replication::of(founding) {
         true => String::new(),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Move {
     pub(super) ranges: u64,
-    /// Their part of the ring.
+    /// The fraction of the ring that the moving ranges cover.
     pub(super) share: f64,
 }
 
@@ -23,7 +23,8 @@ pub(super) fn changes<'a>(before: &'a Layout, after: &'a Layout) -> Vec<Changed<
     all.into_values().filter(|(before, after)| before != after).collect()
 }
 
-/// The positions from `start` up to `end`, of which the node `to` takes over the replica of `from`.
+/// A range of the ring, from `start` up to `end`, whose replica moves from node `from` to node
+/// `to`.
 pub(super) struct Moved {
     pub(super) start: Position,
     pub(super) end: Position,
@@ -32,7 +33,7 @@ pub(super) struct Moved {
 }
 
 impl Moved {
-    /// The range's part of the ring.
+    /// Returns the fraction of the ring that this range covers.
     pub(super) fn share(&self) -> f64 {
         // A length of 0 means that a single range covers the whole ring.
         let length = self.end.0.wrapping_sub(self.start.0);
@@ -50,14 +51,16 @@ pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
         let end = starts[(index + 1) % starts.len()];
         let had = owners(old.preference_list_at(start));
         let has = owners(new.preference_list_at(start));
-        // A key has N owners before and after, so as many leave as join.
+        // A range has N owners both before and after the change, so each owner that leaves can be
+        // paired with one that joins.
         let pairs = had.difference(&has).zip(has.difference(&had));
         moved.extend(pairs.map(|(&from, &to)| Moved { start, end, from, to }));
     }
     moved
 }
 
-/// The ranges that move, by old and new owner. A new owner reads from all old ones.
+/// Sums up the moving ranges for each pair of an old and a new owner. The pairs are only for
+/// display: a new owner fetches its data from all old owners.
 pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId), Move> {
     let mut moves: BTreeMap<(NodeId, NodeId), Move> = BTreeMap::new();
     for range in moved_ranges(&Ring::new(before), &Ring::new(after)) {
@@ -67,8 +70,8 @@ pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId
     moves
 }
 
-/// How much of the ring every member of `layout` owns as a key's first node: in partitions, under
-/// strategy 3, and as a fraction.
+/// Returns, for each member, the part of the ring for which it is the first owner. The part is
+/// given as a number of partitions (strategy 3 only) and as a fraction.
 pub(super) fn ownership(layout: &Layout) -> BTreeMap<NodeId, (usize, f64)> {
     let owned = Ring::new(layout).ownership();
     let partitions = |node| layout.owners().iter().filter(|owner| **owner == node).count();
@@ -100,7 +103,7 @@ mod tests {
             let moved = moves(&before, &after);
             let to_new = moved.iter().filter(|((_, to), _)| *to == NodeId(3));
             let share: f64 = to_new.map(|(_, m)| m.share).sum();
-            // About two replicas of a quarter of the ring.
+            // The new node is one of four, and N is 2, so it stores about half of the ring.
             assert!((0.3..0.7).contains(&share), "{strategy:?}: {share}");
             assert_eq!(moves(&after, &after), BTreeMap::new());
             let back = moves(&after, &before);

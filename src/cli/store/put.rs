@@ -83,8 +83,8 @@ pub(crate) fn delete(args: DeleteArgs) -> Result<ExitCode> {
     write(&args.connect, &args.level, &args.key, None, args.replace)
 }
 
-/// Writes `value`, or deletes the key. With `replace` the write covers a read of its own; otherwise
-/// it covers the last read of this shell or script.
+/// Writes `value`, or deletes the key if `value` is `None`. With `replace`, reads the key first and
+/// replaces the values found. Otherwise it replaces the values that this shell or script last read.
 fn write(
     connect: &ConnectArgs,
     level: &WriteLevel,
@@ -115,8 +115,8 @@ fn write(
     };
     match (&written, &loaded) {
         (Ok(_), Some(used)) => contexts.clear(used),
-        // Drop the context of an earlier get: it covers no remaining value, and would suppress the
-        // warning of the next blind write.
+        // After `--replace`, delete any context that an earlier get saved. Its values are already
+        // replaced, and keeping it would suppress the warning for the next blind write.
         (Ok(_), None) if replace => contexts.forget(),
         _ => {}
     }
@@ -128,11 +128,13 @@ fn write(
     Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// The context that an earlier get has kept, unless it comes from another cluster.
+/// Loads the context that an earlier get saved. A context from a different cluster is ignored, with
+/// a warning.
 fn load(connect: &ConnectArgs, contexts: &Contexts, key: &str) -> Result<Option<Loaded>> {
     Ok(contexts.load()?.filter(|loaded| {
         let read = loaded.origin();
-        // If no node answers, the put will say so.
+        // Keep the context unless the nodes show that it is from a different cluster. If no node
+        // answers, the put itself reports that.
         let is_same =
             !read.is_known() || !read.is_other(&connect.origin(|here| read.is_same(here)));
         if !is_same {
@@ -206,7 +208,8 @@ fn value(args: &PutArgs) -> Result<Value> {
     Ok(Value(bytes))
 }
 
-/// Reads at most one byte more than a value may have.
+/// Reads up to `MAX_VALUE_BYTES + 1` bytes. The extra byte lets the caller detect a value that is
+/// too long.
 fn read(from: impl Read) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(MAX_VALUE_BYTES as u64 + 1).read_to_end(&mut bytes)?;

@@ -4,7 +4,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Replicas;
 use serde_json::{Value, json};
 
-/// `n0 n2 and fallback n4`
+/// Lists the replicas that answered, as in `n0 n2 and fallback n4`.
 pub(super) fn text(replicas: &Replicas) -> String {
     let fallbacks = match replicas.fallbacks.as_slice() {
         [] => String::new(),
@@ -16,7 +16,7 @@ pub(super) fn text(replicas: &Replicas) -> String {
     parts.collect::<Vec<_>>().join(" and ")
 }
 
-/// As [`text`], but only if a fallback is among them or `verbose` is set.
+/// Returns the [`text`] of `replicas` if one of them is a fallback, or if `verbose` is set.
 pub(super) fn worth_telling(replicas: &Replicas, verbose: bool) -> Option<String> {
     (verbose || !replicas.fallbacks.is_empty()).then(|| text(replicas))
 }

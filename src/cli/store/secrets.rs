@@ -76,7 +76,7 @@ pub(super) fn exposure(file: &Path) -> Option<String> {
         .then(|| format!("the secrets in {name} are open to all users; use `chmod o-rw {name}`"))
 }
 
-/// Writes a file in one step. Only its owner can read it.
+/// Replaces `file` atomically with `text`. Only the file's owner can read the new file.
 fn replace(folder: &Path, file: &Path, text: &str) -> std::io::Result<()> {
     std::fs::create_dir_all(folder)?;
     let mut fresh = tempfile::NamedTempFile::new_in(folder)?;

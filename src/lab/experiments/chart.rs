@@ -13,8 +13,8 @@ const LEGEND_WIDTH: u32 = 200;
 /// The opacity of bars, so that a bar behind another one is visible.
 const OPACITY: f64 = 0.6;
 
-/// The colours that all plots share, and three more of Okabe and Ito's palette: orange, reddish
-/// purple and sky blue.
+/// The series colours: the three that all plots share, then reddish purple, orange and sky blue
+/// from Okabe and Ito's palette.
 const COLOURS: [RGBColor; 6] = [
     BLUE,
     VERMILION,
@@ -29,7 +29,7 @@ const COLOURS: [RGBColor; 6] = [
 pub(super) struct Chart {
     x: String,
     y: String,
-    /// Points at 0 or below are left out.
+    /// Whether the x axis is logarithmic. Such an axis omits points with x at or below 0.
     #[serde(default)]
     pub(super) log_x: bool,
     pub(super) series: Vec<Series>,
@@ -40,7 +40,7 @@ pub(super) struct Chart {
 #[serde(deny_unknown_fields)]
 pub(super) struct Series {
     name: String,
-    /// By default, each series has the next colour.
+    /// An index into `COLOURS`. The default is the index of the series in its chart.
     colour: Option<usize>,
     #[serde(default)]
     pub(super) mark: Mark,

@@ -1,4 +1,4 @@
-//! The numbers in the texts of the figures, by the names that `figures.toml` gives them.
+//! Computes the numbers that the text of each figure quotes. `figures.toml` refers to them by name.
 
 use super::Tables;
 use super::measurement::{Cell, Measurement};
@@ -6,7 +6,8 @@ use anyhow::Result;
 
 type Facts = Vec<(&'static str, String)>;
 
-/// `earlier` has the cells of the figures before this one.
+/// Returns the named numbers that the text of `measurement`'s figure quotes. `earlier` holds the
+/// tables of the figures that were measured before it.
 pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
     let name = measurement.figure.name.as_str();
     if let "simulator-1" | "simulator-2" = name {
@@ -14,7 +15,7 @@ pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<F
     }
     let cells = &measurement.cells;
     let at = |row: usize, column: usize| cells[row][column].number.unwrap_or(f64::NAN);
-    // How much larger a number is than another one, in per cent.
+    // By how many per cent `a` exceeds `b`.
     let more = |a: f64, b: f64| 100.0 * (a / b - 1.0);
     Ok(match name {
         "simulator-3" => vec![
@@ -71,12 +72,13 @@ pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<F
     })
 }
 
-/// The differences between a column and the next one.
+/// Returns, for each row, the absolute difference between `column` and the column after it.
 fn apart(cells: &[Vec<Cell>], column: usize) -> impl Iterator<Item = f64> {
     cells.iter().filter_map(move |row| Some((row[column].number? - row[column + 1].number?).abs()))
 }
 
-/// How much lower the published values of Table 4 of the PBS paper are than ours, in per cent.
+/// Compares Table 4 of the PBS paper with our results. Returns by how many per cent the published
+/// values are lower than ours.
 fn published(cells: &[Vec<Cell>]) -> Facts {
     let below = |column: usize| {
         let both =
@@ -94,7 +96,7 @@ fn published(cells: &[Vec<Cell>]) -> Facts {
     ]
 }
 
-/// Figures 1 and 2 of "Dynamo Simulator".
+/// Returns the numbers that the texts quote for Figures 1 and 2 of the report "Dynamo Simulator".
 fn races(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
     let [gets, stale] = [measurement.total("gets", 7)?, measurement.total("stale", 7)?];
     let cells = &measurement.cells;

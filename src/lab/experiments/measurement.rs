@@ -26,12 +26,13 @@ pub struct Lab<'a> {
 }
 
 impl<'a> Lab<'a> {
-    /// With the full number of samples, as in the published report.
+    /// Creates settings with the full number of samples, as used for the published report.
     pub fn new(threads: NonZeroUsize, goes_on: &'a (dyn Fn(&str) -> bool + Sync)) -> Lab<'a> {
         Lab { threads, samples: SAMPLES, seed: 0, goes_on }
     }
 
-    /// The number of samples to take where the published report takes `whole`.
+    /// Scales the published report's sample count `whole` down in proportion to `self.samples`. The
+    /// result is at least 1.
     pub(super) fn scaled(&self, whole: u64) -> u64 {
         (whole * self.samples / SAMPLES).min(whole).max(1)
     }
@@ -58,7 +59,8 @@ impl Cell {
     }
 }
 
-/// A figure under measurement. Each setup is simulated once, however many cells ask about it.
+/// The table of one figure while it is being computed. Results are cached, so each setup is
+/// simulated once even if several cells use it.
 pub(super) struct Measurement<'a> {
     pub(super) lab: &'a Lab<'a>,
     pub(super) figure: &'static Figure,
@@ -101,8 +103,9 @@ impl<'a> Measurement<'a> {
             .collect()
     }
 
-    /// Evaluates a cell's expression, such as `mean get .1`. Missing arguments default to the last
-    /// word of the row's first cell, or to the row's number.
+    /// Evaluates a cell's expression from `figures.toml`. For example, `mean get .1` is the mean
+    /// latency of gets, with one decimal. If the expression has no argument, it uses the last word
+    /// of the row's first cell, or else the row's index.
     fn answer(&mut self, row: usize, column: usize, question: &str) -> Result<Cell> {
         let texts = self.rows[row].clone();
         let (question, decimals) = match question.split_once(" .") {
@@ -123,13 +126,13 @@ impl<'a> Measurement<'a> {
         })
     }
 
-    /// A number from the results of a whole column.
+    /// Computes the statistic `what` for the setup of `column`, without any row's settings.
     pub(super) fn total(&mut self, what: &str, column: usize) -> Result<f64> {
         self.number(&self.setup(&[], column)?, what, "")
     }
 
-    /// A number from the results of a setup. `of` is a latency, or the place of a probe or of a
-    /// number of copies.
+    /// Runs `setup` and returns the statistic named `what`. Depending on the statistic, `of` is the
+    /// name of a latency (such as `get`), the index of a probe, or a number of copies.
     fn number(&mut self, setup: &Setup, what: &str, of: &str) -> Result<f64> {
         let place = of.parse().unwrap_or(0);
         let requests = setup.load.requests.unwrap_or(0) / u64::from(setup.load.clients);
@@ -179,7 +182,8 @@ impl<'a> Measurement<'a> {
         })
     }
 
-    /// The simulator setup for a row (its `texts`) and a column.
+    /// Builds the simulator setup for one table cell. It starts from the figure's setups, and
+    /// applies the settings that the row's cells (`texts`) and the column's heading stand for.
     fn setup(&self, texts: &[&str], column: usize) -> Result<Setup> {
         let means = &BOOK.means;
         let mut setup = toml::Table::new();
@@ -218,7 +222,8 @@ impl<'a> Measurement<'a> {
         Ok(setup)
     }
 
-    /// Simulates the seeds of the figure, from 0 on.
+    /// Simulates `setup` with the figure's number of seeds, starting at seed 0. The result is
+    /// cached.
     fn simulate(&mut self, setup: &Setup) -> Result<&Outcome> {
         let known = self.simulated.iter().position(|(known, _)| known == setup);
         let Lab { threads, goes_on, .. } = *self.lab;
@@ -229,8 +234,8 @@ impl<'a> Measurement<'a> {
                 self.figure.runs
             };
             let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-            // Below a tenth of the full samples there are hardly any seeds left to drop, so shorten
-            // the runs instead.
+            // When sampling is reduced below a tenth, almost no seeds remain to be dropped. Shorten
+            // each run as well in that case.
             let shorter = |whole: u64| self.lab.scaled(10 * whole).max(200).min(whole);
             let mut sample = setup.clone();
             if setup.load.probes_ms.is_empty() {
@@ -333,8 +338,8 @@ impl<'a> Measurement<'a> {
     }
 }
 
-/// The schedule of failures: `failing` nodes per second, one after the other, or `down` nodes
-/// permanently.
+/// Builds the schedule of faults. Each second, `failing` nodes are cut off, one after another. In
+/// addition, `down` nodes are crashed for the whole run.
 fn failures(setup: &Setup, failing: u32, down: u32) -> Vec<Event> {
     /// No run takes longer than this, in seconds.
     const LONGEST_S: u32 = 120;
@@ -349,7 +354,8 @@ fn failures(setup: &Setup, failing: u32, down: u32) -> Vec<Event> {
     split.chain(crashes).collect()
 }
 
-/// The percentage of values in each step of `width` milliseconds before `end`, without empty steps.
+/// Groups the latencies below `end` into bins of `width` milliseconds. Returns the start of each
+/// non-empty bin, and the percentage of all values that fall into it.
 fn density(all: &Histogram, width: f64, end: f64) -> Vec<(f64, f64)> {
     let mut steps: BTreeMap<u64, f64> = BTreeMap::new();
     let mut before = 0.0;

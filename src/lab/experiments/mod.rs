@@ -65,17 +65,17 @@ fn forever() -> f64 {
     f64::INFINITY
 }
 
-/// The cells of the figures so far, by name.
+/// The table cells of each figure measured so far, by the figure's name.
 type Tables = BTreeMap<&'static str, Vec<Vec<Cell>>>;
 
-/// A figure as a section of the page, and the SVG of each plot.
+/// A finished figure: its section of the Markdown page, and the SVG of each of its plots.
 pub struct Drawn {
     name: &'static str,
     markdown: String,
     plots: Vec<String>,
 }
 
-/// Measures all figures, in the order of the documents.
+/// Measures and draws all figures, in the order of `figures.toml`.
 pub fn figures(lab: &Lab) -> anyhow::Result<Vec<Drawn>> {
     let mut tables = Tables::new();
     BOOK.figures.iter().map(|figure| draw(figure, lab, &mut tables)).collect()
@@ -107,14 +107,14 @@ fn draw(figure: &'static Figure, lab: &Lab, tables: &mut Tables) -> anyhow::Resu
     Ok(Drawn { name, markdown, plots })
 }
 
-/// A text with each paragraph in one line.
+/// Joins the lines of each paragraph of `text` into one line.
 fn paragraphs(text: &str) -> String {
     let paragraphs = text.split("\n\n").map(|paragraph| paragraph.replace('\n', " "));
     paragraphs.collect::<Vec<_>>().join("\n\n")
 }
 
-/// Figure 8 of the Dynamo paper, as `dynamo ring --balance` measures it: fills the table, and
-/// returns the plot.
+/// Reproduces Figure 8 of the Dynamo paper, as `dynamo ring --balance` does. Fills the table of
+/// `measurement`, and returns the plot as SVG.
 fn efficiency(measurement: &mut Measurement) -> anyhow::Result<String> {
     let rings = measurement.lab.scaled(50) as u32;
     let study = Study { members: PAPER_MEMBERS, n: PAPER_N, partitions: 1024, rings, seed: 0 };
@@ -181,7 +181,8 @@ mod tests {
         assert!(read("seeds/simulator-1-1.svg").contains("<polyline"));
     }
 
-    /// A misspelled word would silently change nothing.
+    /// Each key of `means` in `figures.toml` must occur in some table. A misspelled key would be
+    /// ignored silently.
     #[test]
     fn every_meaning_is_used() {
         let mut words = BTreeSet::new();
@@ -215,7 +216,8 @@ mod tests {
             let tally: Vec<f64> = cells[row][2..].iter().map(|cell| cell.number.unwrap()).collect();
             let (below, rest) = tally.split_at(w);
             assert!(below.iter().all(|count| *count == 0.0), "W={w}: {tally:?}");
-            // The bound must not hold just because all copies were up to date.
+            // Some get must find exactly W fresh copies. Otherwise the bound might hold only
+            // because all copies were always up to date.
             assert!(rest[0] > 0.0, "W={w}: {tally:?}");
         }
     }

@@ -15,13 +15,13 @@ pub(super) enum Data {
 }
 
 impl Data {
-    /// The entry of a map. `None` if it is not there, or if this is not a map.
+    /// Looks up `key` in a map. Returns `None` if the key is missing, or if `self` is not a map.
     pub(super) fn get(&self, key: &str) -> Option<&Data> {
         let Data::Map(entries) = self else { return None };
         entries.iter().find(|(name, _)| name == key).map(|(_, value)| value)
     }
 
-    /// The entry of a map, unless it is `nil`.
+    /// Looks up `key` in a map, and treats a `nil` value as missing.
     pub(super) fn given(&self, key: &str) -> Option<&Data> {
         self.get(key).filter(|value| **value != Data::Nothing)
     }
@@ -72,7 +72,7 @@ impl From<&Edn<'_>> for Data {
             Edn::Map(map) => Data::Map(
                 map.iter().map(|(key, value)| (Data::from(key).text(), value.into())).collect(),
             ),
-            // For example `#jepsen.history.Op{...}`.
+            // Ignore the tag of a tagged value, such as `#jepsen.history.Op{...}`.
             Edn::Tagged(_, value) => Data::from(&**value),
             other => Data::Text(other.to_string()),
         }

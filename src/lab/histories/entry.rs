@@ -1,9 +1,10 @@
-//! One call or answer of a client, as the file has it.
+//! One record of a history file: a client's call, or the answer to it.
 
 use super::data::Data;
 use anyhow::{Context as _, Result, bail, ensure};
 
-/// The operation, from the key `f`. Several spellings may mean the same operation.
+/// The operation that a record names in its field `f`. Several spellings may mean the same
+/// operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Function {
     Read,
@@ -38,7 +39,7 @@ impl Function {
     }
 }
 
-/// The key `type`.
+/// A record's field `type`: a call (`Invoke`), or its success, failure or unknown outcome (`Info`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Type {
     Invoke,
@@ -50,17 +51,18 @@ pub(super) enum Type {
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) line: u64,
-    /// Its place among the records of the file, from 1. A whole history may be on one line.
+    /// The record's position in the file, counted from 1. The line number is not enough, because a
+    /// whole history may be on one line.
     pub(super) number: u64,
     pub(super) process: String,
     pub(super) r#type: Type,
     pub(super) f: Function,
-    /// `f` as the file spells it.
+    /// The operation's name, exactly as the record's field `f` spells it.
     pub(super) f_name: String,
     pub(super) is_final: bool,
     pub(super) time: Option<f64>,
     pub(super) key: Option<Data>,
-    /// `None` if the record lacks it, which differs from `nil`.
+    /// The record's field `value`. A missing field is `None`, while `nil` is `Some(Data::Nothing)`.
     pub(super) value: Option<Data>,
     pub(super) values: Option<Data>,
     pub(super) request: Option<String>,
@@ -122,7 +124,8 @@ impl Entry {
         matches!(self.f, Function::Delete | Function::Remove)
     }
 
-    /// What a read returned; `None` if this is not its answer.
+    /// Returns the result of a read. Returns `None` unless this entry is a successful answer to a
+    /// read.
     pub(super) fn returned(&self) -> Option<&Data> {
         let is_answer = !self.is_write() && self.r#type == Type::Ok;
         is_answer.then(|| self.values.as_ref().unwrap_or(self.value()))
@@ -136,7 +139,8 @@ impl Entry {
             && (self.f != Function::Cas || matches!(parts[1], Data::List(_)))
     }
 
-    /// Moves the key out of a value `[key value]`.
+    /// If the entry has no key and its value is a pair `[key value]`, splits the pair into
+    /// `self.key` and `self.value`.
     pub(super) fn split_pair(&mut self) {
         if let (None, Some(Data::List(pair))) = (&self.key, &mut self.value)
             && pair.len() == 2
@@ -147,7 +151,8 @@ impl Entry {
         }
     }
 
-    /// `line 3`, or `line 1 (event 3)` if `other` is on the same line.
+    /// Describes this entry's position for an error message, as in `line 3`. If `other` is on the
+    /// same line, adds the record number, as in `line 1 (event 3)`.
     pub(super) fn place_beside(&self, other: &Entry) -> String {
         match self.line == other.line {
             true => format!("line {} (event {})", self.line, self.number),

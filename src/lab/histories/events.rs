@@ -30,8 +30,9 @@ pub(super) fn event(entry: &Entry, kind: &Kind, caveats: &mut Caveats) -> Result
     Ok(Event { line: entry.line, client: entry.process.as_str().into(), what })
 }
 
-/// The entry's context. Its name must differ from the name of every value: the history checker
-/// treats a write whose context equals its own name as an operation on a set.
+/// Returns a name for the entry's context. The name gets a suffix, so that it never equals the name
+/// of a value. The history checker would mistake a write whose context and value have the same name
+/// for an operation on a set.
 fn context(entry: &Entry) -> Option<Name> {
     entry.context.as_ref().map(|context| Name::unique(context, "\0context"))
 }
@@ -73,7 +74,7 @@ fn whole(value: &Data) -> Result<i64> {
     number.with_context(|| format!("a counter takes whole numbers of 64 bits, not {text}"))
 }
 
-/// A write of a register or of siblings.
+/// Converts a write entry to an operation on a register, or on a store with siblings.
 fn write(entry: &Entry, kind: &Kind, caveats: &mut Caveats) -> Result<Operation> {
     let (f, context) = (&entry.f_name, context(entry));
     Ok(match (entry.f, entry.value()) {
@@ -129,7 +130,7 @@ fn returned(entry: &Entry, kind: &Kind) -> Result<Vec<Name>> {
     Ok(versions.iter().filter_map(version).collect())
 }
 
-/// The name of a write: its value, made unique by the name of its request if there is one.
+/// Returns the name that identifies a write: its value, combined with its request id if it has one.
 fn unique(value: &Data, request: Option<&str>) -> Name {
     match request {
         Some(request) => Name::unique(&value.text(), request),

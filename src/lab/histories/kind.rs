@@ -1,6 +1,6 @@
-//! The kind of store that a history is about. The names of operations do not show it: a `put` may
-//! replace what is there or add a sibling, and an `add` may extend a set or a counter. So the
-//! answers decide.
+//! Infers which kind of store a history describes. The names of operations are not enough: a `put`
+//! may replace a value or add a sibling, and an `add` may extend a set or a counter. The inference
+//! therefore also looks at the answers.
 
 use super::entry::{Entry, Function};
 use super::{Assumed, Data};
@@ -13,12 +13,13 @@ pub(super) struct Kind {
     /// The value of each key at the start.
     pub(super) initial: Option<String>,
     pub(super) appends: bool,
-    /// Whether its writes add and remove single elements.
+    /// Whether the store is a set, whose writes add or remove single elements.
     pub(super) is_set: bool,
 }
 
 impl Kind {
-    /// The kind that the entries show, unless it is given.
+    /// Infers the kind of store from `entries`. Facts in `assumed` take precedence over the
+    /// inference.
     pub(super) fn of(entries: &[Entry], assumed: &Assumed, is_set: bool) -> Result<Kind> {
         let first = |all: &[Function]| entries.iter().find(|entry| all.contains(&entry.f));
         let adds = first(&[Function::Add, Function::Increment, Function::Decrement]);
@@ -57,7 +58,7 @@ impl Kind {
         Ok(Kind { store, initial, appends, is_set: is_set || shows_set })
     }
 
-    /// The kind in words.
+    /// Describes the kind of store in one phrase, for the output.
     pub(super) fn name(&self) -> &'static str {
         match self.store {
             Store::Register => "a register: each write replaces the value",
@@ -68,7 +69,8 @@ impl Kind {
     }
 }
 
-/// Infers the kind of store: a register, unless reads return collections that no client wrote.
+/// Confirms that a history with register writes describes a register. Fails if a read returns a
+/// collection although no client wrote one.
 fn register(entries: &[Entry]) -> Result<Store> {
     let is_written = |it: &Entry| it.f == Function::Write && it.value().is_collection();
     let is_read = |it: &&Entry| it.returned().is_some() && it.value().is_collection();
@@ -96,8 +98,8 @@ fn by_answers(entries: &[Entry], has_adds: bool) -> Store {
     }
 }
 
-/// The value that keys have at the start: all reads that are answered before the first write of
-/// their key return it.
+/// Infers the initial value of all keys from the reads that are answered before their key's first
+/// write. Returns `None` unless all those reads return the same value.
 fn first_answer(entries: &[Entry], appends: bool) -> Option<String> {
     let (mut written, mut initial) = (BTreeSet::new(), BTreeSet::new());
     for entry in entries {

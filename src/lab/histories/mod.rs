@@ -1,8 +1,8 @@
 //! Reads histories of clients, for `dynamo audit --history`: JSON, or EDN as Jepsen writes it.
 //!
-//! Both formats have the same keys and operations, so both become `Data` first. `docs/formats.md`
-//! lists them. No record is dropped silently: it becomes an event, is counted as a caveat, or makes
-//! the reader refuse the file.
+//! Both formats have the same fields and operations (see `docs/formats.md`), so both are first
+//! parsed into `Data`. No record is dropped silently. Each record either becomes an event, is
+//! counted in a warning (a `Caveat`), or causes the file to be rejected.
 
 mod caveats;
 mod data;
@@ -25,10 +25,10 @@ use kind::Kind;
 use records::Records;
 use std::io::BufRead;
 
-/// Facts about a store that its history need not show.
+/// Facts about the store that the user supplies, because its history may not reveal them.
 #[derive(Clone, Debug, Default)]
 pub struct Assumed {
-    /// If `None`, the operations and the answers decide.
+    /// The kind of store. If `None`, it is inferred from the operations and their answers.
     pub store: Option<Store>,
     /// The value of each key at the start.
     pub initial: Option<String>,
@@ -52,7 +52,8 @@ impl History {
         History::read(input, assumed, false)
     }
 
-    /// With `is_set`, the store is a set even if no operation shows it.
+    /// Reads a whole history, like [`History::of`]. If `is_set` is true, the store is treated as a
+    /// set even if no operation shows that.
     #[doc(hidden)]
     pub fn read(mut input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
         let mut bytes = Vec::new();

@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use dynamo_judge::clients::Store;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The places of the calls that have an answer, and of their answers.
+/// Pairs of indices into the entries: a call, and its answer. Unanswered calls have no pair.
 pub(super) type Pairs = Vec<(usize, usize)>;
 
 /// Matches each answer with its call, and copies the key and the flag `final` from one to the
@@ -68,7 +68,8 @@ fn differ(what: &str, (call, asked): (&Entry, &str), (answer, told): (&Entry, &s
     )
 }
 
-/// Refuses operations without a key among others that have one: they would form a key of their own.
+/// Fails if some operations name a key and others do not. The operations without a key would be
+/// checked as if they all used one extra key.
 fn demand_keys(entries: &[Entry]) -> Result<()> {
     let matters = |it: &&Entry| it.is_write() || it.r#type == Type::Ok;
     let with = entries.iter().find(|it| it.key.is_some());
@@ -97,7 +98,8 @@ pub(super) fn compare_values(
             continue;
         }
         match store {
-            // Some counters answer with their new sum, and some deletes with the old value.
+            // A differing value is only a caveat in two cases: some counters answer with their new
+            // sum, and some deletes answer with the old value.
             Store::Counter => caveats.count(Cause::AnswerOfAdd, answer.line),
             _ if call.is_delete() && *asked == Data::Nothing => {
                 caveats.count(Cause::ValueOfDelete, answer.line);

@@ -7,13 +7,15 @@ use clojure_reader::error::Code;
 use serde_json::{Deserializer, Value};
 use std::fmt::Display;
 
-/// The deepest nesting of one record. The reader of EDN calls itself for each level.
+/// The maximum nesting depth of a record. The limit protects the stack, because the EDN parser is
+/// recursive.
 const MAX_DEPTH: usize = 64;
 
 pub(super) struct Records {
     text: String,
-    /// The bytes that were read, and the lines in them.
+    /// The number of bytes of `text` consumed so far.
     read: usize,
+    /// The line number at the offset `read`.
     line: u64,
     format: Format,
     /// Whether the last record is cut off. A program that was killed may have left half of it.
@@ -60,7 +62,8 @@ impl Records {
             Format::Json => self.next_json()?,
             Format::Edn => self.next_edn()?,
         };
-        // A record that is not closed would swallow all that follow it.
+        // An incomplete record is allowed only at the end of the file. If more records follow,
+        // report an error: the unclosed record would otherwise hide them all.
         let rest = &self.text[self.read..];
         let processes = || rest.matches(":process").chain(rest.matches("\"process\""));
         let has_next = || rest.contains("\n{") || processes().count() > 1;
@@ -134,7 +137,7 @@ impl Records {
     }
 }
 
-/// Whether a whole number in it was too large for an integer, and so was rounded.
+/// Whether `value` contains a number so large that parsing it as a float may have rounded it.
 fn is_rounded(value: &Value) -> bool {
     match value {
         Value::Number(number) => {
@@ -146,8 +149,8 @@ fn is_rounded(value: &Value) -> bool {
     }
 }
 
-/// Where the first EDN record ends, and the places of the letters that mark large numbers, as in
-/// `12N`. `None` if it has no end.
+/// Finds the end of the first EDN record in `text`. Also returns the offsets of all big-number
+/// suffixes in it, such as the `N` of `12N`. Returns `None` if the record is not closed.
 fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
     let bytes = text.as_bytes();
     let (mut depth, mut is_text, mut marks, mut place) = (0, false, Vec::new(), 0);

@@ -28,7 +28,7 @@ pub(super) struct LoadState {
     pub(super) latency: [Histogram; 2],
     pub(super) staleness: Staleness,
     history: History,
-    /// The write of each value; no two writes have the same.
+    /// Maps each value to the write that stored it. No two writes have the same value.
     writes: HashMap<Value, Write>,
     /// When the latest write of each key was acknowledged.
     acknowledged: BTreeMap<u32, Instant>,
@@ -59,7 +59,7 @@ impl LoadState {
     }
 }
 
-/// Starts the clients of `setup.load`, which send `count` requests together.
+/// Starts the client threads of `setup.load`. They send `count` requests in total.
 pub(super) fn start(shared: &Arc<Shared>, setup: &Setup, count: u64) -> Result<()> {
     let clients = setup.load.clients;
     ensure!(
@@ -92,7 +92,8 @@ struct Worker {
     keys: Keys,
     /// The share of gets among all tasks.
     gets: f64,
-    /// The latest read of each key by this client. A write of the key consumes it.
+    /// This client's latest read of each key: the context, and the writes that it returned. The
+    /// client's next put of the key uses and removes the entry.
     known: BTreeMap<u32, (Context, Vec<Write>)>,
 }
 

@@ -1,8 +1,9 @@
 //! A cluster of real nodes for the page of `dynamo web`: processes on this machine that talk over
 //! UDP.
 //!
-//! The page must not wait. So one thread kills and starts nodes, another one polls their status,
-//! and each request has its own thread. They communicate through `Shared`.
+//! Requests from the web page must not block. One thread therefore kills and starts nodes, a second
+//! thread polls their status, and each client request has its own thread. The threads communicate
+//! through `Shared`.
 
 mod load;
 
@@ -30,7 +31,7 @@ use std::time::{Duration, Instant};
 
 /// Interval between status polls of all nodes.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// Copies are counted once in this many polls.
+/// Only one in this many status polls also counts the objects that each node stores.
 const COUNT_EVERY: u32 = 5;
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(150);
@@ -86,8 +87,8 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Starts the cluster of a plan: this program once for each node, with its data in a temporary
-/// folder. `stop` ends the attempt.
+/// Starts the cluster that `plan` describes. Each node is a child process of this program, with its
+/// data in a temporary folder. Setting `stop` aborts the start.
 pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
     let setup = &plan.setup;
     let most = MAX_LOCAL_NODES;
@@ -129,7 +130,8 @@ pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
     }))
 }
 
-/// Gives the nodes the latency of the plan, and turns gossip off if it says so.
+/// Returns a function that adapts each node's configuration to `plan`. It injects the plan's
+/// network latency, and turns gossip off unless `plan.gossips` is set.
 fn adjust(plan: &Plan) -> Adjust {
     let (latency, gossips) = (plan.setup.network.latency.clone(), plan.gossips);
     Box::new(move |config: &mut NodeConfig| {
@@ -157,8 +159,8 @@ impl Shared {
     /// Polls the status of all nodes until the cluster stops.
     fn watch(&self) {
         for round in 0u32.. {
-            // Read the length first: in the head of the `for` loop, the lock would be held for the
-            // whole loop.
+            // Read the length in a separate statement. A lock taken in the `for` header would be
+            // held for the whole loop.
             let count = locked(&self.nodes).len();
             for node in 0..count {
                 if self.has_ended.load(Ordering::Relaxed) {
@@ -170,8 +172,8 @@ impl Shared {
         }
     }
 
-    /// Polls a node's status. With `counts`, also counts its copies, for which the node reads all
-    /// of them.
+    /// Polls a node's status. If `counts` is true, also asks how many objects the node stores,
+    /// which makes the node read them all.
     fn look_at(&self, node: usize, counts: bool) {
         let (address, is_there) = {
             let seen = &locked(&self.nodes)[node];
@@ -237,7 +239,7 @@ impl Shared {
         Ok(())
     }
 
-    /// The first member that is up.
+    /// Returns the index of the first member that is running and not paused.
     fn contact(&self) -> Result<usize> {
         let nodes = locked(&self.nodes);
         let membership = latest(&nodes);
@@ -291,7 +293,7 @@ impl Running for RealCluster {
                 suspects: status.suspects,
             }
         };
-        // Do not count the copies of a node that has left.
+        // Check only current members for agreement. A node that has left may still hold old copies.
         let members = nodes.iter().enumerate().filter(|(number, _)| is_member(*number as u64));
         let statuses: Option<Vec<Status>> = members.map(|(_, seen)| seen.status.clone()).collect();
         let is_quiet = |statuses: &[Status]| statuses.iter().all(|status| status.hints == 0);

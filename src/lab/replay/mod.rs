@@ -40,9 +40,9 @@ impl Venue {
     }
 }
 
-/// Replays a trace that the model has taken already. `binary` is the program `dynamo`, for
-/// [`Venue::Udp`]. `watch` is called with the number of each step that was equal, from 1. An error
-/// names the first step that differs, and how.
+/// Replays a model trace in `venue`, and compares all nodes with the model after each step.
+/// `binary` is the path of `dynamo`, which [`Venue::Udp`] needs. `watch` is called with the number
+/// of each matching step, counted from 1. An error describes the first step that differs.
 pub fn replay(
     trace: &Trace,
     venue: Venue,
@@ -50,7 +50,7 @@ pub fn replay(
     watch: &mut dyn FnMut(usize),
 ) -> Result<()> {
     match venue {
-        // A trace exists only if the model has taken its steps.
+        // There is nothing to compare: the model itself produced the trace.
         Venue::Model => (1..=trace.steps.len()).for_each(watch),
         Venue::Sim => {
             let goes_back = trace.model.scenario().faults.restored_disks;

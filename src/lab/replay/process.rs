@@ -15,13 +15,13 @@ use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
-/// The first line: which node this is.
+/// The first line that the parent sends. It tells the process which node to run, and how.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Opening {
     /// The scenario of the trace. It holds the configuration of the core.
     pub scenario: String,
     pub node: usize,
-    /// Where messages to each node go, from n0.
+    /// The address for messages to each node, indexed by node number.
     pub members: Vec<SocketAddr>,
     /// The folder with the data folders of all nodes.
     pub folder: PathBuf,
@@ -30,7 +30,8 @@ pub struct Opening {
     pub sabotage: Option<Sabotage>,
 }
 
-/// The address and the digest of a node that has taken the step, or why it cannot continue.
+/// A process's reply to one step: the node's address and the digest of its state, or an error that
+/// says why the node cannot continue.
 pub type StepResult = Result<(SocketAddr, [u8; 32]), String>;
 
 #[deprecated(note = "use `StepResult`")]
@@ -67,7 +68,8 @@ fn open(opening: &Opening) -> Result<(Stepped, SocketAddr)> {
     for (member, address) in config.nodes.iter_mut().zip(&opening.members) {
         member.address = *address;
     }
-    // It listens on a free port, while messages to it go to `members[node]`.
+    // The node listens on a free port. Its peers send to `members[node]` instead, where the parent
+    // process holds each message until the trace delivers it.
     config.listen = Some((Ipv4Addr::LOCALHOST, 0).into());
     config.reserve_mib = 0;
     config.faults = opening

@@ -1,8 +1,8 @@
 //! Follows a trace on a cluster outside the model.
 //!
-//! The model says which input each node gets. The network of the other cluster must have the
-//! message of each delivery, because a node there has sent it. After each step the messages, the
-//! answers to clients and the digests of all nodes must be those of the model.
+//! The model decides which input each node gets. A message can be delivered only if a node of the
+//! replaying cluster has really sent it. After each step, the messages sent, the answers to clients
+//! and the state digests of all nodes must equal those of the model.
 
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_models::scenario::Batches;
@@ -25,7 +25,8 @@ pub trait Cluster {
     /// Lets a node handle an input. A message comes over the network of the cluster.
     fn handle(&mut self, node: NodeId, input: Input) -> Result<()>;
 
-    /// Stops a node in the state `before`. Of its disk the state in `after` remains.
+    /// Crashes a node. `before` and `after` are the model's states around the crash. The node's
+    /// disk must keep exactly what it holds in `after`.
     fn crash(&mut self, node: NodeId, before: &State, after: &State) -> Result<()>;
 
     /// Lets the buffered writes of a node reach its disk.
@@ -36,16 +37,16 @@ pub trait Cluster {
         bail!("this cluster cannot fill the disk of {node}")
     }
 
-    /// The next message or answer that a node has sent. With `waits`, blocks for it; `None` if
-    /// nothing comes.
+    /// Returns the next message or answer that a node has sent, or `None` if there is none. If
+    /// `waits` is true, waits for one before giving up.
     fn output(&mut self, waits: bool) -> Result<Option<Output>>;
 
-    /// The digest of a node, or of its disk while it is down.
+    /// Returns a hash of the node's state. While the node is down, the hash covers only its disk.
     fn digest(&mut self, node: NodeId) -> Result<[u8; 32]>;
 }
 
-/// Founds `cluster` and lets it take the steps of the trace. `watch` is called after each step that
-/// was equal. An error is the first difference, with its step.
+/// Starts the nodes of `cluster`, and runs the steps of `trace` on them. Calls `watch` after each
+/// step that matches the model. An error describes the first difference, and names its step.
 pub fn follow(
     trace: &Trace,
     cluster: &mut dyn Cluster,
@@ -69,7 +70,7 @@ pub fn follow(
     Ok(())
 }
 
-/// Starts all nodes for the first time, and gives them the scenario's past.
+/// Starts all nodes for the first time, and applies the scenario's initial writes (its `past`).
 fn found(trace: &Trace, cluster: &mut dyn Cluster) -> Result<()> {
     for (node, input) in trace.model.founding() {
         cluster.handle(node, input)?;
@@ -77,8 +78,8 @@ fn found(trace: &Trace, cluster: &mut dyn Cluster) -> Result<()> {
     }
     let scenario = trace.model.scenario();
     if scenario.faults.restored_disks || !scenario.past.is_empty() {
-        // Flush, so that no crash undoes the scenario's initial writes. For a restored disk, this
-        // is the backup to which a crash returns.
+        // Flush, so that no crash undoes the scenario's initial writes. If the scenario restores
+        // disks, the flushed state is also the backup that a crash restores.
         (0..trace.nodes() as u64).map(NodeId).try_for_each(|node| cluster.flush(node))?;
     }
     if scenario.faults.unnoticed {
@@ -87,7 +88,8 @@ fn found(trace: &Trace, cluster: &mut dyn Cluster) -> Result<()> {
     Ok(())
 }
 
-/// Backs up a node's disk, and tells its neighbours its next rollback counter.
+/// Backs up a node's disk. Then increments the node's rollback counter and delivers the new value
+/// to its neighbours, so that a restore of this backup can be detected.
 fn back_up(cluster: &mut dyn Cluster, node: NodeId) -> Result<()> {
     cluster.flush(node)?;
     cluster.handle(node, Input::Mark)?;
@@ -97,7 +99,8 @@ fn back_up(cluster: &mut dyn Cluster, node: NodeId) -> Result<()> {
     Ok(())
 }
 
-/// Takes one step. `sent` holds all messages that nodes of this cluster have sent.
+/// Runs step `place` of the trace on `cluster`, and compares the outputs with the model's. `sent`
+/// collects all outputs so far, so that only messages that were really sent are delivered.
 fn take(
     trace: &Trace,
     place: usize,
@@ -151,7 +154,7 @@ fn take(
 }
 
 impl Output {
-    /// What the node does, in words.
+    /// Describes this output as a phrase for an error message, such as `sends n1 ...`.
     fn does(&self) -> String {
         match self {
             Output::Message { to, message, .. } => format!("sends {to} {message}"),

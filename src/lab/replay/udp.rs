@@ -1,10 +1,10 @@
-//! A cluster of real processes that takes the steps of a trace. No clock and no sleep decides
-//! anything.
+//! A cluster of real processes that runs a trace step by step. The trace alone decides the order of
+//! events; timing has no influence.
 //!
-//! Each node has a mailbox: the UDP address to which the other nodes send its messages. This
-//! process holds what arrives there. When the trace delivers a message, it is sent on to the node,
-//! from the mailbox of its sender. So a message can arrive late, twice or never, also after its
-//! receiver was killed and has started again.
+//! Each node has a mailbox: a UDP socket of this process, to which the other nodes send that node's
+//! messages. When the trace delivers a message, this process forwards it to the node from the
+//! sender's mailbox. A message can therefore arrive late, twice or never, and even after its
+//! receiver has restarted.
 
 use super::process::{Opening, StepResult};
 use super::stage::{self, Output};
@@ -34,21 +34,23 @@ use tempfile::TempDir;
 /// The time limit for one step of a process, and for the delivery of one message.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// While waiting for a process, collect datagrams at this interval. Only large messages need that.
+/// While waiting for a process, drain the sockets at this interval. Only large messages need this,
+/// because they could overflow a socket's buffer.
 const LOOK_EVERY: Duration = Duration::from_millis(1);
 
 /// The cluster. Dropping it kills the processes and removes their data.
 pub struct Cluster {
     binary: PathBuf,
-    /// Before `folder`: the processes must be killed before their data is deleted.
+    /// The node processes. This field must be declared before `folder`, so that a drop kills the
+    /// processes before it deletes their data.
     machines: Vec<Machine>,
     folder: TempDir,
     /// The scenario as a file, which tells each process its configuration.
     scenario: String,
     /// Whether a crash rolls a disk back to its last flush.
     goes_back: bool,
-    /// The part of the data folder that is rolled back: only the store, which the node detects, or
-    /// the whole folder.
+    /// The subfolder of a node's data that a crash rolls back. It is either `STORE`, a rollback
+    /// that the node can detect by itself, or `""` for the whole data folder.
     backed_up: &'static str,
     sabotage: Option<(NodeId, Sabotage)>,
     /// The socket of all clients.
@@ -59,12 +61,12 @@ pub struct Cluster {
 
 struct Machine {
     mailbox: Caller,
-    /// The running process, and where its answers arrive.
+    /// The running process, and a channel that receives the lines of its standard output.
     process: Option<(NodeProcess, Receiver<String>)>,
     /// Where the process listens.
     address: SocketAddr,
     digest: [u8; 32],
-    /// The database at the last flush, if a crash goes back to it.
+    /// The node's files as of its last flush. Used only if the scenario's crashes restore a backup.
     backup: Files,
 }
 
@@ -77,8 +79,8 @@ impl Cluster {
             let (mailbox, backup) = (socket()?, Files::new());
             Ok(Machine { mailbox, process: None, address: free, digest: [0; 32], backup })
         };
-        // In memory if possible: nothing has to survive a power failure, and there a commit takes
-        // no time.
+        // Keep the data in memory (`/dev/shm`) if possible. Commits are much faster there, and a
+        // replay need not survive a power failure.
         let folder = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir());
         let scenario = trace.model.scenario();
         Ok(Cluster {
@@ -131,7 +133,8 @@ impl Cluster {
         self.order(node, &opening)
     }
 
-    /// Writes a line to a process, and waits until it has done what the line says.
+    /// Sends `order` to the node's process as one line of JSON, and waits for its reply. Records
+    /// the address and the state digest from the reply.
     fn order(&mut self, node: NodeId, order: &impl serde::Serialize) -> Result<()> {
         let line = serde_json::to_string(order)? + "\n";
         let deadline = Instant::now() + PATIENCE;
@@ -158,8 +161,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes what has arrived at the mailboxes and at the clients. Waits for the clients until
-    /// `deadline`.
+    /// Moves all received peer messages and client answers into `self.outputs`. Waits for client
+    /// answers until `deadline`.
     fn collect(&mut self, deadline: Instant) -> Result<()> {
         for (to, machine) in (0..).map(NodeId).zip(&mut self.machines) {
             while let Some((_, frame)) = machine.mailbox.receive(Instant::now())? {
@@ -254,7 +257,9 @@ impl stage::Cluster for Cluster {
 /// The folder of the database in a data folder.
 const STORE: &str = "store";
 
-/// Adds the Merkle trees that the next process will build, over the keys of the trees in `left`.
+/// Adds to `disk` the Merkle trees that the node will rebuild when it restarts, so that its digest
+/// is comparable with the model's. The trees cover the same keys as those on `left`, the model's
+/// disk after the crash.
 fn with_trees(disk: RealDisk, left: &Disk) -> WithTrees<RealDisk> {
     let identity = disk.get(&RecordKey::Identity);
     let mut disk = WithTrees::new(disk);
@@ -277,8 +282,9 @@ fn with_trees(disk: RealDisk, left: &Disk) -> WithTrees<RealDisk> {
     disk
 }
 
-/// Undoes the buffered writes of a node that was killed. `kill -9` leaves them with the operating
-/// system; the crash of the trace is one of the whole machine.
+/// Undoes a killed node's unsynced writes, so that `disk` equals `left`, the model's disk after the
+/// crash. The trace's crash is a machine crash, which loses those writes. `kill -9` does not,
+/// because the operating system still has them.
 fn undo(disk: &mut RealDisk, left: &Disk) -> Result<()> {
     let now: Vec<_> = records(disk).collect();
     for (name, record) in &now {

@@ -7,10 +7,11 @@ use dynamo_models::numbers::grouped;
 use dynamo_models::scenario::Property;
 use std::time::Duration;
 
-/// The time that a scenario gets as actors, unless the user gives another.
+/// The default time limit for checking one scenario in the actor encoding.
 pub const TIME: Duration = Duration::from_secs(10);
 
-/// `actors` and `cluster` are the reports on the same scenarios.
+/// Builds the page that compares the two encodings. `actors` and `cluster` must hold the reports of
+/// the same scenarios, in the same order.
 pub fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
     let row = |((named, actors), (_, cluster)): (&Checked, &Checked)| {
         let ours: Vec<&str> = by_our_engine(actors).map(Property::name).collect();
@@ -51,8 +52,9 @@ fn verdicts(actors: &Report, cluster: &Report) -> String {
     }
 }
 
-/// The properties that our engine had to decide. Stateright can refute `converges` by a terminating
-/// run, but decides no other property about the future of a state.
+/// Returns the properties that our engine decided because Stateright could not. These are the
+/// properties about what can happen after a state, such as liveness. The exception is a refutation
+/// of `converges` by a finite run, which Stateright can find.
 fn by_our_engine(actors: &Report) -> impl Iterator<Item = Property> {
     let ends = |one: &Judgement| {
         let trace = actors.finding(one.property.name()).and_then(|finding| finding.trace);

@@ -37,7 +37,7 @@ fn whole(reports: &[Checked]) -> Coverage {
 const ABOUT: &str = "Steps of each kind of action, how many of them found a new \
     state, and which kinds that the scenario leaves room for were never taken.";
 
-/// A table for each scenario, and one for all together if there are several.
+/// Formats an action coverage table for each scenario, and a total if there are several scenarios.
 pub fn text(reports: &[Checked]) -> String {
     let mut text = format!("\n{ABOUT}\n");
     for (named, report) in reports {
@@ -54,8 +54,9 @@ pub fn text(reports: &[Checked]) -> String {
     text
 }
 
-/// The coverage of all scenarios together. It names every kind of action that was never taken, even
-/// if no scenario allows it.
+/// Sums the action coverage of all scenarios. Returns the table, and sentences that list the
+/// actions never taken and the mechanisms reached. An untaken action is listed even if no scenario
+/// allows it.
 fn total(reports: &[Checked]) -> (Sheet, Vec<String>) {
     let all = whole(reports);
     let idle = Kind::ALL.iter().copied().filter(|&kind| all.of(kind as u8).steps == 0);

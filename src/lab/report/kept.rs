@@ -8,12 +8,12 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 pub trait Finding: Clone + Serialize + DeserializeOwned {
-    /// Whether this is the complete result for `key`. The key names everything that the result
-    /// depends on. A result that a limit has cut short is not complete, and is computed again.
+    /// Whether this record is the complete result for `key`. The key identifies all inputs of the
+    /// computation. A result that a limit cut short is not complete, so it is computed again.
     fn tells(&self, key: &str) -> bool;
 }
 
-/// The saved results of a file. Without a path, nothing is saved.
+/// A cache of results that is stored in a file. If `path` is `None`, nothing is saved.
 pub struct Kept<R> {
     path: Option<PathBuf>,
     records: Vec<R>,

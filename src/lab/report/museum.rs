@@ -21,12 +21,14 @@ pub struct Record {
     property: String,
     /// The decisions and settings that re-create the bug.
     changes: Vec<(String, String)>,
-    /// The maximum length of the counterexample that the exhibit states: operations, faults and
-    /// exchanges. `None` for a bug that is shown by enumerating small cases.
+    /// The exhibit's stated limit on the length of its counterexample. The length counts client
+    /// operations, faults and anti-entropy exchanges. `None` for a bug that is shown by enumerating
+    /// small cases.
     within: Option<usize>,
     length: Option<usize>,
     counterexample: Option<TraceFile>,
-    /// The first small case that the historical rule gets wrong, if the exhibit enumerates cases.
+    /// The first case in which the buggy rule gives a wrong result. Only for exhibits that test a
+    /// single rule on all small cases.
     pub case: Option<String>,
     broken_states: u64,
     safe: String,
@@ -34,7 +36,7 @@ pub struct Record {
     /// `as-catalogued`, `different` or `inconclusive`.
     outcome: String,
     seconds: f64,
-    /// Everything that the result depends on: see [`key`].
+    /// The cache key, which identifies all inputs of this result (see [`key`]).
     key: String,
 }
 
@@ -64,7 +66,8 @@ impl Record {
         replay_on_core(self.counterexample.as_ref()?).ok()
     }
 
-    /// Tries the rules of an enumeration on all small cases and records the result.
+    /// Runs an exhibit that tests a single rule. Tries both the buggy rule and the correct rule on
+    /// all small cases, and returns the result.
     pub fn of_cases(exhibit: &Enumerated) -> anyhow::Result<Record> {
         let started = Instant::now();
         let tried = try_cases(exhibit).with_context(|| {
@@ -86,7 +89,8 @@ impl Record {
         })
     }
 
-    /// The bug in two sentences; `None` if it does not show as the exhibit states.
+    /// Describes the bug and the correct behaviour in two sentences. Returns `None` if the result
+    /// is not what the exhibit predicts.
     pub fn sentences(&self) -> Option<String> {
         if !self.is_as_catalogued() {
             return None;
@@ -112,7 +116,8 @@ impl Record {
         self.outcome == "inconclusive"
     }
 
-    /// Whether the bug shows as the exhibit states, and the safe protocol does not have it.
+    /// Whether the result is as the exhibit predicts: the buggy variant fails, and the correct
+    /// protocol passes.
     pub fn is_as_catalogued(&self) -> bool {
         self.outcome == "as-catalogued"
     }
@@ -133,7 +138,8 @@ fn named(outcome: Outcome) -> String {
     .into()
 }
 
-/// Everything that a record depends on: the sources, both scenarios and the maximum length.
+/// Returns the cache key of an exhibit's result. It combines hashes of the source code and of the
+/// correct and the buggy scenario with the counterexample's length limit.
 pub fn key(exhibit: &Exhibit) -> String {
     let worlds = [&exhibit.safe, &exhibit.broken].map(|world| world.content_hash());
     format!("{}-{}-{}-{}", &SOURCES[..16], &worlds[0][..16], &worlds[1][..16], exhibit.within)

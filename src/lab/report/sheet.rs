@@ -25,8 +25,8 @@ impl Sheet {
         self.plain(&self.head.iter().map(|name| Sheet::stacked(name)).collect::<Vec<_>>())
     }
 
-    /// A heading on several lines, for a narrow column. It is split at its spaces, or else at its
-    /// hyphens if it has more than 9 characters.
+    /// Splits a heading into several lines, for a narrow column. A heading with spaces is split at
+    /// them. A heading without spaces is split at its hyphens if it has more than 9 characters.
     pub fn stacked(heading: &str) -> String {
         match heading.contains(' ') || heading.len() <= 9 {
             true => heading.replace(' ', "\n"),

@@ -5,7 +5,7 @@ use dynamo_models::scenario::{Mechanism, Property, Scenario};
 use std::path::PathBuf;
 
 pub struct Named {
-    /// The name of its file, or else its title.
+    /// The name of the scenario's file, or the scenario's title if it has no file.
     pub name: String,
     pub file: Option<PathBuf>,
     pub scenario: Scenario,
@@ -15,19 +15,21 @@ pub struct Named {
 pub const FOLDER: &str = "models/scenarios";
 
 impl Named {
-    /// The shortest argument that names it on the command line: its name in the default suite, or
-    /// else its file.
+    /// Returns the shortest command-line argument that selects this scenario: its name if it is in
+    /// the default suite, otherwise its path. Returns `None` if it has no file.
     pub fn argument(&self) -> Option<String> {
         let file = self.file.as_ref()?;
         Some(match file.starts_with(FOLDER) {
-            // The name alone would stand for the whole topic.
+            // The scenario has the same name as its topic, so the bare name would select the whole
+            // topic.
             true if self.folder() == Some(&self.name) => format!("{0}/{0}", self.name),
             true => self.name.clone(),
             false => file.display().to_string(),
         })
     }
 
-    /// The folder of its file. In the default suite this is the topic.
+    /// The name of the folder that contains the scenario's file. In the default suite this is the
+    /// topic.
     pub fn folder(&self) -> Option<&str> {
         self.file.as_ref()?.parent()?.file_name()?.to_str()
     }
@@ -35,8 +37,8 @@ impl Named {
 
 pub type Checked<'a> = (&'a Named, Report);
 
-/// The reasons to doubt verdicts: a limit stopped the search, or a demanded mechanism was not
-/// reached.
+/// Returns a warning for each reason to doubt a scenario's verdicts: a limit stopped its search, or
+/// no run reached a mechanism that it requires.
 pub(super) fn reservations(reports: &[Checked]) -> impl Iterator<Item = String> {
     reports.iter().flat_map(|(Named { name, .. }, report)| {
         let limited = report.limited_by();

@@ -13,7 +13,7 @@ pub struct Tally {
     pub holding: usize,
     /// Properties that are refuted as expected.
     pub on_purpose: usize,
-    /// Properties that are refuted although the scenario expects nothing.
+    /// Properties that are refuted, and for which the scenario states no expected verdict.
     pub refuted: usize,
     /// Verdicts that differ from the expected ones.
     pub different: usize,
@@ -73,8 +73,8 @@ impl Tally {
     }
 }
 
-/// A sentence about the exploration: states, time, the probability of a hash collision, and what is
-/// not covered.
+/// Summarises the searches in a few sentences: the number of states, the time, the probability of a
+/// hash collision, and what the model does not cover.
 pub fn effort(reports: &[Checked], elapsed: Option<Duration>) -> String {
     let states: u64 = reports.iter().map(|(_, report)| report.unique()).sum();
     let passes = reports.iter().flat_map(|(_, report)| report.passes());

@@ -5,10 +5,10 @@
 use dynamo_models::scenario::Property;
 
 pub struct Topic {
-    /// The folder of its scenarios.
+    /// The folder in `models/scenarios` that holds the topic's scenarios.
     pub folder: &'static str,
     pub title: &'static str,
-    /// The lesson of the example.
+    /// One sentence that says what the counterexample of `example` demonstrates.
     pub lesson: &'static str,
     /// The scenario and the refuted property that show the lesson.
     pub example: (&'static str, Property),

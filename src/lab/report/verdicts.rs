@@ -27,7 +27,7 @@ fn sheet(reports: &[Checked]) -> Sheet {
     Sheet { head, rows: reports.iter().map(row).collect(), numbers: 5..6 }
 }
 
-/// A property in its cell, such as `monotonic-reads (10 actions)`.
+/// Formats a property's verdict for a table cell, as in `monotonic-reads (10 actions)`.
 fn entry(judgement: &Judgement) -> String {
     let surprise = if judgement.outcome() == Outcome::Different { "UNEXPECTED: " } else { "" };
     let name = judgement.property.name();

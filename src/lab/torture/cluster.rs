@@ -37,7 +37,7 @@ const PATIENCE: Duration = Duration::from_secs(40);
 /// The step by which the simulated clock advances.
 const STEP: Duration = Duration::from_millis(500);
 
-/// How often a node may fail to start. A damaged store may need two attempts.
+/// The maximum number of attempts to start a node. A node with a damaged store may need two.
 const STARTS: u32 = 4;
 
 /// The nodes, and the datagrams between them.
@@ -45,17 +45,18 @@ pub(super) struct Cluster {
     configs: Vec<NodeConfig>,
     protocol: Arc<Config>,
     nodes: [Option<Shell<RecordedDisk>>; NODES],
-    /// The client's end of the wire.
+    /// The client's endpoint of the wire protocol.
     client: Endpoint,
     /// Datagrams on their way, with their senders.
     network: VecDeque<(SocketAddr, Datagram)>,
     answers: BTreeMap<RequestId, Answer>,
     now: Duration,
     pub(super) cut_off: Option<usize>,
-    /// Whether a starting node asks the others if its disk was rolled back.
+    /// Whether a restarting node checks with the other nodes that its disk has not been rolled
+    /// back.
     pub(super) asks: bool,
     requests: u64,
-    /// Why nodes have stopped or not started.
+    /// The error message of each node that has stopped or failed to start.
     pub(super) failures: Vec<String>,
 }
 
@@ -107,8 +108,8 @@ impl Cluster {
         Err(anyhow!("n{node} does not start: {:?}", self.failures.last()))
     }
 
-    /// Raises the rollback counters of all disks, so that a later rollback to the current content
-    /// is detected.
+    /// Increments every node's rollback counter. If a disk is later restored to its state before
+    /// this call, the node can detect that.
     pub(super) fn mark(&mut self) {
         (0..NODES).for_each(|node| self.turn(node, |shell| shell.step(Input::Mark)));
         self.deliver();
@@ -169,18 +170,20 @@ impl Cluster {
         self.deliver();
     }
 
-    /// Runs an iteration of a node.
+    /// Runs one event-loop iteration of node `at`, with `act` as its input. Commits the writes and
+    /// sends the resulting datagrams.
     fn turn(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
         self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Done));
     }
 
-    /// Runs an iteration of a node up to its commit. The datagrams that depend on the commit stay
-    /// in the node.
+    /// Runs one event-loop iteration of node `at`, and commits its writes. The node is not told
+    /// that the commit finished, so it holds back the datagrams that depend on it.
     pub(super) fn commit(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
         self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Pending));
     }
 
-    /// If the iteration fails, the node has stopped.
+    /// Runs one event-loop iteration of node `at`: `act` supplies the input, and `commit` commits
+    /// the writes. If the iteration fails or panics, the node stops.
     fn iterate(
         &mut self,
         at: usize,
@@ -219,7 +222,7 @@ impl Cluster {
             };
             let (sender, receiver) = (place(from), place(datagram.to));
             let is_cut = |node| self.cut_off.is_some() && node == self.cut_off;
-            // Clients reach all nodes.
+            // The partition affects only traffic between nodes. The client can reach every node.
             let arrives = sender.is_none() || !(is_cut(sender) || is_cut(receiver));
             if let Some(receiver) = receiver.filter(|_| arrives) {
                 self.turn(receiver, |shell| shell.receive(from, &datagram.bytes));
@@ -228,7 +231,8 @@ impl Cluster {
     }
 }
 
-/// The result of `turn`, or `None` if it fails or panics.
+/// Calls `turn` and returns its result. If it fails or panics, adds the reason to `failures` and
+/// returns `None`.
 fn guarded<T, E: ToString>(
     failures: &mut Vec<String>,
     turn: impl FnOnce() -> Result<T, E>,
@@ -246,7 +250,8 @@ pub(super) fn data(folder: &Path, node: usize) -> PathBuf {
     folder.join(format!("n{node}"))
 }
 
-/// N=3, R=W=2, without read repair, which would hide what a disk has lost.
+/// Returns the configurations of three nodes with N=3 and R=W=2. Read repair is off, because it
+/// would hide data that a disk has lost.
 fn configs(folder: &Path) -> Result<Vec<NodeConfig>> {
     let cluster = Settings {
         quorum: Quorum::Strict,

@@ -25,21 +25,23 @@ named! {
         ZeroedPage = "zeroed page",
         CutFile = "truncated file",
         OlderFile = "older copy of a file",
-        /// The database has its earlier content, but the file `promised` does not.
+        /// The store is rolled back to an earlier copy, but the commit watermark (the file
+        /// `promised`) is current.
         OlderStore = "older copy of the store",
         /// A backup of the whole folder was restored.
         RestoredFolder = "restored folder",
-        /// A restored folder, and the node does not ask the others whether its disk is old, so
-        /// writes are lost. It shows that the tests would notice a lost write.
+        /// Like `RestoredFolder`, but the node skips its rollback check with the other nodes, so
+        /// writes are lost. This case shows that the tests can detect a lost write.
         Snapshot = "snapshot",
     }
 }
 
 impl Damage {
-    /// The kinds of damage that a node must survive: all but the last one.
+    /// The kinds of damage that a node must survive: all except `Snapshot`, the last variant.
     pub(super) const SURVIVED: &[Damage] = Damage::ALL.split_last().expect("there are some").1;
 
-    /// Damages the files `now`, and returns where.
+    /// Applies this damage to the files in `now`, and returns a description of the damaged place.
+    /// Damage that restores old content takes it from `earlier`.
     pub(super) fn hit(self, now: &mut Files, earlier: &Files, dice: &mut StdRng) -> String {
         if matches!(self, Damage::OlderStore | Damage::RestoredFolder | Damage::Snapshot) {
             let promised = now.remove(Path::new(PROMISED));
@@ -90,8 +92,9 @@ pub(super) fn seal_half(files: &mut Files) -> Option<()> {
     Some(())
 }
 
-/// What a power cut leaves of a file that was synced as `synced` and then written as `written`.
-/// Each page has its old or its new content. A new page may be zeroed.
+/// Simulates a power cut during a write, and returns the file's torn content. `synced` is the
+/// content at the last sync, and `written` the content after the write. Each page randomly keeps
+/// its old or its new content. A newly appended page may be all zeros.
 pub(super) fn tear(synced: &[u8], written: &[u8], dice: &mut StdRng) -> Vec<u8> {
     let length = if dice.random() { written.len() } else { written.len().min(synced.len()) };
     let mut torn = written[..length].to_vec();

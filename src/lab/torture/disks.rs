@@ -1,6 +1,6 @@
-//! Tests thousands of damaged disks and power cuts. Either the files of one node are damaged while
-//! it is down, or all nodes lose what they had not synced. Then all nodes start again. No
-//! acknowledged write may be missing, and no overwritten one may be back.
+//! Runs thousands of trials with damaged disks and power cuts. A trial either damages the files of
+//! one stopped node, or makes all nodes lose their unsynced writes. It then restarts all nodes. No
+//! acknowledged write may be missing, and no overwritten value may reappear.
 
 use super::cluster::{Cluster, NODES, data};
 use super::damage::{Damage, Files, PROMISED, read_files, seal_half, tear, write_files};
@@ -32,13 +32,14 @@ pub struct DiskReport {
     /// For each kind of damage, the number of trials, and in how many of them a node noticed it and
     /// started to refill.
     pub trials: BTreeMap<&'static str, [u64; 2]>,
-    /// What went wrong: trial, kind of damage and place.
+    /// One message for each failed trial, with the trial's number, the kind of damage and its
+    /// place.
     pub wrongs: Vec<String>,
 }
 
-/// Tries `trials` damaged disks, and half as many power cuts, in `folder`. With `snapshots` it
-/// restores backups only, and the nodes do not ask each other whether a disk is old, so writes are
-/// lost. Errors of the nodes are in the report.
+/// Runs `trials` trials with a damaged disk, and half as many with a power cut, in `folder`. If
+/// `snapshots` is true, every trial instead restores a backup with rollback detection turned off,
+/// which loses writes. Failures of the nodes are returned in the report, not as an error.
 pub fn torture_disks(
     folder: &Path,
     seed: u64,
@@ -109,7 +110,7 @@ impl History {
         let earlier = states()?;
         cluster.mark();
         clients.work(&mut cluster, dice)?;
-        // Read the files while the processes still run: this is the state after `kill -9`.
+        // Copy the files without stopping the nodes, to get the state that `kill -9` would leave.
         let now = states()?;
         cluster.stop_all();
         Ok(History { folder, clients, earlier, now })
@@ -156,7 +157,8 @@ impl History {
                 if path.extension().is_some_and(|extension| extension == "log") {
                     *bytes = tear(synced, bytes, dice);
                 } else if path == Path::new(PROMISED) {
-                    // This file is written after the commit, and synced at some later time.
+                    // The commit watermark is written after the commit and synced later, so a power
+                    // cut leaves one of its older versions.
                     *bytes = if dice.random() { synced } else { self.now[node][path].as_slice() }
                         .to_vec();
                 }
@@ -172,8 +174,9 @@ impl History {
         Ok(false)
     }
 
-    /// Starts all nodes, reads and writes, and checks that no write is lost. Returns whether a node
-    /// started to refill. `asks`: whether the nodes ask each other whether a disk is old.
+    /// Starts all nodes, runs reads and writes, and checks that no write is lost. Returns whether
+    /// any node started to refill its data. `victim` is the damaged node. `asks` turns on the
+    /// nodes' check for rolled-back disks.
     fn start_and_check(
         &self,
         mut clients: Clients,
@@ -185,7 +188,7 @@ impl History {
         (0..NODES).try_for_each(|node| cluster.start(node, false))?;
         let has_begun_anew =
             (0..NODES).any(|node| cluster.node(node).is_some_and(|node| node.is_refilling()));
-        // Write at once through the node that may have lost something.
+        // Write immediately, with the possibly damaged node as the coordinator.
         clients.write(&mut cluster, victim, dice)?;
         for cut_off in 0..NODES {
             cluster.cut_off = Some(cut_off);
@@ -213,7 +216,7 @@ impl History {
 }
 
 impl Clients {
-    /// Several writes, each of which one node does not receive.
+    /// Performs `WRITES` writes. During each write, one node is cut off and misses it.
     fn work(&mut self, cluster: &mut Cluster, dice: &mut StdRng) -> Result<()> {
         for _ in 0..WRITES {
             self.write(cluster, dice.random_range(0..NODES), dice)?;
@@ -275,7 +278,7 @@ impl Cluster {
     ) -> Result<()> {
         clients.writes += 1;
         clients.uncertain.insert(clients.writes);
-        // Long enough for several pages.
+        // Pad the value to a random length, so that the write may span several disk pages.
         let mut value = clients.writes.to_le_bytes().to_vec();
         value.resize(dice.random_range(8..20_000), 0);
         let put = Operation::Put { context: None, value: Some(Value(value)) };

@@ -13,7 +13,7 @@ pub struct Write {
     pub key: Key,
     /// `None` for a delete. No two writes have the same value.
     pub value: Option<Value>,
-    /// The writes whose context the client passed.
+    /// The writes that the client had read, and that this write therefore replaces.
     pub read: BTreeSet<RequestId>,
     pub outcome: Outcome,
 }
@@ -22,9 +22,9 @@ pub struct Write {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Acknowledged,
-    /// Possibly applied, now or later.
+    /// The outcome is unknown: the write may have been applied, or may still be applied later.
     Maybe,
-    /// Not applied, now or later.
+    /// The write was not applied, and never will be.
     NotApplied,
 }
 
@@ -32,18 +32,20 @@ pub enum Outcome {
 pub struct Seen {
     pub node: usize,
     pub key: Key,
-    /// For each write its value, or `None` for a tombstone.
+    /// The siblings that the read returned, by the id of their write. `None` is a tombstone.
     pub siblings: BTreeMap<RequestId, Option<Value>>,
 }
 
-/// All errors, each as a sentence.
+/// The violations that the final reads reveal, each described in one line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Wrongs {
-    /// Acknowledged writes that the read neither returned nor covers.
+    /// Acknowledged writes that a final read did not return, and that no returned write has
+    /// replaced.
     pub lost: Vec<String>,
-    /// Returned writes that no client made, that were refused, or that have another value.
+    /// Writes that a read returned, although no client made them, they were refused, or they had a
+    /// different value.
     pub invented: Vec<String>,
-    /// Writes that were returned although another returned write covers them.
+    /// Writes that a read returned together with a newer write that had replaced them.
     pub outlived: Vec<String>,
 }
 
@@ -56,13 +58,15 @@ impl Wrongs {
 /// Checks the final reads `seen` against the history `writes`.
 pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
     let numbers: BTreeMap<_, _> = writes.iter().map(|write| write.id).zip(0..).collect();
-    // One history is enough for all keys, because requests name their writes.
+    // Record all keys in one history. Request ids are unique, so writes of different keys cannot be
+    // confused.
     let mut history = History::new(1);
     for write in writes {
         let read = write.read.iter().filter_map(|id| numbers.get(id).copied());
         history.call(0, &read.collect::<Vec<_>>());
     }
-    // The write with this id, if a read of `key` may return it.
+    // Looks up the write `id`. Returns `None` if no read of `key` may return it: the write is
+    // unknown, was refused, or belongs to a different key.
     let readable = |id: &RequestId, key: &Key| {
         let write = &writes[*numbers.get(id)? as usize];
         (write.outcome != Outcome::NotApplied && write.key == *key).then_some(write)
@@ -154,7 +158,7 @@ mod tests {
         // A put without a context overwrites nothing.
         let writes = [put(1, &[], Acknowledged), put(2, &[], Acknowledged)];
         assert_eq!(judge(&writes, &[seen(&[2])]).lost, ["c1.1 of k at node 0"]);
-        // The write is also lost if the write that overwrote it is gone.
+        // Write 1 counts as lost if the read returns neither it nor write 2, which replaced it.
         let writes = [put(1, &[], Acknowledged), put(2, &[1], Maybe)];
         assert_eq!(judge(&writes, &[seen(&[])]).lost, ["c1.1 of k at node 0"]);
         assert!(judge(&writes, &[seen(&[1])]).is_empty(), "maybe is not applied");
@@ -193,7 +197,8 @@ mod tests {
         assert!(judge(&writes, &[seen(&[3])]).is_empty());
     }
 
-    /// Simulates a correct store that loses the write `dropped`.
+    /// Simulates `steps` puts on a store, and checks the final read. The store is correct, except
+    /// that it loses the write `dropped`.
     fn run(steps: u64, dropped: Option<u64>) -> Wrongs {
         let (mut store, mut writes) = (BTreeSet::new(), Vec::new());
         for n in 1..=steps {
@@ -216,7 +221,7 @@ mod tests {
     fn a_store_that_drops_a_write_is_found_whichever_it_is() {
         assert!(run(20, None).is_empty());
         for dropped in 1..=20 {
-            // Writes that only the lost one had overwritten are lost too.
+            // Other writes may be reported too: those that only the dropped write had replaced.
             let lost = run(20, Some(dropped)).lost;
             assert!(lost.contains(&format!("c1.{dropped} of k at node 0")), "{dropped}: {lost:?}");
         }

@@ -10,10 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// How long a client waits for an answer: more than two rounds of a coordinator.
+/// How long a client waits for an answer. This is longer than two of the coordinator's request
+/// timeouts.
 const TIMEOUT: Duration = Duration::from_millis(600);
 
-/// How often a write that may have been applied is repeated, as a new write.
+/// How many times a client retries a write whose outcome is unknown. Each retry is a new write.
 const RETRIES: usize = 1;
 
 #[derive(Debug, Default)]
@@ -78,8 +79,9 @@ impl Worker {
         }
     }
 
-    /// Writes with the context of `known`, the latest read. The client keeps that read, so its next
-    /// write may use a stale context.
+    /// Sends a put, or a delete if `is_put` is false. `known` is the client's latest read of the
+    /// key, which supplies the context. The client keeps that read afterwards, so its next write
+    /// may use a stale context.
     fn write(&mut self, step: Step, known: Option<(Context, BTreeSet<RequestId>)>, is_put: bool) {
         let (context, read) = known.map_or((None, BTreeSet::new()), |(c, read)| (Some(c), read));
         let key = name_of(step.key);
@@ -106,11 +108,12 @@ impl Worker {
             let (id, key, read) = (self.client.last_request(), key.clone(), read.clone());
             self.done.writes.push(Write { id, key, value, read, outcome });
             if let Err(PutError::Refused(_)) = told {
-                // The refusal may be due to a limit, and then only a fresh read helps.
+                // The node may have refused because the key reached a size limit. Forget the old
+                // context, so that the next write reads the key again first.
                 self.known.remove(&step.key);
             }
-            // After `Maybe`, the client library has switched to another node: repeat the write
-            // there.
+            // Retry only if the outcome is unknown (`Maybe`). The client library has then switched
+            // to a different node.
             if outcome != Outcome::Maybe {
                 return;
             }

@@ -39,7 +39,7 @@ use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// The folder of the journals of all nodes, within that of a run.
+/// The name of the subfolder that holds all nodes' journals, inside the folder of a run.
 pub const JOURNALS: &str = "journals";
 
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
@@ -53,7 +53,8 @@ pub struct Report {
     pub operations: BTreeMap<String, u64>,
     /// The nodes that were killed or paused, and when.
     pub outages: Vec<String>,
-    /// The counters of all nodes, added up. For a node that was killed, the values shortly before.
+    /// The sum of each counter over all nodes. A killed process contributes the values that it
+    /// reported just before the kill.
     pub counters: BTreeMap<String, u64>,
     /// How long the cluster needed to converge after load and faults; `None` if it did not in time.
     pub rest_after_ms: Option<u64>,
@@ -71,7 +72,8 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether no write was lost, the cluster converged, and all nodes have answered alike.
+    /// Whether the run passed: the cluster converged, no write was lost, and every node gave the
+    /// same answer to the final reads.
     pub fn is_good(&self) -> bool {
         let is_complete = self.rest_after_ms.is_some() && self.unread == 0;
         self.wrongs.is_empty() && self.differing.is_empty() && is_complete
@@ -87,9 +89,9 @@ struct Run<'a> {
     report: Report,
 }
 
-/// Starts a new cluster, and runs load and faults on it. `stop` aborts the run, with the results so
-/// far. `tell` gets progress messages. All processes have exited when this returns. Errors of the
-/// cluster are in the report.
+/// Starts a new cluster, runs load and faults on it, and checks the result. Setting `stop` ends the
+/// run early with a partial report. `tell` receives progress messages. Violations are returned in
+/// the report, not as an error. All node processes have exited when this function returns.
 pub fn run(options: &Options, stop: &AtomicBool, tell: &dyn Fn(&str)) -> Result<Report> {
     let (nodes, faults_until) = nodes::start(options, stop)?;
     let report = Report { seed: options.seed, ..Report::default() };
@@ -104,7 +106,7 @@ pub fn run(options: &Options, stop: &AtomicBool, tell: &dyn Fn(&str)) -> Result<
     let writes: Vec<_> = done.into_iter().flat_map(|done| done.writes).collect();
     let is_acknowledged = |write: &&judge::Write| write.outcome == Outcome::Acknowledged;
     run.report.acknowledged = writes.iter().filter(is_acknowledged).count();
-    // The clients may end before the faults.
+    // The clients may finish early, so wait until the fault injection has ended too.
     run.sleep_until(faults_until);
     tell("load and faults have ended");
     let (since, addresses) = (Instant::now(), run.nodes.addresses());
@@ -131,7 +133,7 @@ impl Run<'_> {
         self.stop.load(Ordering::SeqCst)
     }
 
-    /// Sleeps until then, or until the run is stopped.
+    /// Sleeps until the time `until`, or until the run is stopped.
     fn sleep_until(&self, until: Instant) {
         while Instant::now() < until && !self.is_stopped() {
             sleep(LOOK_EVERY);
@@ -142,7 +144,7 @@ impl Run<'_> {
     fn load_and_fail(&mut self) -> Result<Vec<ClientLog>> {
         let (addresses, start) = (self.nodes.addresses(), Instant::now());
         let (options, stop, end) = (self.options, self.stop, self.faults_until);
-        // Stops the clients early.
+        // Set to true to stop the clients early, if an outage cannot be carried out.
         let over = AtomicBool::new(false);
         thread::scope(|scope| {
             let spawn = |name| {
@@ -171,7 +173,8 @@ impl Run<'_> {
         })
     }
 
-    /// Lets one node fail and come back, or a new one join.
+    /// Carries out one outage at its planned time, and then brings the node back. An outage of kind
+    /// `Join` adds a new node instead.
     fn fail_one(&mut self, outage: Outage, start: Instant) -> Result<()> {
         let (node, name) = (outage.node, format!("n{}", outage.node));
         self.sleep_until(start + outage.at);
@@ -197,7 +200,7 @@ impl Run<'_> {
         match outage.kind {
             Kind::Pause => self.nodes.pause(node, true)?,
             _ if outage.restarts() => {
-                // Read its counters now: they are lost with the process.
+                // Read the node's counters before the kill, because they are lost with the process.
                 self.collect(node);
                 self.nodes.kill(node)?;
             }

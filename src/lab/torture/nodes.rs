@@ -1,4 +1,4 @@
-//! Starts the cluster under test, with faults that end at a certain moment.
+//! Starts the cluster under test. Its nodes inject network faults until a fixed deadline.
 
 use super::JOURNALS;
 use super::plan::{Kind, Options, Outage};
@@ -15,12 +15,13 @@ use std::time::{Duration, Instant};
 /// The request timeout of the nodes. Short, so that many requests fit into the run.
 const REQUEST_TIMEOUT_MS: u64 = 200;
 
-/// The time between the start of the nodes and that of the load. The nodes must know at their start
-/// when their faults end.
+/// The time reserved for the nodes to start before the load begins. It is fixed in advance, because
+/// each node's configuration must say when its faults end.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// Starts a new cluster on free ports. Returns when all nodes answer and the load can begin. The
-/// faults end `options.load` later, at the moment that is returned.
+/// Starts a new cluster on free ports, and waits until all nodes answer and the load is due to
+/// begin. Returns the processes and the time at which faults end, which is `options.load` after the
+/// load begins.
 pub(super) fn start(options: &Options, stop: &AtomicBool) -> Result<(Processes, Instant)> {
     let (nodes, cluster) = (options.nodes, options.cluster);
     let request_timeout_ms = REQUEST_TIMEOUT_MS;
@@ -60,7 +61,7 @@ pub(super) fn start(options: &Options, stop: &AtomicBool) -> Result<(Processes, 
     Ok((processes, faults_until))
 }
 
-/// The addresses of the nodes on the other side of a split.
+/// Returns the addresses of the nodes that the partition `split` separates from node `me`.
 fn other_side(config: &NodeConfig, split: &Outage, me: usize) -> Vec<SocketAddr> {
     let all = config.nodes.len();
     let is_other = |(node, _): &(usize, _)| split.is_far(*node, all) != split.is_far(me, all);

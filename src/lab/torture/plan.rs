@@ -22,7 +22,7 @@ const CLOCK_ERROR_MS: RangeInclusive<i64> = -60_000..=60_000;
 
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The binary that runs a node with its verb `node`.
+    /// The path of the `dynamo` program, which is run as `dynamo node` for each node.
     pub binary: PathBuf,
     /// The folder for data and logs of the nodes. It must be empty.
     pub folder: PathBuf,
@@ -31,9 +31,9 @@ pub struct Options {
     pub keys: u64,
     /// How long load and faults last.
     pub load: Duration,
-    /// How long the cluster may then take to converge.
+    /// How long the cluster may take to converge after load and faults have ended.
     pub settle: Duration,
-    /// The seed of everything that is drawn.
+    /// The seed of all random choices in the plan.
     pub seed: u64,
     /// Whether nodes are killed, paused, cut off and added.
     pub outages: bool,
@@ -45,8 +45,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// Five nodes with N=3, R=W=2 and a sloppy quorum; four clients; 10 % of all datagrams are
-    /// lost, 10 % duplicated, 10 % reordered.
+    /// Returns the default options: five nodes with N=3, R=W=2 and a sloppy quorum, and four
+    /// clients. Of all datagrams, 10 % are lost, 10 % duplicated and 10 % reordered.
     pub fn new(binary: PathBuf, folder: PathBuf, seed: u64) -> Options {
         let (loss, duplicate, reorder) = (0.1, 0.1, 0.1);
         let others = FaultConfig::default();
@@ -108,7 +108,7 @@ impl Options {
         all
     }
 
-    /// The steps of a client, without end.
+    /// Returns the infinite, seeded sequence of requests for client number `client`.
     pub fn steps(&self, client: u64) -> impl Iterator<Item = Step> + use<> {
         let (mut dice, keys) = (self.dice(client), self.keys);
         std::iter::repeat_with(move || {
@@ -125,7 +125,7 @@ impl Options {
     }
 
     fn dice(&self, stream: u64) -> StdRng {
-        // Spreads the stream numbers, so that the streams differ.
+        // Multiply `stream` by a large odd constant, so that nearby seeds do not share streams.
         StdRng::seed_from_u64(self.seed.wrapping_add(stream.wrapping_mul(0xd1b5_4a32_d192_ed03)))
     }
 }
@@ -134,12 +134,12 @@ impl Options {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outage {
     pub node: usize,
-    /// When it begins, after the load began.
+    /// When the outage begins, measured from the start of the load.
     pub at: Duration,
-    /// When the node is back.
+    /// When the outage ends, measured from the start of the load.
     pub back: Duration,
     pub kind: Kind,
-    /// How far its clock is ahead after a restart, in milliseconds.
+    /// How far the node's clock is ahead after a restart, in milliseconds. Negative means behind.
     pub clock_ahead_ms: i64,
 }
 
@@ -149,8 +149,8 @@ impl Outage {
         matches!(self.kind, Kind::Kill | Kind::Erase)
     }
 
-    /// Whether a node is on the far side of a split: the outage's node, and the next one if there
-    /// are five or more.
+    /// Whether `node` is on the minority side of this network partition. That side holds
+    /// `self.node`, and also the next node if the cluster has five or more `nodes`.
     pub fn is_far(&self, node: usize, nodes: usize) -> bool {
         node == self.node || (nodes >= 5 && node == (self.node + 1) % nodes)
     }
@@ -158,13 +158,14 @@ impl Outage {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// Its process is killed (SIGKILL) and starts again.
+    /// The node's process is killed (SIGKILL) and restarted.
     Kill,
-    /// As [`Kind::Kill`], and its disk is lost.
+    /// Like [`Kind::Kill`], but the node's data is erased before the restart.
     Erase,
-    /// Its process is paused (SIGSTOP) and resumed. To the node, its clock and timers seem to jump.
+    /// The node's process is paused (SIGSTOP) and resumed. To the node, its clock and timers seem
+    /// to jump.
     Pause,
-    /// The network between two sides is cut.
+    /// A network partition splits the nodes into two groups.
     Split,
     /// No outage: a new node joins the cluster.
     Join,

@@ -73,9 +73,10 @@ impl fmt::Display for Unrest {
     }
 }
 
-/// Waits until the cluster has converged, and returns how long that took since `since`. Returns
-/// what is left to do at `deadline`, or when `stop` is set. The nodes are asked one after the
-/// other, so two checks in a row must succeed; the time of the first one counts.
+/// Waits until the cluster has converged, and returns the time from `since` until then. At
+/// `deadline`, or when `stop` is set, returns what still prevents convergence instead. The nodes
+/// are polled one after another, so a single check could mislead. Two consecutive checks must
+/// therefore pass, and the time of the first one is returned.
 pub(super) fn wait(
     nodes: &[SocketAddr],
     since: Instant,

@@ -5,17 +5,18 @@ pub mod plot;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, LayoutError, MAX_PARTITIONS, Member, Ring, Strategy};
 
-/// Tokens of a node, T. With the paper's 30 nodes, these give its metadata sizes from 60 to 30,720.
+/// The values of T, the number of tokens per node, that the study tries. With the paper's 30 nodes,
+/// they give the paper's metadata sizes from 60 to 30,720.
 const TOKENS: [u32; 10] = [2, 4, 8, 16, 32, 64, 128, 256, 512, 1024];
 
 /// The number of nodes in the paper's Figure 8.
 pub const PAPER_MEMBERS: u16 = 30;
-/// The N of that cluster.
+/// The replication factor N in the paper's Figure 8.
 pub const PAPER_N: u8 = 3;
 
-/// Efficiency of strategies 1, 2 and 3 at each of [`TOKENS`], read off the markers of the paper's
-/// Figure 8 to within about 0.005. The text does not say which T the points have, nor that strategy
-/// 2 has about 1024 partitions; both follow from the figure.
+/// The paper's efficiency of strategies 1, 2 and 3 for each entry of [`TOKENS`]. The values were
+/// read from its Figure 8, to within about 0.005. The paper does not state each point's T, nor that
+/// strategy 2 has about 1024 partitions. Both were inferred from the figure.
 const PAPER: [[f64; 3]; 10] = [
     [0.52, 0.53, 0.86],
     [0.61, 0.61, 0.87],
@@ -29,7 +30,8 @@ const PAPER: [[f64; 3]; 10] = [
     [0.96, 0.84, 0.99],
 ];
 
-/// A comparison of the strategies on the same random members.
+/// The parameters for comparing the three partitioning strategies. All three are measured on the
+/// same randomly named members.
 #[derive(Clone, Copy, Debug)]
 pub struct Study {
     /// Number of members, S.
@@ -40,7 +42,8 @@ pub struct Study {
     pub partitions: u32,
     /// Number of random rings that are averaged.
     pub rings: u32,
-    /// Members' names contain this seed, and their tokens are hashes of their names.
+    /// The seed of the random tokens. It is part of each member's name, and tokens are hashes of
+    /// names.
     pub seed: u64,
 }
 
@@ -53,7 +56,7 @@ pub struct Point {
     pub metadata: u32,
     /// The mean efficiency of strategies 1, 2 and 3.
     pub efficiency: [f64; 3],
-    /// The paper's values, if the cluster is the same.
+    /// The efficiencies in the paper's Figure 8; `None` unless the study has the paper's S and N.
     pub paper: Option<[f64; 3]>,
 }
 
@@ -86,8 +89,9 @@ impl Study {
         Ok(sums.map(|sum| sum / f64::from(self.rings)))
     }
 
-    /// The three strategies with metadata of equal size. The metadata of strategy 3 is its table of
-    /// owners, so it gets as many partitions as the others have tokens.
+    /// Returns the three strategies, configured so that their metadata has the same size. The
+    /// metadata of strategy 3 is its table of partition owners. It therefore gets one partition for
+    /// each token that the other strategies have in total.
     fn strategies(&self, tokens: u32) -> [Strategy; 3] {
         [
             Strategy::RandomTokens { tokens },
@@ -101,8 +105,8 @@ impl Study {
         (u32::from(self.members) * tokens).min(MAX_PARTITIONS)
     }
 
-    /// The members of one ring. Their tokens are as good as random, because they are the MD5 of
-    /// names that no other ring and seed has.
+    /// Creates the members of ring number `ring`. Their names are unique to this ring and seed.
+    /// Tokens are MD5 hashes of the names, so they are effectively random.
     fn random_members(&self, ring: u32) -> Vec<Member> {
         let member = |id| Member {
             id: NodeId(id),
@@ -142,8 +146,8 @@ mod tests {
         // A owns the first quarter of the ring, B the second, C the other half.
         let (a, b, c) = (NodeId(0), NodeId(1), NodeId(2));
         let tokens = [(Position(1 << 126), a), (Position(1 << 127), b), (Position(0), c)];
-        // With N=1 the loads are 1/4, 1/4 and 1/2. With N=2, A also stores C's half, B A's quarter,
-        // and C B's. With N=3 all store everything.
+        // With N=1 the loads are 1/4, 1/4 and 1/2. With N=2, each node also stores its
+        // predecessor's range, which gives 3/4, 1/2 and 3/4. With N=3 every node stores everything.
         for (n, expected) in [(1, 2.0 / 3.0), (2, 8.0 / 9.0), (3, 1.0)] {
             let actual = efficiency(&Ring::from_tokens(n, &tokens).unwrap());
             assert!((actual - expected).abs() < 1e-12, "N={n}: {actual}");

@@ -13,7 +13,8 @@ const STRATEGIES: [(&str, RGBColor); 3] = [
     ("strategy 3: Q/S equal partitions a node", GREEN),
 ];
 
-/// Efficiency over metadata size as SVG. Lines are our measurements, circles the paper's Figure 8.
+/// Plots load-balancing efficiency against metadata size, as SVG. Lines show our measurements, and
+/// circles show the paper's Figure 8.
 pub fn svg(study: &Study, points: &[Point]) -> anyhow::Result<String> {
     plot::svg(SIZE, |area| draw(area, study, points))
 }

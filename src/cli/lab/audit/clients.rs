@@ -30,8 +30,9 @@ pub(super) struct Clients {
     nodes: BTreeMap<NodeId, bool>,
     /// The number of steps so far.
     steps: u64,
-    /// The number of node restarts with an intact disk. `losses` counts those with a lost disk.
+    /// The number of node restarts with an intact disk.
     restarts: u64,
+    /// The number of node restarts after a lost disk.
     losses: u64,
     /// The reason why checking stopped early, such as a gap in a journal; `None` while it
     /// continues.

@@ -165,7 +165,8 @@ impl Admin {
         })
     }
 
-    /// The answer of the node at `address` about itself, or `None` if no node answers.
+    /// Asks the node at `address` for its identity and the membership that it knows. Returns `None`
+    /// if no node answers.
     fn who_is_at(&self, address: SocketAddr) -> Result<Option<Members>> {
         let Some(status) = self.sealing.examine(address, Digests::Nothing, self.timeout)? else {
             return Ok(None);

@@ -200,7 +200,8 @@ impl Admin {
     fn everybody(&self, members: &Members) -> Result<Vec<(Member, Option<Status>)>> {
         let ask = |member: &Member| {
             let status = self.examine_member(member)?;
-            // Another node may listen at that address now: its answer is not the member's.
+            // A different node may listen at the member's address by now. Ignore the answer unless
+            // it carries the member's id.
             let is_it =
                 |status: &Status| status.members.as_ref().is_some_and(|m| m.me.id == member.id);
             Ok((member.clone(), status.filter(is_it)))
@@ -208,7 +209,8 @@ impl Admin {
         members.membership.members().map(ask).collect()
     }
 
-    /// The status of the node at a member's address, which may be another node now.
+    /// Fetches the status of the node at `member`'s address. A different node may be listening
+    /// there, so the caller must check the id in the answer.
     fn examine_member(&self, member: &Member) -> Result<Option<Status>> {
         self.examine_member_for(member, Digests::Nothing)
     }

@@ -34,7 +34,7 @@ struct Plan {
     after: Layout,
     hash: LayoutHash,
     moves: BTreeMap<(NodeId, NodeId), Move>,
-    /// N, R and W before and after, if they change.
+    /// The old and the new values of N, R and W; `None` if the plan keeps them.
     resize: Option<[Replication; 2]>,
 }
 
@@ -59,8 +59,9 @@ impl Plan {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// How many times the cluster's data crosses the network at least, not counting replicas. If N,
-    /// R or W change, each next owner of a key fetches it from each present owner but itself.
+    /// Returns a lower bound on the data that the plan transfers, as a multiple of the size of all
+    /// keys with one replica each. If N, R or W changes, each new owner of a key fetches it from
+    /// every current owner except itself.
     fn volume(&self) -> f64 {
         let Some([old, new]) = self.resize else {
             return self.moves.values().map(|m| m.share).sum();
@@ -68,7 +69,7 @@ impl Plan {
         f64::from(old.n) * f64::from(new.n) - f64::from(old.n.min(new.n))
     }
 
-    /// The share of all replicas that moves.
+    /// Returns the fraction of all replicas that move to a different node.
     fn share(&self) -> f64 {
         self.moves.values().map(|m| m.share).sum::<f64>() / f64::from(self.before.n())
     }
@@ -116,11 +117,11 @@ impl Admin {
         self.print(&json!({ "result": "settled", "layout": long, "ms": took }), &text)
     }
 
-    /// Waits for the end of the change to `version`, and prints its progress.
+    /// Polls the node until layout `version` is in effect, and prints the progress of the change.
     fn follow(&self, version: u64, deadline: Instant) -> Result<Members> {
         let mut told = format!("{} does not answer", self.node);
         loop {
-            // A busy or restarting node may not answer. Then try again in the next round.
+            // A busy or restarting node may not answer. In that case, try again at the next poll.
             if let Ok(members) = self.members() {
                 if members.membership.version() >= version {
                     return Ok(members);
@@ -157,7 +158,8 @@ pub(super) fn name_of(stage: Stage) -> String {
     format!("{stage:?}").to_lowercase()
 }
 
-/// An estimate of the objects and bytes that move, scaled up from what one node stores.
+/// Estimates how many objects and bytes the plan moves. The estimate extrapolates from the data
+/// that the node `asked` stores.
 fn estimate(plan: &Plan, status: &Status, asked: NodeId) -> Option<(u64, u64)> {
     let (objects, bytes) = status.stored?;
     let ring = Ring::new(&plan.before);
@@ -190,7 +192,8 @@ fn text(plan: &Plan, estimate: Option<(u64, u64)>) -> String {
     format!("plan {0}\n{changes}{effects}\ncommit it with `dynamo admin commit {0}`\n", plan.hash)
 }
 
-/// The effects of other N, R or W: the transfer, and the share of all keys that each node stores.
+/// Describes the effects of changing N, R or W: the data to transfer, and the fraction of all keys
+/// that each node stores before and after.
 fn resize_text(plan: &Plan, [old, new]: [Replication; 2], about: &str) -> String {
     let warning = match u16::from(new.r) + u16::from(new.w) > u16::from(new.n) {
         true => "",
@@ -229,7 +232,7 @@ fn line((before, after): Changed<'_>) -> String {
 
 type Owned = Option<(usize, f64)>;
 
-/// The part of the ring that each member owns before and after.
+/// Returns each member's name, and the part of the ring that it owns before and after the change.
 fn balances(plan: &Plan) -> Vec<(String, Owned, Owned)> {
     let (before, after) = (ownership(&plan.before), ownership(&plan.after));
     let all: BTreeSet<NodeId> = before.keys().chain(after.keys()).copied().collect();

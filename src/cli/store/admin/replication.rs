@@ -1,4 +1,4 @@
-//! `dynamo admin replication`: other N, R and W for a running cluster.
+//! `dynamo admin replication`: changes N, R and W of a running cluster.
 
 use super::Admin;
 use super::change::planned_layout;
@@ -42,7 +42,8 @@ impl Admin {
         self.stage(Step::Replication(wanted))
     }
 
-    /// N, R and W before and after a plan; `None` if the plan keeps them.
+    /// Returns the old and the new values of N, R and W; `None` if both layouts have the same
+    /// values.
     pub(super) fn resize(
         &self,
         before: &Layout,
@@ -54,8 +55,9 @@ impl Admin {
         Ok((old != new).then_some([old, new]))
     }
 
-    /// Refuses a plan that a member of an earlier version could not decode. The change would wait
-    /// for that member for ever. The first such plan needs an answer from every present member.
+    /// Refuses a plan that sets N, R and W if any member runs a release that is too old to decode
+    /// it. The layout change would wait for that member forever. The first time a cluster sets
+    /// these values, every current member must answer this check.
     pub(super) fn check_versions(&self, members: &Members, after: &Layout) -> Result<()> {
         if after.replication().is_none() {
             return Ok(());

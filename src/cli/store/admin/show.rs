@@ -101,7 +101,7 @@ impl Admin {
         self.print(&json!({ "nodes": list }), &format!("{rows}\n"))
     }
 
-    /// The members that store each key.
+    /// Prints the owners and the fallbacks of each of `keys`.
     pub(super) fn owners(&self, keys: &[String]) -> Result<ExitCode> {
         let members = self.members()?;
         let ring = Ring::new(members.membership.current());
@@ -159,7 +159,7 @@ impl Admin {
     }
 }
 
-/// The state of a member, as the node that was asked sees it.
+/// Returns a short label for the state of `member`, according to the node that sent `status`.
 fn seems(status: &Status, members: &Members, member: &Member) -> &'static str {
     match member.id {
         id if members.membership.down().contains(&id) => "declared down",

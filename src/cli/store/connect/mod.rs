@@ -1,4 +1,5 @@
-//! The options that clients share: the nodes to ask, the secrets, and the place of contexts.
+//! Options that all client subcommands share: the nodes to contact, the secrets, and where to save
+//! contexts.
 
 mod slow;
 
@@ -146,8 +147,8 @@ impl ConnectArgs {
         })
     }
 
-    /// The cluster that the nodes belong to. Asks all of them at once, and stops waiting
-    /// [`STRAGGLERS`] after the answers are `enough`.
+    /// Asks all contact nodes in parallel which cluster they belong to. Once `enough` accepts the
+    /// answers so far, waits only [`STRAGGLERS`] for each further answer.
     pub(super) fn origin(&self, enough: impl Fn(&Origin) -> bool) -> Origin {
         let (sender, answers) = mpsc::channel();
         for &node in &self.contact.nodes {
@@ -155,7 +156,7 @@ impl ConnectArgs {
             let ask = move || {
                 sender.send(sealing.examine(node, Digests::Layout, PING_TIMEOUT).ok()??).ok()
             };
-            // A node that cannot be asked is like one that does not answer.
+            // If the thread cannot be started, treat its node as not answering.
             let _ = std::thread::Builder::new().spawn(ask);
         }
         drop(sender);

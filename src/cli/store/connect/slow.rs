@@ -7,13 +7,15 @@ use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// The longest wait for a node that answers pings and reads its objects.
+/// The longest wait for a status that requires the node to read all its objects. The node must keep
+/// answering pings in the meantime.
 const MAX_READING: Duration = Duration::from_secs(3600);
 
-/// The longest wait for a node that only counts its hints.
+/// The longest wait for a status that only requires the node to count its hints.
 const MAX_COUNTING: Duration = Duration::from_secs(30);
 
-/// The status of `node`; `None` once the node has not answered a ping for `timeout`.
+/// Requests the status of `node`, and pings the node while waiting. Returns `None` if the node
+/// answers no ping for `timeout`, or if the total wait reaches its limit.
 pub(super) fn examine(
     caller: &mut Caller,
     node: SocketAddr,
@@ -24,8 +26,8 @@ pub(super) fn examine(
     let longest = if digests == Digests::Objects { MAX_READING } else { MAX_COUNTING };
     let (mut heard, end) = (began, began + longest.max(timeout));
     while Instant::now() < end.min(heard + timeout) {
-        // The request may be lost, or dropped by a busy node. Each copy has the same nonce, so that
-        // any answer counts.
+        // Repeat the status request, because it may be lost or dropped by a busy node. Every
+        // repetition has the same nonce, so an answer to any of them is accepted.
         caller.queue(node, &Frame::Examine { nonce: asked, digests })?;
         caller.send(node, &Frame::Ping { nonce: asked })?;
         let again = Instant::now() + PING_TIMEOUT.min(timeout / 3);

@@ -117,7 +117,8 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
         Ok(server) => server,
         Err(error) => return failed(&error),
     };
-    // `dynamo cluster` prints this once for all of its nodes.
+    // Print the guarantees only for a stand-alone node. `dynamo cluster` prints them once for all
+    // its child nodes.
     if !args.until_stdin_ends && !args.json {
         let nodes = config.nodes.len() + usize::from(config.joiner.is_some());
         let (nodes, now) =
@@ -150,7 +151,7 @@ fn log(json: bool) {
         .with_writer(std::io::stderr)
         .with_ansi(false)
         .with_target(false)
-        // A closed standard error does not end the node.
+        // Ignore errors in writing the log: the node must keep running if standard error is closed.
         .log_internal_errors(false);
     if json { log.json().flatten_event(true).init() } else { log.init() }
 }

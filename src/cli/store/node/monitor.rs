@@ -10,7 +10,8 @@ use std::time::Duration;
 /// The node counts as stuck if it finishes no event-loop iteration for this long.
 const STUCK: Duration = Duration::from_secs(5);
 
-/// Serves until the process ends. `probe` is empty while the node reads its data.
+/// Starts a thread that serves the monitoring endpoints until the process exits. `probe` is unset
+/// while the node is still loading its data.
 pub(super) fn serve(listener: TcpListener, probe: Arc<OnceLock<Probe>>) {
     let respond = move |request: &Request| respond(request, probe.get());
     std::thread::spawn(move || http::serve(&listener, 0, &AtomicBool::new(false), respond));

@@ -8,14 +8,15 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The maximum number of members: with the most tokens, they reach `MAX_PREFERENCE_PLACES`.
+/// The maximum for `--members`. With the largest token count that the study tries, this many
+/// members reach the limit `MAX_PREFERENCE_PLACES`.
 const MAX_STUDIED: i64 = 256;
 
 /// The options of `--balance`.
 #[derive(clap::Args)]
 #[command(next_help_heading = "With --balance")]
-// `requires` has no effect beside a flag that excludes --balance, as --node does: exclude that as
-// well.
+// clap ignores `requires = "balance"` when a flag that conflicts with --balance is present, such as
+// --node. These options must therefore conflict with --node explicitly.
 #[group(multiple = true, requires = "balance", conflicts_with = "nodes")]
 pub(super) struct StudyArgs {
     /// Nodes, all of equal weight.

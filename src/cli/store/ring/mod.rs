@@ -103,7 +103,7 @@ pub(crate) struct RingArgs {
 struct NamedRing {
     ring: Ring,
     members: Vec<Member>,
-    /// `None` unless the tokens were given.
+    /// The size of the small example ring of `--token`; `None` without that flag.
     scale: Option<Scale>,
 }
 
@@ -144,7 +144,8 @@ pub(crate) fn run(args: RingArgs) -> Result<ExitCode> {
 }
 
 impl NamedRing {
-    /// The ring of the options, after `joiner` has joined.
+    /// Builds the ring that the command-line options describe. If `joiner` is given, that node then
+    /// joins the ring.
     fn of(args: &RingArgs, joiner: Option<&str>) -> Result<NamedRing> {
         if !args.given.is_empty() {
             return tokens::ring(args, joiner);
@@ -166,7 +167,7 @@ impl NamedRing {
         self.members[node.0 as usize].name.clone()
     }
 
-    /// The node that `--down` names.
+    /// Returns the id of the node called `name`, which is a value of `--down`.
     fn id(&self, name: &str) -> Result<NodeId> {
         let node = self.members.iter().find(|member| member.name == name);
         let node = node.with_context(|| {
@@ -195,7 +196,8 @@ fn node(text: &str) -> Result<Member, String> {
     Ok(Member { id: NodeId(0), name: name.into(), weight, zone, address: String::new() })
 }
 
-/// The layout of the options. A member's id is its place.
+/// Builds the layout that the command-line options describe. Each member's id is its index in
+/// `--node`.
 fn layout(args: &RingArgs) -> Result<Layout> {
     if args.nodes.is_empty() {
         bail!("no node is given; name some, as in --node A B C:2:zone");

@@ -11,8 +11,8 @@ fn share(positions: u128) -> f64 {
     positions as f64 / 2f64.powi(128)
 }
 
-/// For each member, the share of the keys of which it is the first owner, and the share that it
-/// stores.
+/// Returns two fractions of all keys for each member: the keys whose first owner it is, and the
+/// keys of which it stores any replica.
 fn ownership(named: &NamedRing) -> impl Iterator<Item = (f64, f64)> {
     let shares = named.ring.ownership().into_values().zip(named.ring.load().into_values());
     shares.map(|(first, stored)| (share(first), share(stored)))
@@ -42,7 +42,8 @@ pub(super) fn ownership_table(named: &NamedRing) -> String {
     format!("{table}\n{legend}{}", crowding(named))
 }
 
-/// A sentence on the keys that have the most replicas in one zone. Empty without zones.
+/// Returns a sentence that states the most replicas that any key has in a single zone, and how many
+/// keys have that many. Empty if there are no zones.
 fn crowding(named: &NamedRing) -> String {
     let zone = |node: &NodeId| named.members[node.0 as usize].zone.as_ref();
     let mut shares: BTreeMap<usize, f64> = BTreeMap::new();
@@ -63,7 +64,7 @@ fn crowding(named: &NamedRing) -> String {
     }
 }
 
-/// The ranges that move, by the node that stops storing them and the node that begins.
+/// Groups the moving ranges by their old owner and their new owner.
 fn moves(before: &NamedRing, after: &NamedRing) -> BTreeMap<(NodeId, NodeId), Vec<Moved>> {
     let mut moves: BTreeMap<_, Vec<Moved>> = BTreeMap::new();
     for range in moved_ranges(&before.ring, &after.ring) {
@@ -85,7 +86,8 @@ pub(super) fn moves_json(before: &NamedRing, after: &NamedRing) -> Value {
     moves(before, after).into_iter().map(row).collect()
 }
 
-/// Lists the ranges if the tokens were given; otherwise there are too many, so it counts them.
+/// Formats a table of the replicas that move when a node joins. With `--token` the table lists the
+/// ranges. Otherwise it only counts them, because there are too many.
 pub(super) fn moves_table(before: &NamedRing, after: &NamedRing) -> String {
     let mut table = table(["from", "to", "keys", "ranges"]);
     for ((from, to), ranges) in moves(before, after) {

@@ -5,7 +5,8 @@ use anyhow::{Context as _, Result, ensure};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Member, Position, Ring};
 
-/// Maps the positions of the small ring to the real one. The field is their number.
+/// Maps positions on a small example ring to positions on the real 128-bit ring. The field is the
+/// number of positions on the small ring.
 #[derive(Clone, Copy)]
 pub(super) struct Scale(u64);
 
@@ -14,7 +15,8 @@ impl Scale {
         Scale(args.size.unwrap_or(100))
     }
 
-    /// The number of real positions in one small position, rounded up.
+    /// The number of 128-bit ring positions that one position of the small ring stands for, rounded
+    /// up.
     fn unit(self) -> u128 {
         u128::MAX / u128::from(self.0) + 1
     }
@@ -33,7 +35,7 @@ impl Scale {
     }
 }
 
-/// The ring of `--token`, after `joiner` has joined.
+/// Builds a ring from the tokens given with `--token`, plus those of `joiner` if there is one.
 pub(super) fn ring(args: &RingArgs, joiner: Option<&str>) -> Result<NamedRing> {
     let scale = Scale::of(args);
     let (mut members, mut tokens) = (Vec::<Member>::new(), Vec::new());

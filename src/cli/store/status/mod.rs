@@ -23,11 +23,12 @@ use survey::{Round, Survey, state, suspects};
 /// The exit code if every node answers, but the cluster is not fully healthy.
 const NOT_WHOLE: u8 = 2;
 
-/// How often differing Merkle roots are compared without --wait. Puts in flight make some roots
-/// differ in any single round.
+/// The maximum number of times that Merkle roots are compared without `--wait`. One comparison is
+/// not enough, because puts in flight make some roots differ at any moment.
 const ROUNDS: u32 = 20;
 
-/// The pause after each of the first [`ROUNDS`]. Later rounds are ten times as far apart.
+/// The pause between two status polls during the first [`ROUNDS`] polls. Later pauses are ten times
+/// as long.
 const PAUSE: Duration = Duration::from_millis(25);
 
 /// The maximum number of nodes that are queried at once. Each takes a thread and a socket.
@@ -117,7 +118,8 @@ impl StatusArgs {
     }
 }
 
-/// Asks the nodes until the cluster is whole, or another round would not help.
+/// Polls the nodes until the cluster is fully healthy, or until the allowed rounds and the `--wait`
+/// time are used up.
 fn survey(args: &StatusArgs) -> Result<Survey> {
     let end = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0).into());
     let known = if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() };
@@ -136,7 +138,7 @@ fn survey(args: &StatusArgs) -> Result<Survey> {
     }
 }
 
-/// Asks the nodes at the same time, so that few puts fall between their answers.
+/// Fetches the status of all `nodes` in parallel, so that few puts happen between their answers.
 fn ask(args: &StatusArgs, nodes: &[SocketAddr]) -> Result<Round> {
     let digests = if args.deep { Digests::Objects } else { Digests::Roots };
     let ask = |node| anyhow::Ok((node, args.sealing.examine(node, digests, args.timeout)?));
@@ -162,7 +164,8 @@ fn default_nodes() -> Result<Vec<SocketAddr>> {
     known.collect()
 }
 
-/// The addresses of all members, as the first of `known` that answers knows them.
+/// Returns the addresses of all members, according to the first node in `known` that answers. If
+/// none answers, returns `known`.
 fn members(sealing: &Sealing, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
     for &node in known {
         if let Some(status) = sealing.examine(node, Digests::Layout, PING_TIMEOUT)?

@@ -1,8 +1,8 @@
 //! Decides from the answers of all nodes whether the cluster is whole (fully healthy).
 //!
-//! Under load some ranges differ at every moment, because puts are in flight. So a survey takes
-//! several rounds, and a range counts as equal once its owners have shown equal hashes in one of
-//! them. Each owner then holds every write that any owner held when the survey began.
+//! Under load some ranges differ at every moment, because puts are in flight. A survey therefore
+//! polls the nodes in several rounds. A range counts as equal once its owners report equal hashes
+//! in any one round. Each owner then holds every write that any owner held when the survey began.
 
 use dynamo_node::wire::status::{Members, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
@@ -20,15 +20,17 @@ pub(super) type Round = Vec<(SocketAddr, Option<Status>)>;
 
 #[derive(Default)]
 pub(super) struct Survey {
-    /// The latest round.
+    /// The nodes' answers in the most recent round of polling.
     pub(super) nodes: Round,
-    /// The ranges that have differed in every round since the last one with faults.
+    /// The ranges whose replicas have differed in every round of polling so far. The list starts
+    /// again after a round in which a node was unhealthy or missing.
     differ: Vec<RangeId>,
 }
 
 impl Survey {
     pub(super) fn add(&mut self, round: Round) {
-        // A round with a fault proves nothing: an owner that was not compared may lack writes.
+        // Combine this round with earlier ones only if all members were healthy and compared in
+        // both. Equal hashes prove nothing otherwise: an owner that was left out may lack writes.
         let was_complete = self.is_complete();
         self.nodes = round;
         let mut differ = disagreements(&Vec::from_iter(self.members().cloned()));
@@ -38,7 +40,7 @@ impl Survey {
         self.differ = differ;
     }
 
-    /// Whether all members were compared, and nothing but differing ranges is wrong.
+    /// Whether every member answered in the latest round and is healthy. Replicas may still differ.
     pub(super) fn is_complete(&self) -> bool {
         self.members().next().is_some() && self.faults().is_empty() && self.unheard().is_empty()
     }
@@ -51,13 +53,14 @@ impl Survey {
         self.nodes.iter().all(|(_, status)| status.is_some())
     }
 
-    /// `None` if no range is known to differ, and a node cannot be compared yet.
+    /// Returns the number of ranges whose replicas differ. Returns `None` if no difference was
+    /// found, but a node is still rebuilding its Merkle trees and cannot be compared yet.
     pub(super) fn ranges_that_differ(&self) -> Option<usize> {
         let is_open = self.differ.is_empty() && self.members().any(is_indexing);
         (!is_open).then_some(self.differ.len())
     }
 
-    /// Why the cluster is not whole, as far as the nodes that were asked show it.
+    /// Lists the reasons why the cluster is not fully healthy, based on the nodes that were asked.
     pub(super) fn reasons(&self) -> Vec<String> {
         let count = self.differ.len();
         let differ = (count > 0).then(|| format!("the replicas of {count} ranges differ"));
@@ -96,7 +99,8 @@ impl Survey {
     }
 }
 
-/// The first thing that is wrong with a node, as the rest of a sentence about it.
+/// Describes a node's first problem as a phrase to follow its name, such as `keeps 3 hints`.
+/// Returns `None` if the node is healthy or is not a member.
 fn fault(status: &Status) -> Option<String> {
     Some(match state(status) {
         NO_MEMBER => return None,
@@ -114,7 +118,7 @@ fn is_indexing(status: &Status) -> bool {
     status.is_indexing() && status.ranges.is_empty()
 }
 
-/// Whether a node shares ranges with others, and shows no hash of them.
+/// Whether a node reports no range hashes, although it replicates ranges together with other nodes.
 fn lacks_hashes(status: &Status) -> bool {
     let shares = |its: &Members| {
         let is_shared = |owners: &[NodeId]| owners.len() > 1 && owners.contains(&its.me.id);
@@ -147,7 +151,8 @@ mod tests {
     use dynamo_node::wire::status::DISK_FULL;
     use dynamo_protocol::merkle::Hash;
 
-    /// Two nodes with two ranges. The hashes of the first are 0.
+    /// Builds the answers of two nodes that share two ranges. The first node reports hash 0 for
+    /// both. The second reports `hashes`, and `change` then edits its status.
     fn round(hashes: [u8; 2], change: fn(&mut Status)) -> Round {
         let status = |hashes: [u8; 2]| Status {
             ranges: (0..).map(RangeId).zip(hashes.map(|byte| Hash([byte; 16]))).collect(),
