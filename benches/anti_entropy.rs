@@ -1,5 +1,5 @@
-//! The cost of Merkle trees (paper §4.7) in partitions of 100 to 1,000,000 keys, with a disk in
-//! memory: bytes sent to find one differing key, and time to update the tree. Run
+//! Measures Merkle trees (paper §4.7) for partitions of 100 to 1,000,000 keys, on an in-memory
+//! disk. Prints the bytes sent to find one differing key, and the time to update the tree. Run
 //! `cargo bench --bench anti_entropy`.
 
 #[path = "../src/protocol/tests/common/mod.rs"]
@@ -26,7 +26,8 @@ fn key(i: u64) -> Key {
     Key::from(&*format!("key-{i:012}"))
 }
 
-/// Numbers below `size`, evenly spread and out of order. 7919 is a prime that divides no size.
+/// Yields numbers below `size`, evenly spread and out of order. The stride 7919 is a prime that
+/// divides none of the sizes in use.
 fn sampled(size: u64) -> impl Iterator<Item = u64> {
     (1..).map(move |i| i * 7919 % size)
 }
@@ -37,7 +38,8 @@ fn filled(size: u64) -> Replica {
     replica
 }
 
-/// Prints a line of the table.
+/// Measures the anti-entropy traffic needed to find one differing key among `size` keys, and prints
+/// a table row.
 fn one_differing_key(size: u64, mine: &mut Replica) {
     let mut theirs = mine.clone();
     let mut all: Vec<Traffic> = Vec::new();

@@ -1,6 +1,6 @@
-//! Compares the engines on the same scenarios: ours depth-first and breadth-first, Stateright's
-//! depth-first checker on the same model, and Stateright's on its plain `ActorModel` of the same
-//! nodes and clients.
+//! Compares four search engines on the same scenarios. Two are ours: depth-first and breadth-first.
+//! The other two are Stateright's depth-first checker, once on our cluster model, and once on a
+//! plain `ActorModel` of the same nodes and clients.
 //!
 //! `cargo bench --bench checker [-- [NAME ...] [--rounds N] [--states N] [--seconds N]]`
 //!
@@ -37,7 +37,7 @@ struct Run {
     unique: u64,
     /// Processor time. The kernel reports hundredths of a second.
     seconds: f64,
-    /// Only for our engines: bytes that store the visited states.
+    /// The memory used to store visited states, in bytes. Only our engines report it.
     visited_bytes: u64,
     /// Peak memory of the whole process.
     peak_kib: u64,
@@ -111,7 +111,7 @@ fn one_run(engine: &str, scenario: &Scenario, limits: Limits, judges: bool) -> S
     let encoding = ActorEncoding::new(scenario).expect("a scenario that actors can have");
     let asked = if judges { encoding.asked() } else { Vec::new() };
     let model = ClusterModel::new(scenario).expect("a valid cluster");
-    // Without properties, the exploration does not stop when all are refuted.
+    // Search without properties, so that the search does not stop early when all are refuted.
     let whole = || model.search(&[], limits, &mut |_| true);
     let depth_first = Order::DepthFirst;
     match engine {
@@ -212,7 +212,8 @@ fn compare(settings: &Settings) {
     }
 }
 
-/// Runs each engine once as far as the limits allow: sizes, memory and verdicts.
+/// Runs each engine once on each scenario, up to the limits. Prints state counts, memory use and
+/// verdicts.
 fn sizes(compared: &[String], settings: &Settings) -> Vec<[Run; 4]> {
     println!(
         "| scenario | cluster, unique | actors, unique | actors/cluster | bytes a state: depth-first | breadth-first | peak MiB: depth-first | breadth-first | Stateright, cluster | Stateright, actors | verdicts |"

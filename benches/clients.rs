@@ -1,8 +1,8 @@
 //! Measures the clients' failures and latencies when one of five nodes dies, and the gateway's rate
 //! with pipelines: `cargo bench --bench clients [-- death|pipelines]`. It takes about a minute.
 //!
-//! `DYNAMO` names another program for the nodes, and `CLIENT` for the gateway and the commands.
-//! The library is always that of this build.
+//! The environment variable `DYNAMO` selects a different binary for the nodes. `CLIENT` selects one
+//! for the gateway and the command-line client. The client library always comes from this build.
 
 mod shared;
 #[path = "../tests/support/mod.rs"]
@@ -24,7 +24,7 @@ const VALUE: &str = match str::from_utf8(&[b'v'; 100]) {
     Err(_) => unreachable!(),
 };
 
-/// No request may fail later than this after the node has died.
+/// The time that clients get to notice a node's death. No request may fail after it.
 const WINDOW: Duration = Duration::from_secs(2);
 
 /// Puts or gets a key, and returns whether that succeeded.
@@ -94,7 +94,8 @@ impl Line {
     }
 }
 
-/// Client `number` begins at the node of that number.
+/// Creates client `number`, which sends requests through the library, the gateway or the command
+/// line. The number also selects the node that the client contacts first.
 fn client(through: &str, cluster: &Cluster, gateway: SocketAddr, number: usize) -> Ask {
     let mut nodes = cluster.addresses();
     nodes.rotate_left(number % 5);
@@ -118,7 +119,7 @@ fn client(through: &str, cluster: &Cluster, gateway: SocketAddr, number: usize) 
             let output =
                 command(&nodes).args(words).arg("--no-context").stderr(Stdio::piped()).output();
             let output = output.expect("a command");
-            // A get of a key whose put has failed is answered, although it finds nothing.
+            // "not found" counts as success: the get was answered, but the key's put had failed.
             output.status.success() || output.stderr.starts_with(b"not found")
         }),
     }

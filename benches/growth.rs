@@ -3,8 +3,8 @@
 //! `cargo bench --bench growth [MOST]` measures up to MOST keys, hints and sessions (default
 //! 100,000).
 //!
-//! An iteration that syncs takes at least as long as the disk, whatever the store contains. So look
-//! at how a column grows, not at its first line.
+//! An iteration that syncs takes at least as long as the disk's sync, however small the store is.
+//! So read the table for how the times grow, not for their absolute values.
 
 mod shared;
 
@@ -28,7 +28,8 @@ use std::time::{Duration, Instant};
 
 const SIZES: [u64; 4] = [1_000, 10_000, 100_000, 1_000_000];
 
-/// Number of measured iterations, where it can be chosen.
+/// The number of event-loop iterations to measure, unless the workload itself determines that
+/// number.
 const TURNS: u64 = 1_000;
 
 /// Number of inputs that share a commit while a store is filled.
@@ -119,7 +120,7 @@ fn name(key: u64) -> Key {
     Key::from(&*format!("key-{key:012}"))
 }
 
-/// The previous process exited after buffered writes, so the node rebuilds its indexes.
+/// Measures a restart after buffered writes, when the node must rebuild its indexes.
 fn start_after_buffered_writes(size: u64) {
     let folder = tempfile::tempdir().expect("a folder");
     let (config, mut host) = Host::new(1, Mode::Buffered, folder.path());
@@ -141,7 +142,7 @@ fn start_after_buffered_writes(size: u64) {
     host.print("start after buffered writes: all turns", size);
 }
 
-/// Each put begins a new session, and the node remembers as many sessions as it may.
+/// Measures puts that each begin a new session, while the node's session table is full.
 fn new_sessions(size: u64) {
     let folder = tempfile::tempdir().expect("a folder");
     let (_, mut host) = Host::new(1, Mode::Buffered, folder.path());

@@ -34,7 +34,7 @@ fn owner() -> Host {
     host
 }
 
-/// The version that a put without a context through this node creates.
+/// Returns the object that results when `node` coordinates a put without a context.
 fn version(node: u64) -> Object {
     object_of(USUAL, node, 10 + node, &value())
 }

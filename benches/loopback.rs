@@ -4,9 +4,9 @@
 //! Prints one line for each operation and number of concurrent requests. Latency is measured from
 //! sending a request to its answer, in microseconds. Each session has one request at a time.
 //!
-//! With `journal` in place of SECONDS, two clusters take turns under the same load, one of them
-//! with journals. Prints the ratio of their throughputs. Then re-executes the journals, and prints
-//! how fast that is.
+//! With the argument `journal` in place of SECONDS, the bench measures the cost of journals. Two
+//! clusters take turns under the same load, one with journals and one without. The bench prints the
+//! ratio of their throughputs, and then the speed of re-executing the journals.
 
 mod shared;
 
@@ -57,8 +57,9 @@ fn main() {
     }
 }
 
-/// Rounds of a comparison, and the length of each cluster's turn in a round.
+/// The number of rounds in the comparison of two clusters.
 const ROUNDS: usize = 11;
+/// How long each cluster runs in one round.
 const TURN: Duration = Duration::from_secs(2);
 
 /// Compares nodes with journals and nodes without.
@@ -95,8 +96,8 @@ fn compare() {
     re_execute(&folder.path().join("journals"));
 }
 
-/// The processor time of all threads but this one, which makes the load. Other programs on the
-/// machine do not change it much.
+/// Returns the CPU time of all threads except the current one, which generates the load. Unlike
+/// wall-clock time, it barely depends on other programs on the machine.
 fn processor_seconds() -> f64 {
     let me = std::process::id().to_string();
     let threads = std::fs::read_dir("/proc/self/task").expect("Linux").flatten();
@@ -108,7 +109,7 @@ fn processor_seconds() -> f64 {
     others.filter_map(ns).sum::<f64>() / 1e9
 }
 
-/// Re-executes one node after the other.
+/// Re-executes each node's journal in turn, and prints the speed.
 fn re_execute(journals: &Path) {
     let entries = std::fs::read_dir(journals).expect("journals");
     let mut files: Vec<PathBuf> = entries.map(|entry| entry.expect("a file").path()).collect();

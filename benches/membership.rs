@@ -1,5 +1,6 @@
-//! Compares partition-aware clients with others (paper §6.4), and measures how fast a change of the
-//! layout spreads: `cargo bench --bench membership [-- routing|gossip] [-- ROUNDS]`.
+//! Compares clients that send each request to an owner with clients that pick any node (paper
+//! §6.4). Also measures how fast a layout change spreads. Run
+//! `cargo bench --bench membership [-- routing|gossip] [-- ROUNDS]`.
 //!
 //! Runs real processes on this machine with N=3 and R=W=2. Both sides of each comparison take turns
 //! within a round, so that other load on the machine affects both.
@@ -17,13 +18,13 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 use support::{Cluster, wait_until};
 
-/// Requests of each kind and routing in a round.
+/// The number of requests in a round, for each operation and each routing method.
 const REQUESTS: usize = 5000;
 
 /// How long the datagrams of an idle cluster are counted.
 const IDLE: Duration = Duration::from_secs(10);
 
-/// The time after which the adaptive gossip clock has slowed down again.
+/// How long to wait after a change until gossip has slowed down to its idle rate.
 const CALM: Duration = Duration::from_secs(3);
 
 fn main() {
@@ -75,7 +76,8 @@ fn routing(rounds: usize) {
     println!("layout fetched {} times", aware.refreshes());
 }
 
-/// Every put has a new key. A get reads a key that the same side has put in this round.
+/// Sends one request, and returns its latency. Every put writes a new key. A get reads a key that
+/// was put in this round with the same routing method (`side`).
 fn request(client: &mut Client, is_put: bool, round: usize, i: usize, side: usize) -> Duration {
     let key = Key::from(format!("key-{round:03}-{i:06}-{side}").as_str());
     let started = Instant::now();

@@ -5,18 +5,19 @@
 use std::hint::black_box;
 use std::time::Instant;
 
-/// Whether `cargo test` runs the bench, and not `cargo bench`.
+/// Whether the bench should run in its short form, because `cargo test` started it and not
+/// `cargo bench`.
 pub(crate) fn is_short() -> bool {
     !std::env::args().any(|argument| argument == "--bench")
 }
 
-/// `usual`, or `short` in a test.
+/// Returns `usual` under `cargo bench`, and `short` under `cargo test`.
 pub(crate) fn sized<T>(usual: T, short: T) -> T {
     if is_short() { short } else { usual }
 }
 
-/// Prints the time of a short step: the median of many batches. Making the inputs and dropping the
-/// results do not count.
+/// Measures `step` in many batches, and prints its median time. The time to create inputs and to
+/// drop results is excluded.
 pub(crate) fn time<I, O>(name: &str, mut input: impl FnMut() -> I, mut step: impl FnMut(I) -> O) {
     const STEPS: usize = 100;
     let mut batches: Vec<f64> = (0..sized(2_000, 2))

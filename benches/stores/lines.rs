@@ -1,4 +1,5 @@
-//! Clients of stores that speak over TCP: a connection for each, and one thread for all.
+//! Benchmark clients for stores that use TCP. Each client has its own connection, and one thread
+//! drives them all.
 
 use super::{Measured, Turn, VALUE};
 use dynamo::bench::stores::{Protocol, Request};

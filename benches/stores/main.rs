@@ -1,12 +1,13 @@
-//! This store, Redis and etcd side by side: three servers each on this machine, and clients with
-//! one request at a time. Run `cargo bench --bench stores [-- SECONDS [ROUNDS] [STORE...]]`. The
-//! stores take turns, each figure is the median of the rounds, and a store that is not installed is
-//! left out. `sealed` is this store with secrets, `raw` is sockets and a log without a store.
+//! Compares this store with Redis and etcd. Each runs three servers on this machine, and each
+//! client has one request at a time. Run
+//! `cargo bench --bench stores [-- SECONDS [ROUNDS] [STORE...]]`. The stores take turns, and each
+//! figure is the median of the rounds. A store that is not installed is skipped. `sealed` is this
+//! store with encryption. `raw` is a baseline with only sockets and a log.
 //!
-//! Every put is on the disks of two servers before its answer (this store, N=3, R=W=2; etcd), or on
-//! the disk of one and at a second one (Redis: `appendfsync always`, `SET` and `WAIT 1`). Values
-//! have 100 bytes. Gets return the latest value, except that Redis asks one server. CPU time is
-//! that of the servers only.
+//! This store (N=3, R=W=2) and etcd answer a put when it is on two servers' disks. Redis answers
+//! when the put is on one server's disk and has reached a second server (`appendfsync always`,
+//! `SET` and `WAIT 1`). Values have 100 bytes. Gets return the latest value, except that Redis asks
+//! only one server. CPU time covers only the servers.
 
 #[path = "../shared/mod.rs"]
 mod shared;
@@ -32,7 +33,8 @@ pub(crate) struct Measured {
     latency_us: Histogram<u64>,
 }
 
-/// One measurement: keeps a number of clients busy with puts or gets of the keys from `first` on.
+/// The parameters of one measurement, which keeps `clients` clients busy for `length`. Puts write
+/// new keys from number `first` on, and gets read the keys before it.
 pub(crate) struct Turn {
     is_put: bool,
     clients: usize,
@@ -40,7 +42,8 @@ pub(crate) struct Turn {
     first: u64,
 }
 
-/// A store that can be measured: how its servers start, and how its clients work for a turn.
+/// A store under test: its name, a function that starts its servers, and a function that runs one
+/// measurement.
 type Store = (&'static str, fn() -> Option<Servers>, fn(&Servers, &Turn) -> Measured);
 
 const STORES: [Store; 5] = [
@@ -83,7 +86,7 @@ fn main() {
 /// The figures of each round, by operation, clients and store.
 type Rows = BTreeMap<(&'static str, usize, &'static str), Vec<[f64; 4]>>;
 
-/// One round of a store, on new servers.
+/// Starts new servers for a store, runs one round of measurements, and adds the results to `rows`.
 fn measure((name, start, run): Store, length: Duration, rows: &mut Rows) {
     let Some(servers) = start() else { return println!("{name:<8} is not installed") };
     let mut first = 0;

@@ -11,7 +11,8 @@ use std::net::{SocketAddr, UdpSocket};
 use std::os::unix::fs::FileExt as _;
 use std::time::{Duration, Instant};
 
-/// The argument with which this program is a server. Its number and its log follow.
+/// The command-line flag that makes this program a baseline server. The server's number and the
+/// path of its log follow the flag.
 pub(crate) const SERVE: &str = "--raw-server";
 
 /// A message is its kind, the client's port and number, a key of 16 bytes, and the value.

@@ -1,4 +1,4 @@
-//! Processes that are measured.
+//! Starts and stops the server processes that the benchmark measures.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};

@@ -1,4 +1,5 @@
-//! Passes a hash of this crate's sources to the crates that store results of it.
+//! Announces a hash of this crate's sources. Crates that store the history checker's results use
+//! the hash to identify the code that produced them.
 
 fn main() -> std::io::Result<()> {
     dynamo_sources::announce()

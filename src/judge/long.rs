@@ -22,14 +22,14 @@ pub struct History {
 #[derive(Clone, Debug, Default)]
 struct Past {
     key: u32,
-    /// The writes that its client had read.
+    /// The writes that this write's client had read before it wrote.
     read: Box<[Write]>,
-    /// The moment at which an acknowledged write replaced it.
+    /// The logical time at which an acknowledged write replaced this write.
     replaced: Option<u64>,
-    /// How many stores and hints hold it.
+    /// The number of stores and hints that hold this write.
     copies: u32,
-    /// Whether it was replaced and later missing from the merge of all copies. From then on it must
-    /// not return.
+    /// Whether this write was replaced, and later disappeared from the merge of all copies. If it
+    /// reappears after that, it violates `no-resurrection`.
     is_gone: bool,
 }
 
@@ -108,8 +108,8 @@ impl History {
         held.any(|write| self.writes[*write as usize].replaced.is_some())
     }
 
-    /// Records that the merge of all copies of a key is `all`. Returns the resurrected writes: they
-    /// were replaced and missing from an earlier merge.
+    /// Records that merging all copies of a key gives the writes `all`. Returns the resurrected
+    /// writes among them: those that were replaced, and were missing from an earlier merge.
     pub fn merged(&mut self, key: u32, all: &[Write]) -> Vec<Write> {
         let mut back = Vec::new();
         for write in &self.keys[key as usize].held {
@@ -151,8 +151,9 @@ impl History {
         Begun { moment: self.moment, frontier: self.frontier(key).to_vec() }
     }
 
-    /// Whether a read that returned `returned` is regular: it covers every write acknowledged
-    /// before it began, and returns no write that one of them had replaced.
+    /// Whether a read's result, `returned`, is regular. The result must cover every write that was
+    /// acknowledged before the read began. It must not contain a write that one of those writes had
+    /// replaced.
     pub fn is_regular(&self, key: u32, begun: &Begun, returned: &[Write]) -> bool {
         let is_old = |write: &Write| {
             self.writes[*write as usize].replaced.is_some_and(|moment| moment < begun.moment)
@@ -174,7 +175,8 @@ impl History {
         })
     }
 
-    /// The members of `writes` that neither `from` nor a reaped tombstone covers.
+    /// Returns the members of `writes` that are not covered by `from` or by a reaped tombstone. A
+    /// write covers itself and every write that it overwrote.
     pub fn uncovered(&self, key: u32, from: &[Write], writes: &[Write]) -> Vec<Write> {
         if writes.iter().all(|write| from.contains(write)) {
             return vec![];
@@ -189,8 +191,8 @@ impl History {
         self.covered_from(0, writes)
     }
 
-    /// The writes numbered `floor` or higher that `from` covers. A write covers only earlier
-    /// writes, so the search can stop at `floor`.
+    /// Returns the writes that `from` covers, ignoring those with a number below `floor`. A write
+    /// covers only itself and earlier writes, so the search can stop at `floor`.
     fn covered_from(&self, floor: Write, from: &[Write]) -> BTreeSet<Write> {
         let mut open = from.to_vec();
         let mut covered = BTreeSet::new();

@@ -113,9 +113,9 @@ impl Property {
         }
     }
 
-    /// Whether a scenario that lists no properties checks this one, whatever its clients do.
-    /// `converges` implies `can-converge`, and every search checks `only-merges` and `refines`
-    /// anyway.
+    /// Whether this property is checked by default, in every scenario that lists no properties.
+    /// `can-converge` is not, because `converges` implies it. `only-merges` and `refines` are not,
+    /// because every search checks them anyway.
     pub const fn is_usual(self) -> bool {
         !matches!(self, Property::CanConverge | Property::OnlyMerges | Property::Refines)
             && !self.is_of_application()

@@ -1,5 +1,5 @@
-//! A history of at most [`MAX_PUTS`] puts, as sets of bits. The model checker copies, compares and
-//! hashes one in every state.
+//! A history of at most [`MAX_PUTS`] puts, stored as bit sets. The model checker keeps such a
+//! history in every state, and copies, compares and hashes it.
 //!
 //! A delete counts as a put here.
 
@@ -82,14 +82,14 @@ pub struct Ghost {
     /// The reaped or expired tombstones. They leave no copy, but still cover the puts that they
     /// covered.
     pub reaped: Puts,
-    /// The puts that an acknowledged put overwrote, and that were missing from all stores at some
-    /// time. Kept only for `no-resurrection`.
+    /// The puts that must never reappear: an acknowledged put overwrote them, and at some point no
+    /// store held them. Kept only for `no-resurrection`.
     pub gone: Puts,
     /// The deleted values that a get returned after their tombstone was removed. Kept only for
     /// `no-resurrection`.
     pub revived: Puts,
-    /// Under last-writer-wins, the puts that overwrote an acknowledged put that their client had
-    /// not read. Kept only for `no-siblings`.
+    /// The puts that overwrote an acknowledged put without their client having read it. This
+    /// happens under last-writer-wins. Kept only for `no-siblings`.
     pub uninformed: Puts,
     /// Every operation with its real-time order. Kept only for `linearizable`.
     pub history: Option<Vec<Operation>>,
@@ -98,13 +98,14 @@ pub struct Ghost {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Operation {
     pub phase: Phase,
-    /// The operations that had returned before it was called, as a set of their numbers.
+    /// The operations that had returned before this one was called, as a bit set of their numbers.
     pub after: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Phase {
-    /// Not called, refused, or a get without an answer. It does not constrain the order.
+    /// The operation was not called, was refused, or is a get without an answer. It places no
+    /// constraint on the order of operations.
     #[default]
     Absent,
     /// A put without an answer: it may take effect now, later or never.
@@ -129,7 +130,7 @@ impl Ghost {
         Ghost { history, ..Ghost::default() }
     }
 
-    /// Records that a client which had read `read` calls `put`.
+    /// Records the call of `put`. `read` is the set of puts that its client had read.
     #[inline]
     pub fn call(&mut self, put: usize, read: Puts) {
         self.overwrote[put] = self.covered_by(read);
@@ -171,8 +172,8 @@ impl Ghost {
         if ordered.is_empty() { with_it } else { with_it.max(self.most_concurrent(others)) }
     }
 
-    /// The acknowledged members of `puts` that succeeded without knowing of another acknowledged
-    /// one, which did not know of them either.
+    /// Returns the acknowledged members of `puts` that conflict with another acknowledged put. Two
+    /// puts conflict if neither client had read the other's put.
     pub fn rivals(&self, puts: Puts) -> Puts {
         let stored = puts.shared(self.acknowledged);
         let has_rival = |&put: &usize| {
@@ -182,28 +183,31 @@ impl Ghost {
         stored.iter().filter(has_rival).map(Puts::one).fold(Puts::default(), Puts::with)
     }
 
-    /// The members of `puts` that neither `held` nor a reaped tombstone covers.
+    /// Returns the members of `puts` that are not covered by `held` or by a reaped tombstone. A put
+    /// covers itself and every put that it overwrote.
     #[inline]
     pub fn uncovered(&self, held: Puts, puts: Puts) -> Puts {
         puts.without(self.covered_by(held.with(self.reaped)))
     }
 
-    /// The lost acknowledged puts, given that the stores hold `held`.
+    /// Returns the acknowledged puts that are lost. `held` is the set of puts that the stores hold.
     #[inline]
     pub fn lost(&self, held: Puts) -> Puts {
         self.uncovered(held, self.acknowledged)
     }
 
-    /// Whether a get that returned `returned` is regular: it covers `acknowledged`, the puts
-    /// acknowledged before it began, and returns no put that one of them overwrote.
+    /// Whether a get's result, `returned`, is regular. `acknowledged` holds the puts that were
+    /// acknowledged before the get began. The result must contain each of these puts or a put that
+    /// overwrote it. It must not contain a put that one of them overwrote.
     #[inline]
     pub fn is_regular(&self, returned: Puts, acknowledged: Puts) -> bool {
         self.uncovered(returned, acknowledged).is_empty()
             && returned.shared(self.overwritten_by(acknowledged)).is_empty()
     }
 
-    /// The next value of [`Ghost::gone`], given that the stores hold `held`. A put that is in
-    /// `held` and in the previous value has been resurrected.
+    /// Returns [`Ghost::gone`] plus every put that an acknowledged put overwrote and that no store
+    /// holds now. `held` is the set of puts that the stores hold. A put that is in both `held` and
+    /// the old `gone` has been resurrected.
     #[inline]
     pub fn gone_from(&self, held: Puts) -> Puts {
         self.gone.with(self.overwritten_by(self.acknowledged).without(held))

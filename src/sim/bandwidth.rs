@@ -1,6 +1,6 @@
-//! The bandwidth of links. Each node has one link to a switch, with a queue in each direction. A
-//! datagram waits for those before it, and a full queue drops it. Clients have links without a
-//! limit.
+//! Simulates limited bandwidth. Each node has one link to a switch, with a queue in each direction.
+//! A datagram waits behind earlier datagrams, and is dropped if the queue is full. The links of
+//! clients have no limit.
 
 use super::places::Place;
 use super::queue::Time;
@@ -8,18 +8,18 @@ use super::queue::Time;
 /// The headers of Ethernet, IPv4 and UDP.
 const HEADER_BYTES: usize = 42;
 
-/// A queue holds what its link carries in this time.
+/// The capacity of a link's queue, as the time that the link needs to empty it.
 const QUEUE_MS: f64 = 50.0;
 
-/// On a slow link a queue still holds this many bytes.
+/// The minimum capacity of a link's queue, which applies to slow links.
 const MIN_QUEUE_BYTES: f64 = 32_768.0;
 
 #[derive(Clone, Debug)]
 pub(super) struct Bandwidth {
     bytes_per_ms: f64,
-    /// For each node, when its link has sent all that waits.
+    /// For each node, the time at which its outgoing queue will be empty.
     outgoing: Vec<Time>,
-    /// For each node, when its link has received all that waits.
+    /// For each node, the time at which its incoming queue will be empty.
     incoming: Vec<Time>,
 }
 
@@ -29,8 +29,8 @@ impl Bandwidth {
         Bandwidth { bytes_per_ms: mbit * 125.0, outgoing: idle.clone(), incoming: idle }
     }
 
-    /// When a datagram has passed both links; `None` if a queue is full. It waits in both queues at
-    /// the same time.
+    /// Queues a datagram on the sender's and the receiver's link at once. Returns the time at which
+    /// it has passed both links, or `None` if a queue is full.
     pub(super) fn pass(
         &mut self,
         (from, to): (Place, Place),

@@ -32,7 +32,7 @@ struct Waiting {
     key: u32,
     task: Task,
     called: Time,
-    /// When the key's latest write was acknowledged, at the time of the call.
+    /// The time of the key's latest acknowledged write, as it was when this request was sent.
     acknowledged: Option<Time>,
     asks: Asks,
 }
@@ -45,10 +45,12 @@ enum Asks {
 
 #[derive(Debug, Default)]
 struct Memory {
-    /// The latest read and its context, until the session has written over it.
+    /// The context of the session's latest read, and the writes that the read returned. Cleared
+    /// when the session uses the context for a write.
     context: Option<(Context, Vec<Write>)>,
     read: Vec<Write>,
-    /// The session's acknowledged writes that `read` covers. The others are in `own`.
+    /// The session's acknowledged writes that its latest read returned, or that a returned write
+    /// replaced. Its other acknowledged writes are in `own`.
     read_own: Vec<Write>,
     own: Vec<Write>,
 }
@@ -206,8 +208,9 @@ impl World {
         self.outcome.get_ms.record(self.now.ms() - waiting.called.ms());
         let memory = self.clients[client as usize].memory.entry(key).or_default();
         let history = &self.judge.history;
-        // `read_own` holds the writes that the previous read covers. If this read does not cover
-        // that one, they must be compared with it one by one.
+        // `read_own` holds the session's writes that the previous read covered. If the new read
+        // covers the previous read, it covers those writes too. Otherwise move them back to `own`,
+        // so that each is checked again.
         if !history.covers(key, &returned, &memory.read) {
             memory.own.append(&mut memory.read_own);
         }
@@ -231,7 +234,7 @@ impl World {
         memory.read = returned;
     }
 
-    /// A client has waited too long. It continues as a new session.
+    /// Abandons a request that has timed out. Its client continues with a new session.
     pub(super) fn give_up(&mut self, id: RequestId) {
         let client = self.client_of(id);
         let waiting = &mut self.clients[client as usize].waiting;
@@ -276,7 +279,8 @@ impl World {
         self.queue.push(self.now.after_ms(ms.max(LEAST_THINKING_MS)), Happening::Begin { client });
     }
 
-    /// The next request of an open loop arrives. It is dropped if no client is free.
+    /// Starts the next request of an open-loop load, and schedules the one after it. The request is
+    /// dropped if no client is free.
     pub(super) fn arrive(&mut self) {
         let Some(gap) = self.load.gap(&mut self.random.load).filter(|_| !self.has_ended) else {
             return;

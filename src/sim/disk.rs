@@ -1,5 +1,5 @@
-//! A simulated disk: uncommitted, buffered and durable records, what a crash leaves of them, and
-//! the changes of objects for the oracle.
+//! A simulated disk. It distinguishes uncommitted, buffered and durable records, so that a crash
+//! can lose the right ones. It also logs every change of an object for the history checker.
 
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -14,19 +14,22 @@ pub(super) struct Disk {
     /// For each buffered write, the record that is still on disk (`None` if there is none). A crash
     /// restores these.
     durable: BTreeMap<RecordKey, Option<Record>>,
-    /// `visible` and `durable` as the last commit left them, as far as they have changed since.
+    /// An undo log for uncommitted writes. For each record written since the last commit, it holds
+    /// the record's entries in `visible` and `durable` at that commit.
     committed: BTreeMap<RecordKey, (Option<Record>, Option<Option<Record>>)>,
     /// Whether the next commit changes more than rollback counters.
     has_news: bool,
     /// Whether the next commit has a durable write.
     pub(super) must_sync: bool,
-    /// Changes since the last call of [`Disk::take_changes`], which comes with each commit.
+    /// The changes of objects since the last call of [`Disk::take_changes`]. The simulator collects
+    /// them at each commit.
     changes: Vec<Change>,
     /// Whether a crash restores the disk as it was at the last flush, like a backup.
     goes_back: bool,
     /// Whether a replay has marked the disk as full. A crash clears this.
     pub(super) is_full: bool,
-    /// The node's latest steps, while the refinement check wants them.
+    /// The inputs that the node has handled since the last refinement check, with their effects.
+    /// `None` if this node is not being compared with the proved model.
     pub(super) steps: Option<Box<Steps>>,
 }
 
@@ -38,8 +41,9 @@ pub(super) struct Steps(pub(super) Vec<(Input, Effects)>);
 pub(super) struct Change {
     pub(super) key: Key,
     pub(super) home: Option<NodeId>,
-    /// The writes among the siblings before and after the change.
+    /// The writes that the object's siblings came from, before the change.
     pub(super) before: Vec<RequestId>,
+    /// The writes that the object's siblings come from, after the change.
     pub(super) after: Vec<RequestId>,
     pub(super) dots: Vec<(Dot, RequestId)>,
     pub(super) removed: Option<Object>,
@@ -70,7 +74,7 @@ impl Disk {
         !self.durable.is_empty()
     }
 
-    /// Waits until all commits are on disk.
+    /// Makes all committed writes durable. Uncommitted writes can still be lost.
     pub(super) fn flush(&mut self) {
         self.durable.retain(|name, _| self.committed.contains_key(name));
         for (name, (record, durable)) in &mut self.committed {
@@ -106,7 +110,8 @@ impl Disk {
         self.durable.keys()
     }
 
-    /// Applies a crash, after which the log has recovered these records.
+    /// Simulates a crash, and replaces the disk's contents by `records`, which the write-ahead log
+    /// has recovered.
     pub(super) fn recover(&mut self, mut records: BTreeMap<RecordKey, Record>) {
         self.committed.values_mut().for_each(|(_, durable)| *durable = None);
         self.durable.clear();

@@ -54,7 +54,8 @@ impl Driver for Machine<'_> {
         self.world.carry(Place::Node(self.node), datagram);
     }
 
-    /// A commit takes simulated time. [`World::committed`] releases the datagrams.
+    /// Begins the commit, which takes simulated time. When the commit finishes,
+    /// [`World::committed`] sends the datagrams that waited for it.
     fn commit(&mut self) -> Result<Commit, Infallible> {
         let reaps = self.host().shell.reaped() > self.reaped;
         self.world.begin_commit(self.node, reaps);

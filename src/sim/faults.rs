@@ -1,5 +1,5 @@
-//! Draws the faults of a run from its seed before it begins. So the list can be printed, and the
-//! shrinker can leave out parts of it.
+//! Generates all faults of a run from its seed, before the run begins. The list can therefore be
+//! printed, and the shrinker can remove parts of it.
 
 use super::load::exponential;
 use super::network::{pick, uniform};
@@ -21,7 +21,7 @@ impl Lengths {
         Ok(Lengths(lengths))
     }
 
-    /// All faults of a run in the order of their begin: those that the setup names, and the random
+    /// Returns all faults of a run, sorted by start time: the setup's fixed faults and the random
     /// ones.
     pub(super) fn plan(&self, setup: &Setup, random: &mut Xoshiro256PlusPlus) -> Vec<Event> {
         let Faults { crashes, partitions, clogs, slowness, events } = &setup.faults;
@@ -110,7 +110,8 @@ fn pair(nodes: u32, random: &mut Xoshiro256PlusPlus) -> (u32, u32) {
 }
 
 impl Event {
-    /// An event with these times and no fault yet: set one of the optional fields.
+    /// Creates an event with a start time and a duration, but no fault. The caller must set one of
+    /// the optional fields.
     pub fn at(at_ms: f64, for_ms: f64) -> Event {
         Event { at_ms, for_ms, ..Event::default() }
     }

@@ -32,14 +32,14 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// The maximum number of datagrams of one iteration, as in the real driver.
+/// The maximum number of datagrams that one event-loop iteration handles, as in the real driver.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
-/// Datagrams that fit into the buffer of a node's socket. Others are lost.
+/// The number of datagrams that fit into a node's socket buffer. Further datagrams are lost.
 const MAX_WAITING: usize = 4096;
 
 pub(super) struct Host {
-    /// The node. While it is down, only its disk counts.
+    /// The node. While the node is down, only the disk inside this value is used.
     pub(super) shell: Shell<WithTrees<Disk>>,
     log: Option<SimulatedLog>,
     pub(super) faults: u32,
@@ -47,15 +47,15 @@ pub(super) struct Host {
     pub(super) process: u32,
     /// Datagrams that have arrived, with their senders.
     pub(super) inbox: VecDeque<(SocketAddr, Vec<u8>)>,
-    /// Whether an iteration is under way.
+    /// Whether an event-loop iteration is in progress.
     is_busy: bool,
-    /// Whether the current iteration removes a tombstone.
+    /// Whether the current event-loop iteration removes a tombstone.
     reaps: bool,
-    /// The earliest event that will wake the node.
+    /// The time of the node's earliest scheduled wake-up.
     woken: Option<Time>,
     /// Additional processing time for each datagram, in milliseconds.
     pub(super) slowness: f64,
-    /// How far its clock is ahead of the true time, in microseconds.
+    /// How far this machine's clock is ahead of the true time, in microseconds.
     pub(super) skew: i64,
     is_flushing: bool,
 }
@@ -101,7 +101,7 @@ impl Host {
 }
 
 impl World {
-    /// A new machine, and the first start of its node.
+    /// Creates a machine with an empty disk, and starts its node for the first time.
     pub(super) fn bootstrap(&mut self, node: u32) {
         let most = self.setup.machines.clock_skew_ms as f64 * 1000.0;
         let skew = (most * (2.0 * uniform(&mut self.random.nodes) - 1.0)) as i64;
@@ -124,7 +124,7 @@ impl World {
         self.verify(node, incarnation);
     }
 
-    /// Starts a node that was down, with its disk or, if that was lost, an empty one.
+    /// Restarts a node that was down. If its disk was lost, the node starts with an empty one.
     pub(super) fn restart(&mut self, node: u32) {
         let (latest, incarnation) =
             (ClientId(self.sessions.len() as u64), Incarnation(self.give()));
@@ -167,13 +167,14 @@ impl World {
         stream(self.seed, NODES + (u64::from(process) << 32 | u64::from(node)))
     }
 
-    /// The node asks the others whether its disk is old, as after each start.
+    /// Makes the node ask its neighbours whether its disk is an old backup. A node does this after
+    /// every start.
     fn verify(&mut self, node: u32, incarnation: Incarnation) {
         let latest = ClientId(self.sessions.len() as u64);
         self.order(node, Input::Verify { life: incarnation, latest });
     }
 
-    /// An iteration with an input that no datagram brings.
+    /// Runs one event-loop iteration that passes `input` directly to the node, without a datagram.
     pub(super) fn order(&mut self, node: u32, input: Input) {
         self.hosts[node as usize].is_busy = true;
         let Ok(()) = Machine::new(self, node).iterate_without_timers(|machine| {
@@ -187,13 +188,14 @@ impl World {
         self.given
     }
 
-    /// The time, by the clock of a node.
+    /// Returns the current time as seen by a node whose clock is `skew` microseconds ahead.
     pub(super) fn clock(&self, skew: i64) -> Now {
         let true_us = (self.now.0 / 1000) as i64;
         Now { at: self.now.since_start(), clock_us: (BEGINNING_US + true_us + skew).max(0) as u64 }
     }
 
-    /// A datagram arrives. It is lost if the node is down or cut off.
+    /// Delivers a datagram to a node. The datagram is lost if the node is down, is cut off from the
+    /// sender, or has a full socket buffer.
     pub(super) fn arrive_at(&mut self, node: u32, from: SocketAddr, datagram: Vec<u8>) {
         let (is_cut, lost) = match Place::of(from) {
             Place::Node(sender) => (self.network.is_cut(sender, node), "packets-to-nowhere"),
@@ -207,7 +209,8 @@ impl World {
         self.begin_turn(node);
     }
 
-    /// Begins an iteration with all that has arrived, unless one is under way.
+    /// Begins an event-loop iteration for the datagrams in the node's inbox. Does nothing if an
+    /// iteration is already in progress.
     fn begin_turn(&mut self, node: u32) {
         let host = &mut self.hosts[node as usize];
         if std::mem::replace(&mut host.is_busy, true) {
@@ -223,7 +226,7 @@ impl World {
         self.queue.push(self.now.after_ms(ms), worked);
     }
 
-    /// The node handles `count` datagrams, and what is due.
+    /// Makes the node handle the first `count` datagrams of its inbox, and all timers that are due.
     pub(super) fn work(&mut self, node: u32, count: usize) {
         let taken: Vec<_> = self.hosts[node as usize].inbox.drain(..count).collect();
         if !self.setup.load.probes_ms.is_empty() {
@@ -235,7 +238,8 @@ impl World {
         });
     }
 
-    /// Begins the commit of an iteration. `reaps` says that it removes a tombstone.
+    /// Begins to commit the writes of an event-loop iteration. `reaps` says whether the iteration
+    /// removes a tombstone.
     pub(super) fn begin_commit(&mut self, node: u32, reaps: bool) {
         let host = &mut self.hosts[node as usize];
         self.refiner.check(NodeId(node.into()), host.disk_mut(), self.now);
@@ -251,8 +255,8 @@ impl World {
         self.queue.push(self.now.after_ms(ms), committed);
     }
 
-    /// The iteration is on disk: what rests on it leaves, and the next iteration begins if
-    /// something has arrived.
+    /// Finishes the commit of an event-loop iteration, and sends the datagrams that waited for it.
+    /// Then begins the next iteration if the inbox is not empty.
     pub(super) fn committed(&mut self, node: u32) {
         self.look_at_disk(node, self.hosts[node as usize].reaps);
         let host = &mut self.hosts[node as usize];
@@ -275,8 +279,9 @@ impl World {
         }
     }
 
-    /// Stops a node. Its last iteration is on disk whole or not at all; what was buffered is lost.
-    /// With `erases`, the disk is lost too. The node stays down until all its faults are over.
+    /// Crashes a node. The writes of its last event-loop iteration survive completely or not at
+    /// all, and buffered writes are lost. With `erases`, the whole disk is lost. The node stays
+    /// down until all its faults have ended.
     pub(super) fn crash(&mut self, node: u32, erases: bool) {
         let host = &mut self.hosts[node as usize];
         if host.is_up() {
@@ -300,7 +305,8 @@ impl World {
         self.look_at_disk(node, false);
     }
 
-    /// If the node has a real log: cuts its power amid the last commit, and keeps what it recovers.
+    /// Simulates a power failure during the last commit, and keeps only the records that the
+    /// write-ahead log recovers. Does nothing if the node is simulated without a log.
     fn recover_log(&mut self, node: u32, erases: bool) {
         let host = &mut self.hosts[node as usize];
         let Some(log) = &mut host.log else { return };
@@ -316,7 +322,8 @@ impl World {
         self.look_at_disk(node, reaps);
     }
 
-    /// For a probe: records whether the copy that is about to be read has the value already.
+    /// If the datagram asks this node to read a key, records whether the node already has a value
+    /// for that key. Staleness probes use this record.
     fn record_freshness(&mut self, node: u32, datagram: &[u8]) {
         let frames = Header::parse(datagram).and_then(|(_, piece)| decode_all(piece));
         for frame in frames.unwrap_or_default() {
@@ -334,8 +341,8 @@ impl World {
         }
     }
 
-    /// Shows the judge the changes on a disk. `reaps` says that they come from the removal of a
-    /// tombstone.
+    /// Passes the latest changes on a node's disk to the history checker. `reaps` says whether they
+    /// come from the removal of a tombstone.
     fn look_at_disk(&mut self, node: u32, reaps: bool) {
         let changes = self.hosts[node as usize].disk_mut().take_changes();
         self.written += changes.len() as u64;
@@ -360,13 +367,13 @@ impl World {
         host.log.iter_mut().for_each(SimulatedLog::flush);
     }
 
-    /// Schedules the node's timers again, after it has missed some.
+    /// Schedules the node's wake-up again. Needed after a pause, during which wake-ups are dropped.
     pub(super) fn reset_alarm(&mut self, node: u32) {
         self.hosts[node as usize].woken = None;
         self.set_alarm(node);
     }
 
-    /// Schedules an event for the node's next iteration, unless an earlier one is scheduled.
+    /// Schedules a wake-up for the node's next deadline, unless an earlier wake-up is scheduled.
     fn set_alarm(&mut self, node: u32) {
         let Host { shell, woken, process, .. } = &mut self.hosts[node as usize];
         let next = shell.next_deadline().map(|next| Time::after_start(next).max(self.now));

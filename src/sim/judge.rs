@@ -1,7 +1,7 @@
-//! Judges a run while it happens. Compares each answer to a client and each change of a disk with
-//! the true history (crate `dynamo-judge`). A write is *covered* by itself and by every write that
-//! overwrote it. The *frontier* of a key is its acknowledged writes that no acknowledged write has
-//! overwritten.
+//! Checks a simulated run while it happens. Compares each answer to a client and each change of a
+//! disk with the true history (crate `dynamo-judge`). A write is *covered* by itself and by every
+//! write that overwrote it. The *frontier* of a key is the set of acknowledged writes that no other
+//! acknowledged write has overwritten.
 //!
 //! | property | judged when | violated if |
 //! |---|---|---|
@@ -25,11 +25,12 @@ use std::collections::{BTreeMap, HashMap};
 /// How the simulator treats a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Judgement {
-    /// It must hold, unless the setup says that it may fail.
+    /// The property must hold, unless the setup says that it may fail.
     Demanded,
-    /// Its violations are counted. Whether it holds depends on quorums, sessions and read repair.
+    /// Violations are counted, but do not fail the simulation. Whether the property holds depends
+    /// on quorums, sessions and read repair.
     Counted,
-    /// The simulator does not check it.
+    /// The simulator does not check the property.
     Unjudged,
 }
 
@@ -65,8 +66,8 @@ pub(super) struct Judge {
     pub(super) history: History,
     /// The write of each request, by session and sequence number. Both count from 1.
     writes: Vec<Vec<Option<Write>>>,
-    /// The write that each dot named first. Never iterate over this map: its order is random, and
-    /// runs must be deterministic.
+    /// The first write that was seen with each dot of each key. Never iterate over this map: its
+    /// order is random, and runs must be deterministic.
     dots: HashMap<(u32, Dot), RequestId>,
     /// Whether a put replaces everything that was acknowledged before it, as under
     /// last-writer-wins.
@@ -85,7 +86,7 @@ impl Judge {
         }
     }
 
-    /// A client begins a write after it has read `read`.
+    /// Records that a client begins a write. `read` lists the writes that the client had read.
     pub(super) fn call(&mut self, id: RequestId, key: u32, read: &[Write]) -> Write {
         let mut read = read.to_vec();
         if self.is_register {
@@ -124,8 +125,9 @@ impl Judge {
         *session.get(sequence.checked_sub(1)? as usize)?
     }
 
-    /// Checks a change of a disk. `reaps` says that it comes from the removal of a tombstone.
-    /// Returns the key if the merge of all its copies must be checked too.
+    /// Checks a change on a node's disk. `reaps` says whether the change comes from the removal of
+    /// a tombstone. Returns the changed key if the caller must also check the merge of all its
+    /// copies.
     pub(super) fn changed(&mut self, change: &Change, reaps: bool, now: Time) -> Option<u32> {
         let key = number_of(&change.key)?;
         if let Some(object) = change.removed.as_ref().filter(|_| reaps) {
@@ -185,8 +187,9 @@ impl Judge {
         }
     }
 
-    /// Checks the answer to a get: it is compared with the session's previous read of the key, and
-    /// with the session's own acknowledged writes. Returns whether it is regular.
+    /// Checks the writes that a get `returned` against three properties. `monotonic-reads` compares
+    /// them with `read`, the session's previous read. `read-your-writes` compares them with `own`,
+    /// the session's acknowledged writes. Returns whether the third property, `regular`, holds.
     pub(super) fn answered(
         &mut self,
         (key, begun): (u32, &Begun),
@@ -230,8 +233,8 @@ mod tests {
     use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::versions::{Actor, Epoch, Incarnation};
 
-    /// No setup can make a node use a dot twice. Only the model checker can inject such a bug into
-    /// the core.
+    /// Tests the `unique-dots` check directly, because no simulation setup makes a node use a dot
+    /// twice. Only the model checker can inject such a bug into the core.
     #[test]
     fn a_dot_that_names_two_writes_is_reported() {
         let (client, node) = (ClientId(1), NodeId(0));

@@ -1,4 +1,4 @@
-//! A seeded simulator: runs the node that ships ([`dynamo_shell::Shell`]) with simulated time,
+//! A seeded simulator: runs the production node ([`dynamo_shell::Shell`]) with simulated time,
 //! network, disks, clients and faults. It has one thread and handles one event after the other. The
 //! same setup and seed give the same run, bit for bit, on every machine.
 //!
@@ -69,8 +69,8 @@ pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {
     Ok(Prepared::new(setup)?.run(seed))
 }
 
-/// Simulates one run of nodes that make these decisions, and compares each step with the proved
-/// model.
+/// Simulates one run in which the nodes follow `policy`, for example with a museum bug. Compares
+/// each step with the proved model.
 #[doc(hidden)]
 pub fn run_with_policy(setup: &Setup, seed: u64, policy: Policy) -> Result<(Outcome, Refinement)> {
     let (outcome, steps) = Prepared::new(setup)?.with_policy(policy).run_refining(seed, u64::MAX);

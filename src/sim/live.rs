@@ -32,7 +32,8 @@ pub struct Live {
     paused: BTreeMap<u32, Vec<Happening>>,
     far: Vec<bool>,
     ring: LatestRing,
-    /// A cached result: the number of disk changes so far, and whether all copies were equal then.
+    /// Caches whether all copies were equal (second value), with the number of disk changes at that
+    /// time (first value). The cache is valid until a disk changes again.
     equal: (u64, bool),
 }
 
@@ -42,8 +43,8 @@ pub struct Live {
 pub struct LatestRing(Option<(u64, Arc<Ring>)>);
 
 impl LatestRing {
-    /// Updates the ring from the memberships that the nodes know now, and returns it. `None` if
-    /// there never was one.
+    /// Updates the cached ring from the memberships that the nodes know now, and returns the ring.
+    /// Returns `None` if no node has known a membership yet.
     pub fn look<'a>(
         &mut self,
         known: impl IntoIterator<Item = &'a Arc<Membership>>,
@@ -61,16 +62,16 @@ impl LatestRing {
 pub struct NodeState {
     pub is_member: bool,
     pub is_up: bool,
-    /// Whether its process is paused: it runs, but does nothing.
+    /// Whether the node's process is paused: it is alive, but does nothing.
     pub is_paused: bool,
     pub is_far: bool,
-    /// Whether it has lost its disk, and still copies from the others.
+    /// Whether the node has lost its disk, and is still fetching its data from other nodes.
     pub is_refilling: bool,
-    /// The nodes that its failure detector suspects.
+    /// The peers that this node's failure detector suspects.
     pub suspects: Vec<NodeId>,
-    /// The hints that it keeps for others.
+    /// The number of hints that the node keeps for other nodes.
     pub hints: usize,
-    /// The number of copies that it owns, if they were counted.
+    /// The number of objects that the node stores as an owner; `None` if they were not counted.
     pub copies: Option<u64>,
 }
 
@@ -78,14 +79,15 @@ pub struct NodeState {
 pub struct Flight {
     pub from: u32,
     pub to: u32,
-    /// The share of its way that it has travelled, from 0 to 1.
+    /// How far the message has travelled, from 0 (just sent) to 1 (arrived).
     pub progress: f64,
-    /// The message's leg in the WARS model; `None` for pings.
+    /// Whether the message is a write, an acknowledgement, a read or a response; `None` for pings.
     pub leg: Option<Leg>,
 }
 
 impl Live {
-    /// Founds the cluster. It has no clients yet; the other values of `setup.load` apply.
+    /// Creates a cluster without clients. `setup.load.clients` is ignored, but the other fields of
+    /// `setup.load` apply.
     pub fn new(mut setup: Setup, seed: u64) -> Result<Live> {
         setup.check()?;
         setup.load.clients = 0;
@@ -100,7 +102,7 @@ impl Live {
         self.world.now.ms()
     }
 
-    /// Lets `ms` pass, or less: it handles at most `events` events.
+    /// Advances simulated time by `ms`. Stops early after `events` events.
     pub fn advance(&mut self, ms: f64, events: usize) {
         let end = self.world.now.after_ms(ms);
         for _ in 0..events {
@@ -166,7 +168,8 @@ impl Live {
         }
     }
 
-    /// Sends a request to a node. Its answer is one of the next [`Live::answers`], if there is one.
+    /// Sends a request to a node. If the node answers, a later call of [`Live::answers`] returns
+    /// that answer.
     pub fn ask(&mut self, node: u32, key: Key, operation: Operation) -> RequestId {
         self.world.ask_by_hand(node, key, operation)
     }
@@ -175,8 +178,9 @@ impl Live {
         std::mem::take(&mut self.world.by_hand)
     }
 
-    /// Starts `load.clients` clients that send `count` requests together. An earlier load ends. The
-    /// keys and the timeout stay those of the cluster's setup.
+    /// Starts `load.clients` clients, which send `count` requests in total. Clients of an earlier
+    /// load stop. The number of keys and the timeout come from the cluster's setup, not from
+    /// `load`.
     pub fn load(&mut self, load: &Asked, count: u64) -> Result<()> {
         let world = &mut self.world;
         let mut setup = Setup::clone(&world.setup);
@@ -212,8 +216,8 @@ impl Live {
         known(&self.world).any(|membership| membership.change().is_some())
     }
 
-    /// Starts a node, and lets it join the cluster. The change takes its time: nodes tell each
-    /// other by gossip.
+    /// Starts a new node, and adds it to the cluster. The change is not immediate, because it
+    /// spreads by gossip.
     pub fn join(&mut self) -> Result<(), String> {
         self.must_be_settled()?;
         let world = &mut self.world;
@@ -241,7 +245,8 @@ impl Live {
         }
     }
 
-    /// Gives the commands of an operator to the first member that runs.
+    /// Stages and commits a membership change, as an operator would. The commands go to the first
+    /// member that is up and not paused.
     fn commit(&mut self, step: Step) -> Result<(), String> {
         let hosts = (0..).zip(&self.world.hosts);
         let mut members = hosts.filter(|(_, host)| host.is_up() && host.node().is_member());

@@ -31,16 +31,17 @@ pub(super) enum Task {
     Update,
     Blind,
     Delete,
-    /// A put of a new key, and a get of it after the time `probes_ms[i]`.
+    /// A staleness probe: a put of a new key, then a get of that key after a delay. The number is
+    /// the delay's index in `probes_ms`.
     Probe(usize),
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Load {
-    /// For each task, the cumulated share of all tasks up to it.
+    /// The cumulative probabilities of the tasks in `TASKS`.
     tasks: Vec<f64>,
     choice: Choice,
-    /// For each key, the cumulated share of all keys up to it. Only for Zipf's law.
+    /// The cumulative probabilities of the keys. Empty unless keys follow Zipf's law.
     shares: Vec<f64>,
     keys: u32,
     contact: Contact,
@@ -51,7 +52,8 @@ pub(super) struct Load {
     probes: usize,
 }
 
-/// Draws the keys of a load outside of a simulation, with the same distribution.
+/// A generator of random keys with the same distribution as a simulated load, for use outside the
+/// simulator.
 #[derive(Clone, Debug)]
 pub struct Keys {
     load: Load,
@@ -59,7 +61,8 @@ pub struct Keys {
 }
 
 impl Keys {
-    /// The keys of `setup.load`. Each `stream` of a seed is a sequence of its own.
+    /// Creates a generator for the key distribution of `setup.load`. Different values of `stream`
+    /// give independent sequences for the same seed.
     pub fn new(setup: &Setup, seed: u64, stream: u64) -> Result<Keys> {
         Ok(Keys { load: Load::new(setup)?, random: latency::stream(seed, stream) })
     }
@@ -148,7 +151,7 @@ pub(super) fn exponential(mean: f64, random: &mut Xoshiro256PlusPlus) -> f64 {
     -mean * math::ln(1.0 - uniform(random))
 }
 
-/// For each weight, the sum up to it as a share of the total.
+/// Returns the running sums of `weights`, divided by their total.
 fn cumulated(weights: impl Iterator<Item = f64>) -> Vec<f64> {
     let sums: Vec<f64> = weights
         .scan(0.0, |sum, weight| {

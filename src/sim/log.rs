@@ -18,7 +18,7 @@ const PAGE_BYTES: usize = 4096;
 
 const NEVER_FAILS: &str = "simulated files have no errors";
 
-/// A log only appends, so the synced bytes of a file are its first ones.
+/// A simulated file. The log only appends, so the synced part is always the first `synced` bytes.
 #[derive(Debug, Default)]
 struct File {
     bytes: Vec<u8>,
@@ -55,8 +55,8 @@ impl SimulatedLog {
         self.log.flush().expect(NEVER_FAILS);
     }
 
-    /// Cuts the power: half of the pages that were not synced are zeros. Returns the number of
-    /// these pages, and the records that the log recovers.
+    /// Simulates a power failure: each page that was not synced is zeroed with probability 1/2.
+    /// Returns the number of zeroed pages, and the records that the log recovers.
     pub(super) fn crash(
         &mut self,
         random: &mut Xoshiro256PlusPlus,

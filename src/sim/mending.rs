@@ -83,8 +83,8 @@ impl World {
             && self.differing().next().is_none()
     }
 
-    /// Whether all nodes are in contact again. Until then, a message may be dropped like a lost
-    /// one: if its receiver is suspected, or has not finished the rollback check of a disk.
+    /// Whether no node suspects another, and every node has finished checking whether its disk is
+    /// an old backup. Until then, nodes may drop messages even if the network loses none.
     pub(super) fn are_in_touch(&self) -> bool {
         let mut nodes = self.hosts.iter().map(Host::node);
         nodes.all(|node| node.suspects().next().is_none() && !node.is_checking())

@@ -10,14 +10,14 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 
 #[derive(Clone, Debug)]
 pub(super) struct Network {
-    /// The default, and the links that differ from it.
+    /// The latency and loss of every link that is not listed in `others`.
     usual: Class,
     others: Vec<(Link, Class)>,
     duplicate: f64,
     /// The longest time that a message may take, in milliseconds.
     longest: f64,
     cuts: Vec<Cut>,
-    /// Messages over such a link wait until this time.
+    /// The clogged links, as (sender, receiver). Each holds back its messages until the given time.
     clogs: Vec<((u32, u32), Time)>,
 }
 
@@ -32,8 +32,9 @@ struct Class {
 struct Cut {
     name: usize,
     far: Vec<bool>,
-    /// Whether messages from the far to the near side are lost, and the reverse.
+    /// Whether messages from the nodes marked in `far` to the other nodes are lost.
     out: bool,
+    /// Whether messages from the other nodes to the nodes marked in `far` are lost.
     into: bool,
 }
 
@@ -58,7 +59,8 @@ impl Network {
         })
     }
 
-    /// When a message that is sent now arrives: once, twice or never.
+    /// Returns the arrival times of a message that is sent now. There are two if the message is
+    /// duplicated, and none if it is lost.
     pub(super) fn arrivals(
         &mut self,
         (from, to): (u32, u32),
@@ -81,7 +83,8 @@ impl Network {
         let mut copy = |chance: f64| {
             let (comes, ms) = (uniform(random) < chance, class.legs[leg as usize].next(random));
             let arrival = now.max(free).after_ms(ms);
-            // The removal of tombstones relies on no message living longer than `reap-ms`.
+            // Drop a message that would take longer than `reap-ms`. Tombstone removal is safe only
+            // if no message is delayed that long.
             let lives = arrival <= now.after_ms(self.longest);
             (comes && lives).then_some(arrival)
         };

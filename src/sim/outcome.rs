@@ -20,7 +20,8 @@ pub struct Outcome {
     pub requests: u64,
     /// Simulated time until the clients stopped, in nanoseconds.
     pub load_ns: u64,
-    /// Time from then until the replicas had converged, one value a run, in simulated milliseconds.
+    /// The time from when the clients stopped until the replicas converged, in simulated
+    /// milliseconds. Each run adds one value.
     pub settled_ms: Histogram,
     /// Latency of answered gets, in milliseconds.
     pub get_ms: Histogram,
@@ -31,14 +32,16 @@ pub struct Outcome {
     /// Number of actors in the context of each key, after convergence.
     #[serde(default)]
     pub actors: Tally,
-    /// For each probe, how many of the copies that its get used had the value.
+    /// For each staleness probe, the number of replicas that had the new value, among those that
+    /// the probe's get read.
     #[serde(default)]
     pub fresh_copies: Tally,
     /// Stale gets by the age of the latest write.
     pub staleness: Staleness,
     /// The results for each entry of `probes-ms`.
     pub probes: Vec<Probe>,
-    /// Counters by name: answers to clients, notes of the core, and faults.
+    /// Named counters of answers to clients, of events that the protocol core reports, and of
+    /// faults.
     pub counts: BTreeMap<String, u64>,
     /// The properties that were violated.
     pub violations: BTreeMap<Property, Violation>,
@@ -72,7 +75,7 @@ pub struct Violation {
     pub what: String,
 }
 
-/// How often each number from 0 on occurred.
+/// A histogram of small integers: entry `i` counts how often `i` occurred.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tally(pub Vec<u64>);
 
@@ -90,19 +93,21 @@ impl Tally {
     }
 }
 
-/// Upper ends of the classes of [`Staleness`], in milliseconds. The last class has none.
+/// The upper bounds of the age buckets of [`Staleness`], in milliseconds. One more bucket holds all
+/// greater ages.
 pub const AGES_MS: [f64; 16] = [
     0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1_000.0, 2_000.0, 5_000.0,
     10_000.0,
 ];
 
-/// Answered gets by the time between the key's latest acknowledgement and the call, and how many of
-/// them were not regular. Gets of keys without an acknowledged write do not count.
+/// Counts answered gets, and the stale ones among them, by age. A get's age is the time from the
+/// key's latest acknowledged write to the start of the get. A get is stale if it violates
+/// `regular`. Gets of keys without an acknowledged write are not counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Staleness {
-    /// All gets, by the classes of [`AGES_MS`].
+    /// The number of gets in each age bucket of [`AGES_MS`].
     pub gets: [u64; AGES_MS.len() + 1],
-    /// Gets that were not regular, by class.
+    /// The number of gets that violated `regular`, in each age bucket.
     pub stale: [u64; AGES_MS.len() + 1],
 }
 

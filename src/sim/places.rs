@@ -16,8 +16,9 @@ pub(super) enum Place {
     Client(u32),
 }
 
-/// The first byte of the addresses of nodes, and that of clients.
+/// The first byte of every node's IPv4 address.
 const NODES: u8 = 10;
+/// The first byte of every client's IPv4 address.
 const CLIENTS: u8 = 11;
 
 impl Place {
@@ -39,7 +40,7 @@ impl Place {
     }
 }
 
-/// A client's end of the wire.
+/// A simulated client's network endpoint.
 #[derive(Debug)]
 pub(super) struct Line {
     endpoint: Endpoint,
@@ -84,7 +85,8 @@ impl World {
         self.send_from(client);
     }
 
-    /// Sends a request that belongs to no client. Its answer is one of [`World::by_hand`].
+    /// Sends a request on behalf of the simulator itself, not of a simulated client. The answer is
+    /// appended to [`World::by_hand`].
     pub(super) fn ask_by_hand(&mut self, node: u32, key: Key, operation: Operation) -> RequestId {
         self.sessions.push(NO_CLIENT);
         let id = RequestId { client: ClientId(self.sessions.len() as u64), sequence: 1 };
@@ -127,8 +129,8 @@ impl World {
         }
     }
 
-    /// When a datagram has passed the links of its sender and its receiver; `None` if a full queue
-    /// drops it.
+    /// Queues a datagram on the sender's and the receiver's link. Returns the time at which it has
+    /// passed both, or `None` if a full queue drops it.
     fn pass_links(&mut self, ends: (Place, Place), bytes: usize) -> Option<Time> {
         let Some(bandwidth) = &mut self.bandwidth else { return Some(self.now) };
         let passed = bandwidth.pass(ends, bytes, self.now);

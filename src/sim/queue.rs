@@ -50,8 +50,8 @@ pub(super) struct Queue<E> {
     /// The events themselves. The heap only moves their indexes.
     events: Vec<Option<E>>,
     free: Vec<u32>,
-    /// Events that are pushed in the order of their times. Keeping them out of the heap makes it
-    /// much smaller.
+    /// A FIFO queue for events that are pushed in time order, such as timeouts. Keeping these
+    /// events out of the heap makes the heap much smaller.
     line: VecDeque<(Time, u64, E)>,
     pushed: u64,
 }
@@ -74,8 +74,8 @@ impl<E> Queue<E> {
         self.pushed += 1;
     }
 
-    /// Schedules `event` at `time`, which must not be before the last time given to this function.
-    /// For timeouts of equal length.
+    /// Schedules `event` at `time`, without using the heap. `time` must not be earlier than in the
+    /// previous call, which is true for timeouts of equal length.
     pub(super) fn push_in_line(&mut self, time: Time, event: E) {
         assert!(self.line.back().is_none_or(|(last, ..)| *last <= time));
         self.line.push_back((time, self.pushed, event));

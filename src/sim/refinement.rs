@@ -1,8 +1,8 @@
 //! Checks that simulated nodes follow the proved model (`models/proofs/refinement/`).
 //!
-//! The check needs a node's memory before and after each step, which the shell does not show. So
-//! the disk notes each input, and a second core, the *shadow*, handles it again. The check
-//! therefore cannot change a run.
+//! The check needs a node's memory before and after each step, but the shell does not expose it. So
+//! the simulated disk records each input, and a second copy of the protocol core, the *shadow*,
+//! handles that input again. The check inspects only the shadow, and so cannot change a run.
 
 use super::disk::Disk;
 use super::queue::Time;
@@ -29,7 +29,7 @@ named! {
 }
 
 impl Refine {
-    /// How many steps are checked in the run with this number, from 0.
+    /// Returns how many steps to check in run number `run` of a sweep. Runs are numbered from 0.
     pub(super) fn steps_of(self, run: u64) -> u64 {
         match self {
             Refine::Sample if run.is_multiple_of(100) => 20_000,
@@ -45,7 +45,7 @@ impl Refine {
 pub struct Refinement {
     /// Which steps were checked.
     pub checked: Refine,
-    /// Their verdicts.
+    /// The verdicts on the checked steps.
     pub steps: Tally<Deviation>,
 }
 
@@ -65,7 +65,7 @@ pub struct Deviation {
     pub what: String,
 }
 
-/// The check of one run.
+/// Compares the node steps of one run with the proved model.
 pub(super) struct Refiner {
     config: Arc<Config>,
     seed: u64,
@@ -81,7 +81,8 @@ impl Refiner {
         Refiner { config, seed, steps, max_steps, shadows, tally }
     }
 
-    /// A process of a node is about to start on this disk.
+    /// Prepares the check for a node that is about to start on `disk`: creates a second copy of the
+    /// node (its shadow), and makes the disk record the node's inputs.
     pub(super) fn starts(&mut self, id: NodeId, disk: &mut Disk) {
         disk.steps = None;
         if self.steps < self.max_steps {
@@ -92,7 +93,8 @@ impl Refiner {
         }
     }
 
-    /// Checks the steps that the node's disk has noted since the last call.
+    /// Compares a node's steps since the last call with the proved model. The node's disk has
+    /// recorded these steps.
     pub(super) fn check(&mut self, id: NodeId, disk: &mut Disk, now: Time) {
         let Some(noted) = disk.steps.take() else { return };
         let Some((shadow, watcher)) = self.shadows.get_mut(&id) else { return };

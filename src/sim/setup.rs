@@ -26,7 +26,7 @@ pub const MAX_SKEW_MS: u64 = 1_000_000;
 /// The longest simulated time: a week.
 pub const MAX_MS: u64 = 7 * 24 * 3_600_000;
 
-/// The content of the file.
+/// A simulation's setup, as read from its TOML file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Setup {
@@ -40,7 +40,7 @@ pub struct Setup {
     /// Whether nodes and clients seal (encrypt and authenticate) their datagrams.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub sealed: bool,
-    /// The lengths of the core's delays.
+    /// The durations of the protocol's timers.
     #[serde(default)]
     pub timers: Lengths,
     /// Latency and loss of messages.
@@ -64,7 +64,7 @@ pub struct Setup {
     /// Properties that may fail, although they must hold by default.
     #[serde(default)]
     pub may_fail: Vec<Property>,
-    /// The folder that paths of measured delays are relative to.
+    /// The base folder for relative paths to files of measured delays.
     #[serde(skip)]
     pub folder: PathBuf,
 }
@@ -86,9 +86,10 @@ pub struct Network {
     /// The bandwidth of a node in each direction, in Mbit/s. Without it there is no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mbit: Option<f64>,
-    /// The latency of a client's request, and that of its answer.
+    /// The one-way latency between a client and a node, for requests and for answers.
     pub client: Spec,
-    /// Links with other values, by direction. The first entry that matches a link counts.
+    /// Overrides of latency and loss for particular links, in one direction each. The first entry
+    /// that matches a link applies.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<Link>,
 }
@@ -114,19 +115,21 @@ pub struct Link {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Machines {
-    /// The processing time of one datagram. A node takes all that have arrived, then commits, then
-    /// answers.
+    /// The processing time of one datagram. A node processes all waiting datagrams, then commits,
+    /// and then answers.
     pub processing: Spec,
-    /// How long the disk needs for a commit. A crash meanwhile leaves all of it or nothing.
+    /// How long the disk needs for a commit. After a crash during a commit, either all of its
+    /// writes survive or none.
     pub commit: Spec,
     /// The largest difference between a node's clock and the true time, in either direction.
     pub clock_skew_ms: u64,
-    /// How many KiB of large messages may wait to be sent by a node. With more, it refuses
-    /// requests.
+    /// The capacity of a node's send queue for large messages, in KiB. The node refuses requests
+    /// while the queue is full.
     pub queue_kib: usize,
     /// The longest time until a buffered write is on disk.
     pub flush_ms: u64,
-    /// Whether a node commits to its real log, on simulated files whose pages a crash tears.
+    /// Whether nodes run the real write-ahead log on simulated files. A crash then tears pages that
+    /// were not synced.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub log: bool,
 }
@@ -137,8 +140,8 @@ pub struct Machines {
 pub struct Load {
     /// Number of clients. Each has one request at a time.
     pub clients: u32,
-    /// Requests a second, from any free client (open loop). Without it, each client continues as
-    /// soon as its request is answered (closed loop).
+    /// The number of requests per second, each sent by any free client (open loop). If `None`, each
+    /// client continues as soon as its request is answered (closed loop).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<f64>,
     /// How long a client waits between two requests, in a closed loop.
@@ -147,7 +150,7 @@ pub struct Load {
     pub batches: bool,
     /// How long the clients send requests.
     pub duration_ms: u64,
-    /// The number of requests after which the clients stop, if that comes earlier.
+    /// The clients stop after this many requests, even if `duration_ms` has not passed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub requests: Option<u64>,
     /// Number of keys.
@@ -162,8 +165,9 @@ pub struct Load {
     pub value_bytes: u32,
     /// How clients choose an operation.
     pub mix: Mix,
-    /// Replaces the mix by probes, for comparison with PBS: a client puts a new key, waits one of
-    /// these times after the acknowledgement, and gets the key.
+    /// The delays of staleness probes, for comparison with the PBS model. If the list is not empty,
+    /// clients run probes and ignore `mix`. In a probe, a client puts a new key, waits for one of
+    /// these delays after the acknowledgement, and gets the key.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub probes_ms: Vec<f64>,
 }
@@ -178,22 +182,22 @@ pub enum Choice {
     Hotspot {
         /// Number of popular keys.
         keys: u32,
-        /// Their share of the requests, from 0 to 1.
+        /// The share of requests that go to the popular keys, from 0 to 1.
         share: f64,
     },
     /// Zipf's law: the k-th key has the weight 1 / k^s.
     Zipf(f64),
 }
 
-/// The weights of the operations. Operations that a file leaves out have the weight 0, unless it
-/// leaves out the whole table.
+/// The relative frequencies of the clients' operations. An operation that the file's table omits
+/// has weight 0. If the file omits the whole table, the default mix applies.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Mix {
     /// A get.
     #[serde(default)]
     pub get: f64,
-    /// A put that replaces what the session has read last of the key, if anything.
+    /// The weight of puts that replace the values that the session last read from the key, if any.
     #[serde(default)]
     pub put: f64,
     /// A get, then a put that replaces its result, like the shopping cart of the paper's §4.4.
@@ -202,7 +206,8 @@ pub struct Mix {
     /// A put without a context.
     #[serde(default)]
     pub blind: f64,
-    /// A delete of what the session has read last of the key, if anything.
+    /// The weight of deletes, which remove the values that the session last read from the key, if
+    /// any.
     #[serde(default)]
     pub delete: f64,
 }

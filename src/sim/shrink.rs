@@ -5,18 +5,18 @@ use super::world::Prepared;
 use anyhow::Result;
 use dynamo_shell::latency::Spec;
 
-/// How many seeds are tried with each change. A change alters all random choices, so the same seed
-/// rarely fails again.
+/// How many seeds are tried for each smaller setup. Changing the setup alters all random choices,
+/// so the same seed rarely fails again.
 const SEEDS: u64 = 64;
 
 type Case = (Setup, u64);
 
 /// Removes and reduces parts of `setup` as long as some run still violates `property`. Returns
-/// `None` if the run of `seed` does not violate it. `goes_on` is asked before each try, and can
-/// stop the search.
+/// `None` if the run of `seed` does not violate it. `goes_on` is called before each attempt, and
+/// stops the search by returning false.
 ///
 /// # Errors
-/// One sentence if the setup cannot be simulated.
+/// Fails with a one-sentence reason if the setup cannot be simulated.
 pub fn shrink(
     setup: &Setup,
     seed: u64,

@@ -1,5 +1,5 @@
-//! A simulated cluster in which nothing happens by itself: the caller chooses every step. Replays
-//! of traces use it. The nodes are those of every simulation; clocks and chance are not used.
+//! A simulated cluster in which the caller chooses every step. It is used to replay traces. It runs
+//! the same node code as other simulations, but without clocks or randomness.
 
 use super::disk::Disk;
 use super::host::about;
@@ -26,7 +26,7 @@ use std::time::Duration;
 
 pub struct Stepped {
     config: Arc<Config>,
-    /// The disk of each node, or the node that runs on it.
+    /// For each node: `Ok` with the running node, or `Err` with its disk while the node is down.
     nodes: Vec<Result<Box<Shell<Disk>>, Disk>>,
     /// The protocol endpoints of all peers and clients, by address.
     ends: BTreeMap<SocketAddr, Endpoint>,
@@ -108,7 +108,7 @@ impl Stepped {
         }
     }
 
-    /// Makes the disk of a running node full, or gives it room.
+    /// Marks the disk of a running node as full, or as no longer full.
     pub fn fill(&mut self, node: NodeId, is_full: bool) {
         if let Ok(shell) = &mut self.nodes[node.0 as usize] {
             shell.node_mut().store_mut().is_full = is_full;
@@ -127,7 +127,8 @@ impl Stepped {
         self.ends.entry(address).or_insert_with(|| Endpoint::new(0, QUEUE_BYTES))
     }
 
-    /// Carries datagrams between a node and all others until none is left.
+    /// Delivers datagrams between `node` and the endpoints of its peers and clients, until none is
+    /// left.
     fn exchange(&mut self, node: NodeId) -> Result<()> {
         let me = Place::Node(node.0 as u32).address();
         loop {

@@ -28,11 +28,11 @@ pub struct Sum {
     pub of: u64,
     /// The shards that these results include.
     pub shards: BTreeSet<u64>,
-    /// Whether all of these shards ran to their end.
+    /// Whether every shard in `shards` ran to its end.
     pub is_complete: bool,
-    /// The sum of their runs.
+    /// The sum of the results of all runs in these shards.
     pub outcome: Outcome,
-    /// The comparison of their steps with the proved model, if one was made.
+    /// The comparison of the nodes' steps with the proved model, if the sweep made one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refinement: Option<Refinement>,
 }
@@ -55,8 +55,8 @@ impl Sum {
         Seeds { seed: self.seed, runs: self.runs, shard: Shard::WHOLE }.check()
     }
 
-    /// Adds other shards of the same sweep. Fails if they belong to another sweep, or are included
-    /// already.
+    /// Adds the results of other shards of the same sweep. Fails if `other` belongs to a different
+    /// sweep, or contains a shard that is already included.
     pub fn merge(&mut self, other: &Sum) -> Result<()> {
         ensure!(self.setup == other.setup, "it has another setup; merge only files of one sweep");
         let sweep = |sum: &Sum| (sum.seed, sum.runs, sum.of);

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 /// The maximum number of runs of a sweep.
 pub const MAX_RUNS: u64 = 1_000_000_000;
 
-/// The seeds of a sweep, and the shard of them that runs here.
+/// The seeds of a sweep (a batch of simulated runs), and the shard that this process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seeds {
     /// The first seed.
@@ -66,7 +66,7 @@ impl Seeds {
         Ok(())
     }
 
-    /// The seeds of this shard: every `of`-th one.
+    /// Returns the seeds of this shard. If the sweep has `n` shards, each gets every `n`-th seed.
     pub fn here(self) -> impl Iterator<Item = u64> {
         let Seeds { seed, runs, shard } = self;
         (seed.saturating_add(shard.index)..seed + runs)
@@ -74,9 +74,9 @@ impl Seeds {
     }
 }
 
-/// Runs all seeds and adds up their results. The sum depends only on setup and seeds, not on the
-/// number of threads. `goes_on` gets the number of finished runs after each, and can stop the
-/// sweep. Returns the results so far, and whether they are complete.
+/// Runs all seeds of the shard and adds up their results. The sum does not depend on the number of
+/// threads. After each run, `goes_on` receives the number of finished runs, and can stop the sweep
+/// by returning false. Returns the sum so far, and whether it is complete.
 pub fn sweep(
     setup: &Setup,
     seeds: Seeds,
@@ -87,8 +87,8 @@ pub fn sweep(
     Ok((outcome, is_complete))
 }
 
-/// Like [`sweep`], and compares steps of the nodes with the proved model. The [`Outcome`] is the
-/// same.
+/// Like [`sweep`], but also compares the nodes' steps with the proved model. The comparison does
+/// not change the [`Outcome`].
 pub fn sweep_refining(
     setup: &Setup,
     seeds: Seeds,
@@ -110,9 +110,10 @@ pub fn sweep_refining(
     Ok((outcome, Refinement { checked, steps }, is_complete))
 }
 
-/// Spreads jobs over threads. Each thread builds its own partial result, and `add` merges them.
-/// `work` returns how much it has done; `goes_on` gets the total, and can stop all threads. Returns
-/// the merged result, and whether all jobs are done.
+/// Spreads jobs over threads. Each thread builds its own partial result, and `add` merges these
+/// results. `work` runs one job and returns the amount of work done. `goes_on` receives the total
+/// amount so far, and stops all threads by returning false. Returns the merged result, and whether
+/// all jobs are done.
 pub(crate) fn spread<J: Send, P: Send>(
     jobs: impl Iterator<Item = J> + Send,
     threads: NonZeroUsize,

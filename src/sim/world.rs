@@ -67,12 +67,13 @@ pub(super) struct World {
     pub(super) client_link: Draws,
     pub(super) processing: Draws,
     pub(super) commits: Draws,
-    /// All hints on all disks: key, node that keeps it, home.
+    /// All hints on all disks, each as (key, node that stores the hint, owner that it is meant
+    /// for).
     pub(super) hints: BTreeSet<(u32, u32, NodeId)>,
     /// When the latest write of each key was acknowledged.
     pub(super) acknowledged: Vec<Option<Time>>,
-    /// For the get of each probe and each node: whether the node's copy had the value when it was
-    /// first read.
+    /// For staleness probes: whether a node already had the probe's value when the probe's get
+    /// first read from that node. The map's key is (get, node).
     pub(super) fresh: BTreeMap<(RequestId, NodeId), bool>,
     pub(super) asked: u64,
     /// The number of tasks after which the clients stop.
@@ -83,16 +84,17 @@ pub(super) struct World {
     pub(super) plan: Vec<Event>,
     pub(super) outcome: Outcome,
     pub(super) counters: Counters,
-    /// Clients with a lower number have stopped permanently: a later load starts its own
-    /// (`live.rs`).
+    /// Clients with a number below this one have stopped permanently. `live.rs` raises it when a
+    /// new load replaces the old clients.
     pub(super) retired: u32,
-    /// Sends requests without a client (`live.rs`).
+    /// The endpoint for requests that belong to no simulated client, such as those of the web
+    /// page's user (`live.rs`).
     pub(super) console: Line,
     /// The answers to the requests of `console`.
     pub(super) by_hand: Vec<(RequestId, Answer)>,
     /// The number of changes of all disks.
     pub(super) written: u64,
-    /// Every finished request of the clients, if they are wanted.
+    /// A log of all finished client requests; `None` if this run keeps no such log.
     pub(super) finished: Option<Vec<Finished>>,
 }
 
@@ -111,7 +113,8 @@ pub struct Finished {
     pub result: &'static str,
 }
 
-/// The number that stands for no client: the answer goes to [`World::by_hand`].
+/// The client number of requests that the simulator itself sends. Their answers go to
+/// [`World::by_hand`].
 pub(super) const NO_CLIENT: u32 = (1 << 24) - 1;
 
 /// A separate stream of random numbers for each purpose. Then a change in one part, such as one
@@ -122,9 +125,11 @@ pub(super) struct Randoms {
     pub(super) nodes: Xoshiro256PlusPlus,
 }
 
-/// An event. `Worked`: a node has spent the processing time of an iteration with `count` datagrams.
-/// `Committed`: the iteration is on disk. `Wake`: something may be due. `Probe`: the get of a probe
-/// is due. Events of an earlier process of a node are ignored.
+/// An event in the simulator's queue. `Worked` means that a node has spent the processing time for
+/// `count` datagrams. `Committed` means that the writes of a node's event-loop iteration are on
+/// disk. `Wake` means that one of a node's timers may be due. `Probe` means that a client must send
+/// the get of a staleness probe. An event is ignored if its node has crashed since it was
+/// scheduled.
 #[derive(Debug)]
 pub(super) enum Happening {
     Begin { client: u32 },
@@ -157,7 +162,8 @@ impl Happening {
         }
     }
 
-    /// The node and the process that it belongs to.
+    /// Returns the node that scheduled this event, and the number of that node's process. The
+    /// number changes at each crash.
     fn process(&self) -> Option<(u32, u32)> {
         match self {
             Happening::Worked { node, process, .. }
@@ -319,7 +325,7 @@ impl World {
         (self.outcome, self.refiner.tally)
     }
 
-    /// Handles the next event. Returns false if there is none until `end`.
+    /// Handles the next event. Returns false if no event is due at or before `end`.
     pub(super) fn step(&mut self, end: Time) -> bool {
         let Some((now, happening)) = self.queue.pop_until(end) else { return false };
         self.now = now;

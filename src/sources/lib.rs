@@ -1,5 +1,5 @@
-//! Hashes sources, for build scripts. Checkpoints and journals name the code that wrote them by
-//! such a hash.
+//! Hashes source files, for use in build scripts. Checkpoints and journals store such a hash to
+//! identify the code that wrote them.
 //!
 //! Each crate hashes its own folder and passes the result to the build scripts of the crates that
 //! depend on it. So no script looks into another crate's folder, and a published package has the
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 use xxhash_rust::xxh3::Xxh3;
 
-/// The endings of source files.
+/// The file extensions that count as source files.
 const ENDINGS: [&str; 2] = ["rs", "ivy"];
 
 /// Passes the hash of the crate that is being built to its dependents, which read it with

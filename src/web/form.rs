@@ -7,7 +7,7 @@ use dynamo_protocol::settings::SETTINGS;
 use dynamo_shell::latency::NAMES;
 use maud::{Markup, html};
 
-/// A field: its name, its label, its control, and its usual value.
+/// A form field: its name, its label, its control, and its default value.
 pub(crate) struct Field<'a>(
     pub(crate) &'a str,
     pub(crate) &'a str,
@@ -25,7 +25,7 @@ pub(crate) enum Control<'a> {
 use Control::{Choice, Number, Text};
 
 impl Field<'_> {
-    /// The field with its label, and room for the reason why its value is refused.
+    /// Renders the field with its label, and an empty element for an error message.
     pub(crate) fn show(&self, value: &str) -> Markup {
         let Field(name, label, control, _) = self;
         let problem = format!("{name}-problem");
@@ -54,7 +54,8 @@ impl Field<'_> {
         }
     }
 
-    /// The number that a query has for this field.
+    /// Reads this number field from `query`, or uses its default. Fails if the number is out of
+    /// range.
     pub(crate) fn number(&self, query: &Query) -> Result<u32, Refusal> {
         let Field(name, _, Number(least, most), usual) = self else { unreachable!("no number") };
         let value = query.number(name)?.or(usual.parse().ok()).unwrap_or_default();
@@ -77,7 +78,7 @@ const FIELDS: &[(&str, &str)] = &[
     ("durability", "Disk"),
 ];
 
-/// The field of a setting, with its value in `cluster`.
+/// Renders the form field for the setting `key`, filled with the value from `cluster`.
 pub(crate) fn setting(key: &str, cluster: &Cluster) -> Markup {
     let Some(setting) = SETTINGS.iter().find(|setting| setting.key == key) else { return html! {} };
     let label = FIELDS.iter().find(|(known, _)| *known == key).map_or(key, |(_, label)| label);

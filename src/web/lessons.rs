@@ -51,21 +51,22 @@ static COURSE: LazyLock<Course> = LazyLock::new(|| {
     toml::from_str(include_str!("lessons.toml")).expect("the tests read every lesson")
 });
 
-/// The field of the lesson about deletes.
+/// The name of the form field in the lesson about deletes.
 const DELETE: &str = "a-delete-leaves";
 
-/// Its values, each with its meaning, and the bug of the museum that it re-creates, or mends.
+/// The choices in the lesson about deletes, as (value, description, (museum bug, is fixed)). Each
+/// choice runs that bug's scenario, either with the bug or with its fix.
 const DELETES: [(&str, &str, (&str, bool)); 3] = [
     ("nothing", "Each replica removes its copy", ("B11", false)),
     ("tombstone-for-a-time", "Each replica removes the tombstone when it likes", ("B4", false)),
     ("tombstone", "The tombstone stays until every replica has it", ("B4", true)),
 ];
 
-/// The field of the lesson about carts. Its values are those of [`Merge`].
+/// The name of the form field in the lesson about carts. Its values are the names of [`Merge`].
 const MERGE: &str = "clients-merge-by";
 
-/// The cost of settings: the copies that a read and a write wait for, and one more if a read also
-/// waits for its repair.
+/// Returns the cost that exercises ask the user to minimise: R + W, plus 1 if read repair is
+/// blocking.
 fn cost(r: u8, w: u8, read_repair: ReadRepair) -> u8 {
     r + w + u8::from(read_repair == ReadRepair::Blocking)
 }
@@ -97,7 +98,7 @@ pub(crate) fn list() -> Markup {
     }
 }
 
-/// The number of the lesson that a query names, the lesson, and the number of its task.
+/// Finds the lesson that a query names. Returns (lesson number, lesson, task number).
 fn asked(query: &Query) -> Result<(usize, &'static Lesson, usize), Refusal> {
     let number: usize = query.parsed("number")?.unwrap_or(1);
     let lesson = number.checked_sub(1).and_then(|place| all().nth(place));
@@ -105,7 +106,7 @@ fn asked(query: &Query) -> Result<(usize, &'static Lesson, usize), Refusal> {
     Ok((number, lesson, query.parsed("task")?.unwrap_or(1).clamp(1, lesson.task.len())))
 }
 
-/// A lesson at one of its tasks, with the settings that the user has chosen.
+/// Renders one task of a lesson, with the settings that the user has chosen.
 pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     let (number, lesson, task) = asked(query)?;
     let cluster = lesson.cluster(query);
@@ -143,11 +144,11 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// The checker's result: whether the task is solved, whether only its cost is too high, and the
-/// answers.
+/// The result of checking a task: (is solved, fails only because of its cost, the findings as
+/// HTML).
 type Judged = (bool, bool, Markup);
 
-/// Whether the chosen settings reach the goal of the task.
+/// Checks whether the user's settings solve the task, and renders the result.
 pub(crate) fn judge(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let (number, lesson, place) = asked(query)?;
     let task = &lesson.task[place - 1];
@@ -180,8 +181,9 @@ pub(crate) fn judge(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     })
 }
 
-/// Checks the chosen settings: whether all `promises` hold or one is broken, as `wanted` says. If
-/// `least` is given, the cost must not exceed it.
+/// Checks the user's settings against `promises`, with at most `most` faults. If `wanted` is true,
+/// the task is solved when all guarantees hold. Otherwise it is solved when one is violated. If
+/// `least` is given, the cost of the settings must not exceed it.
 fn promised(
     cluster: &Cluster,
     promises: &[Promise],
@@ -278,8 +280,8 @@ impl Lesson {
     }
 }
 
-/// The least cost of a cluster of three copies that keeps these guarantees under any single fault,
-/// as the table of theorems knows it.
+/// Returns the lowest cost of any N=3 configuration that keeps these guarantees under any single
+/// fault. The answer comes from the precomputed table of theorems.
 fn least(promises: &[Promise]) -> Option<u8> {
     let keeps = |row: &&table::Row| {
         let mut all = promises.iter().map(|promise| row.broken_by(promise.property()));

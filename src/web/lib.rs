@@ -1,5 +1,5 @@
-//! The page of `dynamo web`: what a cluster guarantees, the runs that break a guarantee, lessons,
-//! clusters to break, the museum and all results.
+//! The web page of `dynamo web`. It shows a cluster's guarantees, runs that violate them, lessons,
+//! live clusters with fault injection, the museum of bugs, and the project's reports.
 //!
 //! The page is hypertext. Whatever it shows is the answer to a *query*, and a query is the part of
 //! a link behind the `#`, such as `promises?n=3&r=2&w=2`. [`answer`] turns a query into HTML. So
@@ -12,9 +12,9 @@
 //! (`page/lab.js`) replaces each of them by the answer to its query. So quick parts of an answer
 //! appear at once, and slow ones when they are found. The script knows nothing about Dynamo.
 //!
-//! Some texts are *commands*: they start a cluster, do something to one, or open a file. A command
-//! begins with `!`. The page sends it only when the user presses a button, never because a link
-//! says so: a page of another site may open any link.
+//! Some queries are *commands*: they start a cluster, change one, or open a file. A command begins
+//! with `!`. The page sends a command only when the user presses a button. Following a link never
+//! sends one, because another site can open any link.
 //!
 //! To add a part to the page, add an arm to [`answer`].
 
@@ -52,8 +52,8 @@ pub struct Work<'a> {
     pub clusters: &'a Clusters,
 }
 
-/// The answer to a query, as HTML. A query that cannot be answered gets the reason, and the field
-/// of the form that is to blame.
+/// Answers a query with HTML. If the query cannot be answered, the HTML gives the reason and names
+/// the form field that caused it.
 pub fn answer(question: &str, work: &mut Work<'_>) -> String {
     let query = Query::parse(question);
     let answered = match query.about() {
@@ -88,7 +88,8 @@ pub fn answer(question: &str, work: &mut Work<'_>) -> String {
     answered.unwrap_or_else(|refusal| refused(&refusal)).into_string()
 }
 
-/// The text of a file. Links with `data-save` save it.
+/// Wraps a file's text in HTML. The page's script offers it as a download when the user follows a
+/// link with `data-save`.
 fn file(text: &str) -> Markup {
     html! { pre.file { (text) } }
 }

@@ -5,7 +5,7 @@ use crate::scenarios::MUSEUM;
 use dynamo_models::scenario::{Exhibit, Property};
 use maud::{Markup, html};
 
-/// The groups of the catalogue, by the first letter of an id.
+/// The museum's categories of bugs, each with the first letter of its bugs' ids.
 const ROOMS: &[(char, &str)] = &[
     ('A', "Versions and clocks"),
     ('B', "Deletes"),
@@ -46,7 +46,7 @@ pub(crate) fn page() -> Markup {
     }
 }
 
-/// The exhibits of a room, in the order of their numbers.
+/// Returns the museum's bugs whose id starts with `letter`, sorted by number.
 fn room_of(letter: char) -> Vec<&'static Exhibit> {
     let all = MUSEUM.worlds.iter().filter(|exhibit| exhibit.bug.starts_with(letter));
     let mut all: Vec<&Exhibit> = all.collect();

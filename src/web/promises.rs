@@ -1,4 +1,5 @@
-//! What a cluster promises: a form, and beside it one sentence for each promise.
+//! The page that shows a cluster's guarantees: a form for the settings, and one sentence for each
+//! guarantee.
 
 use crate::form::fields;
 use crate::run::fault_names;
@@ -8,7 +9,7 @@ use dynamo_models::promises::{Promise, Remedy};
 use dynamo_models::scenario::Cluster;
 use maud::{Markup, html};
 
-/// The delays of the curve, unless the reader chooses others.
+/// The name of the default delay distribution for the staleness curve.
 pub(crate) const DELAYS: &str = "lnkd-disk";
 
 /// The whole page: the form and the answers. The form keeps what the reader typed, so only the part
@@ -99,7 +100,7 @@ fn answers(query: &Query, cluster: &Cluster, faults: u8) -> Markup {
     }
 }
 
-/// The bounds within which answers hold.
+/// Renders a note on the bounds of the search: what the verdicts cover, and what they do not.
 pub(crate) fn covered(faults: u8, notes: Markup) -> Markup {
     html! {
         details.small {
@@ -125,7 +126,7 @@ fn question_of(promise: Promise) -> &'static str {
     }
 }
 
-/// The answer for one promise, as an item of the list.
+/// Checks the guarantee that the query names, and renders the verdict as a list item.
 pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let (cluster, faults) = (query.cluster()?, faults(query)?);
     let promise: Option<Promise> = query.parsed("promise")?;
@@ -163,7 +164,8 @@ pub(crate) fn item(cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Marku
     }
 }
 
-/// A link that changes the settings of the form.
+/// Renders a remedy for a violated guarantee, as a link that applies the suggested settings to the
+/// form.
 fn advice(cluster: &Cluster, answer: &Answer, remedy: &Remedy) -> Markup {
     let mut query = Query::new("promises").of_cluster(cluster);
     for (key, value) in &remedy.changes {

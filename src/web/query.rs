@@ -18,7 +18,7 @@ pub struct Query {
 /// Why a query has no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The field of the form that is to blame, if one is.
+    /// The form field that caused the refusal, if any.
     pub field: Option<String>,
     /// The reason, for the user of the page.
     pub message: String,
@@ -86,36 +86,37 @@ impl Query {
         value.map_err(|error| Refusal::of(field, sentence(&format!("{field}: {error}"))))
     }
 
-    /// The value of a field that must be a whole number; `None` if it is missing, but not if it is
-    /// empty.
+    /// Parses a field as an integer. Returns `None` if the field is missing. An empty field is an
+    /// error.
     pub fn number(&self, field: &str) -> Result<Option<i64>, Refusal> {
         let Some(value) = self.fields.get(field) else { return Ok(None) };
         let number = value.trim().parse().ok();
         number.map(Some).ok_or_else(|| Refusal::of(field, "Write a whole number."))
     }
 
-    /// The same query with one more field, or with another value for it.
+    /// Returns this query with `field` set to `value`.
     #[must_use]
     pub fn with(mut self, field: &str, value: impl fmt::Display) -> Query {
         self.fields.insert(field.into(), value.to_string());
         self
     }
 
-    /// The same query without some fields.
+    /// Returns this query without the given fields.
     #[must_use]
     pub fn without(mut self, fields: &[&str]) -> Query {
         self.fields.retain(|field, _| !fields.contains(&field.as_str()));
         self
     }
 
-    /// Another query with the same fields.
+    /// Returns a query with the subject `about` and this query's fields.
     #[must_use]
     pub fn ask(&self, about: &str) -> Query {
         Query { about: about.into(), fields: self.fields.clone() }
     }
 
-    /// The cluster that the fields describe. Without `nodes` it has N nodes, and if quorums are
-    /// sloppy enough to show what fallbacks do.
+    /// Returns the cluster that the fields describe. If the field `nodes` is missing, a cluster
+    /// with strict quorums has N nodes. A cluster with sloppy quorums then has enough extra nodes
+    /// to show what fallbacks do.
     pub fn cluster(&self) -> Result<Cluster, Refusal> {
         let nodes = self.number("nodes")?;
         if let Some(nodes) = nodes.filter(|nodes| !(1..=i64::from(MAX_NODES)).contains(nodes)) {
@@ -138,7 +139,8 @@ impl Query {
         Ok(Cluster { nodes, settings, policy: Policy::default() })
     }
 
-    /// The same query about another cluster: N, R, W, and what else differs from the defaults.
+    /// Returns this query with its cluster settings replaced by those of `cluster`. N, R and W are
+    /// always included; other settings only if they differ from their defaults.
     #[must_use]
     pub fn of_cluster(self, cluster: &Cluster) -> Query {
         let keys: Vec<&str> = SETTINGS.iter().map(|setting| setting.key).chain(["nodes"]).collect();

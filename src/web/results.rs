@@ -53,7 +53,8 @@ pub(crate) fn page() -> Markup {
     }
 }
 
-/// The usual clusters first, the others on demand.
+/// Renders the table of guarantees for each configuration. Common configurations come first, and
+/// the others are in a collapsed section.
 fn theorems() -> Markup {
     let usual: Vec<Configuration> = required().collect();
     let (first, others): (Vec<_>, Vec<_>) =
@@ -91,7 +92,8 @@ fn rows(rows: &[&table::Row]) -> Markup {
     }
 }
 
-/// `yes`, or what breaks the guarantee, with a link to the run.
+/// Renders one cell of the table: `yes` if the guarantee holds, or else the faults that violate it,
+/// with a link to a counterexample.
 fn cell(row: &table::Row, promise: Promise, cluster: &Query) -> Markup {
     let property: Property = promise.property();
     let heading = COLUMNS.iter().find(|(known, _)| *known == promise).map(|(_, heading)| heading);
@@ -143,7 +145,8 @@ pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
     });
     let mut out = String::new();
     pulldown_cmark::html::push_html(&mut out, events);
-    // A heading without text tells a screen user nothing.
+    // Turn empty header cells into plain cells, because an empty header tells a screen reader
+    // nothing.
     let out = out.replace("<th></th>", "<td></td>");
     Ok(html! {
         p { a href="#results" { "All results" } }
@@ -151,7 +154,7 @@ pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// A picture of the reports as a link that contains it.
+/// Returns an SVG picture from the reports as a `data:` URL.
 fn inlined(path: &str) -> Option<String> {
     let picture = REPORTS.get_file(path)?;
     Some(format!("data:image/svg+xml;base64,{}", BASE64_STANDARD.encode(picture.contents())))

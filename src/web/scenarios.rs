@@ -1,5 +1,5 @@
-//! The scenarios of `dynamo check`, with their verdicts, and the exhibits of the museum: they are
-//! part of the page.
+//! Embeds the scenarios of `dynamo check` and the museum's exhibits in the page, and renders the
+//! scenarios with their verdicts.
 
 use crate::run::reaching;
 use crate::{Query, Refusal, Work};
@@ -80,7 +80,8 @@ pub(crate) fn page() -> Markup {
     }
 }
 
-/// The page of a scenario. Its verdicts follow when they are found.
+/// Renders a scenario's page. The verdicts are a placeholder, which the page's script fills in when
+/// the search ends.
 pub(crate) fn scenario(query: &Query) -> Result<Markup, Refusal> {
     let scenario = find(query.get("scenario").unwrap_or_default())?;
     Ok(html! {
@@ -128,8 +129,8 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
     })
 }
 
-/// The *sometimes* properties of a scenario: the mechanisms that it demands, each with a link to
-/// its shortest run.
+/// Renders the mechanisms that a scenario requires to happen in some run (its *sometimes*
+/// properties). Each mechanism that was reached links to a shortest such run.
 fn examples(name: &str, report: &Report) -> Markup {
     let demanded = &report.model.scenario().reaches;
     let link =

@@ -7,18 +7,21 @@ use dynamo_sim::pbs::{Histogram, Outcome, Quorum, Study};
 use maud::{Markup, html};
 use std::num::NonZeroUsize;
 
-/// Trials of one curve. The 95 % interval of each point is then less than one percent wide.
+/// The number of trials for one curve. With this many, each point's 95 % confidence interval is
+/// less than one percentage point wide.
 const SAMPLES: u64 = 1 << 16;
 /// The times for which the probability is printed, in milliseconds.
 const TIMES: [f64; 4] = [0.0, 1.0, 10.0, 100.0];
-/// The size of the plot.
+/// The width of the plot.
 const WIDTH: f64 = 560.0;
+/// The height of the plot.
 const HEIGHT: f64 = 220.0;
-/// The margins for its labels.
+/// The margin for labels to the left of the plot.
 const LEFT: f64 = 44.0;
+/// The margin for labels below the plot.
 const BELOW: f64 = 34.0;
 
-/// The curve for N, R, W and delays of the query, with a sentence.
+/// Renders the staleness curve for the query's N, R, W and delays, with a one-sentence summary.
 pub(crate) fn curve(query: &Query) -> Result<Markup, Refusal> {
     let cluster = query.cluster()?;
     let name = query.get("delays").unwrap_or(DELAYS);

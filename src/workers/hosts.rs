@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 #[doc(hidden)]
 pub struct Hosts(pub(super) Vec<String>);
 
-/// The port of the first worker of a host, if the file names none. Further workers there take the
-/// next ones.
+/// The default port of the first worker on a host. Further workers on that host use the following
+/// ports.
 const FIRST_PORT: usize = 7500;
 
 /// How long a worker waits for the others to start.
@@ -69,8 +69,9 @@ impl Hosts {
         Ok(Hosts(hosts))
     }
 
-    /// Listens as worker `index`, and connects to all other workers. While it waits for one, it
-    /// keeps calling `may_wait` with that worker's name, and gives up on an error.
+    /// Listens as worker `index`, and connects to all other workers. While waiting for a worker,
+    /// this repeatedly calls `may_wait` with that worker's name, and gives up if `may_wait` returns
+    /// an error.
     pub fn join(
         &self,
         index: usize,
@@ -142,8 +143,8 @@ fn resolve(address: &str) -> io::Result<SocketAddr> {
     address.to_socket_addrs()?.next().ok_or(io::ErrorKind::NotFound.into())
 }
 
-/// The address to listen on. Debian maps a machine's own name to 127.0.1.1, which other machines
-/// cannot reach, so that becomes 0.0.0.0.
+/// Returns the address to listen on. Debian resolves a machine's own name to 127.0.1.1, which other
+/// machines cannot reach. In that case the worker listens on 0.0.0.0.
 fn reachable(name: &str, address: SocketAddr) -> SocketAddr {
     let is_own_name = address.ip() == IpAddr::from([127, 0, 1, 1]) && name != address.to_string();
     if is_own_name { (Ipv4Addr::UNSPECIFIED, address.port()).into() } else { address }
@@ -156,8 +157,8 @@ fn call(address: &str, index: usize, size: usize) -> io::Result<TcpStream> {
     Ok(socket)
 }
 
-/// Accepts a connection, and returns it with the peer's index and its number of workers. Fails if
-/// the greeting is wrong.
+/// Accepts a connection from another worker. Returns the socket, that worker's index, and the
+/// number of workers that it expects. Fails if the greeting is wrong.
 fn answer(listener: &TcpListener) -> io::Result<(TcpStream, usize, usize)> {
     let (mut socket, _) = listener.accept()?;
     socket.set_nonblocking(false)?;

@@ -64,7 +64,7 @@ impl Timely {
         let (mut builders, threads) =
             initialize_networking_from_sockets(within, sockets, index, 1, hooks)?;
         let allocator = Allocator::Tcp(builders.remove(0).build());
-        // Without a clock, a worker that waits would spin.
+        // Give the worker a clock. Without one, timely would busy-wait instead of sleeping.
         let mut worker = Worker::new(WorkerConfig::default(), allocator, Some(Instant::now()));
         let (mut input, probe) = (InputHandle::new(), ProbeHandle::new());
         let arrived = Rc::new(RefCell::new(Vec::new()));

@@ -1,6 +1,6 @@
-//! Runs workers on this machine: the command starts a copy of itself for each further worker. It
-//! binds all listening sockets first, and passes each child its own as standard input, so no other
-//! process can take a port in between.
+//! Runs several workers on this machine. The first process starts a copy of itself for each further
+//! worker. It binds all listening sockets beforehand, and passes each child one socket as standard
+//! input. No other process can therefore take a port before the child has started.
 
 use super::{Hosts, Timely};
 use anyhow::{Context as _, bail};
@@ -41,7 +41,7 @@ impl Children {
         Ok((hosts.connect(0, &listeners[0], &mut may_wait)?, children))
     }
 
-    /// Joins the team from within a child process.
+    /// Connects this child process to the other workers, as worker `index`.
     pub fn join(index: usize) -> anyhow::Result<Timely> {
         let addresses = env::var(ADDRESSES).ok().context("--worker needs --workers with a file")?;
         let listener = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?);

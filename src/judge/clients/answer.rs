@@ -12,7 +12,7 @@ use alloc::{
 };
 use core::fmt::Display;
 
-/// A message lists at most this many values.
+/// The maximum number of values that the description of a violation lists.
 const MOST_LISTED: usize = 10;
 
 pub(super) struct ReadAnswer<'a> {

@@ -26,7 +26,7 @@ pub(super) struct Counter {
     unanswered: BTreeMap<u64, i64>,
 }
 
-/// The lowest and the highest sum that a subset of some adds can have.
+/// The lowest and the highest sum that can result from applying any subset of a group of adds.
 #[derive(Clone, Copy, Debug, Default)]
 struct Range {
     least: i128,
@@ -69,7 +69,8 @@ impl Counter {
         self.unanswered.remove(&called);
     }
 
-    /// The properties that a read violates, each with the cause.
+    /// Checks a read of the counter that started at `called` and returned `value`. Returns each
+    /// violated property with its cause.
     pub(super) fn read(&self, called: u64, value: i64, is_final: bool) -> Vec<(Property, String)> {
         let late = &self.acknowledged[self.acknowledged.partition_point(|(at, _)| *at < called)..];
         let late = || late.iter().map(|(_, add)| add);
@@ -92,8 +93,9 @@ impl Counter {
                 .into();
         }
         let expected = if least == most { sum.to_string() } else { format!("{least} to {most}") };
-        // Lost adds can explain an error of at most `by_loss`. An add of the opposite sign that
-        // counts twice can explain it too.
+        // Find the likely cause of the wrong sum. `by_loss` is the largest error that lost adds can
+        // explain. `may_repeat` says whether an add that was counted twice could explain the error
+        // too.
         let (side, error, by_loss, may_repeat) = match value < least {
             true => ("low", least - value, sure.most, sure.least + open.least < 0),
             false => ("high", value - most, -sure.least, sure.most + open.most > 0),

@@ -29,8 +29,8 @@ impl Effect {
         }
     }
 
-    /// The effect of a write on a set; `None` if it is not one. A set write has its own name as its
-    /// context.
+    /// Interprets an operation as an add to a set or a removal from it. By convention, such an
+    /// operation has its own name as its context. Returns `None` for any other operation.
     pub(super) fn on_set(operation: &Asked) -> Option<Effect> {
         let (Asked::Write { name, context } | Asked::Delete { name, context }) = operation else {
             return None;

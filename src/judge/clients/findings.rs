@@ -87,7 +87,7 @@ impl Findings {
         }
     }
 
-    /// Records that the history can show lost writes: it has final reads.
+    /// Records that the history has a final read, which makes `no-lost-write` checkable.
     pub(super) fn has_final_reads(&mut self) {
         let is_new = |finding: &&mut Finding| finding.verdict == Verdict::NotJudged;
         if let Some(finding) = self.of(Property::NoLostWrite).filter(is_new) {
@@ -95,8 +95,8 @@ impl Findings {
         }
     }
 
-    /// All findings. If linearizability holds, so do the weaker properties of answers that were
-    /// inconclusive.
+    /// Returns all findings. Linearizability implies `read-your-writes`, `monotonic-reads` and
+    /// `regular`. So if it holds, an inconclusive verdict on those three becomes `Holds`.
     pub(super) fn all(mut self) -> Vec<Finding> {
         const IMPLIED: [Property; 3] =
             [Property::ReadYourWrites, Property::MonotonicReads, Property::Regular];

@@ -17,7 +17,8 @@ use alloc::{
     vec::Vec,
 };
 
-/// How many of a session's latest unreplaced writes to a key are tracked for `read-your-writes`.
+/// The maximum number of writes per session and key that `read-your-writes` checks. The latest
+/// writes that are not yet replaced are kept.
 const OWN_WRITES: usize = 16;
 
 /// How many contexts of a key are remembered for each client.
@@ -44,7 +45,7 @@ pub(super) struct Key {
 /// The kind of value that a key has.
 #[derive(Debug)]
 enum Content {
-    /// Not known yet: nothing was written, and no read has returned a context.
+    /// The kind is not known yet: nothing was written, and no read has returned a context.
     Undecided,
     /// A register or siblings, tracked in `Key::writes`.
     Versions,
@@ -57,13 +58,13 @@ pub(super) struct Session {
     pub(super) own: Vec<Number>,
     /// The writes that the session's latest read returned.
     pub(super) seen: Vec<Number>,
-    /// The client's latest contexts, each with the writes that its read returned. They outlive the
-    /// session.
+    /// The client's latest contexts, each with the writes that its read returned. Contexts are kept
+    /// when the session ends, because the client may still use them.
     contexts: VecDeque<(Name, Vec<Number>)>,
 }
 
 impl Session {
-    /// The writes that later checks still need, which must not be forgotten.
+    /// Returns the writes that later checks of this session need. The checker must not forget them.
     fn needs(&self) -> impl Iterator<Item = Number> {
         let read = self.contexts.iter().flat_map(|(_, read)| read);
         self.own.iter().chain(&self.seen).chain(read).copied()
@@ -152,7 +153,7 @@ impl Key {
         Ok(Open { called: self.now, order, kind })
     }
 
-    /// Records the call of a write of a register or of siblings.
+    /// Records the call of a write to a key that holds a register or siblings.
     fn write(
         &mut self,
         line: u64,
@@ -299,8 +300,8 @@ impl Key {
         if *answer.what == EventKind::Stored { Outcome::Done } else { Outcome::Never }
     }
 
-    /// Records the violations of a set or counter read. Such a read also refutes linearizability,
-    /// so that search stops.
+    /// Records the violations found in a read of a set or a counter. Any such violation also
+    /// refutes linearizability, so the linearizability search stops.
     fn report(
         &mut self,
         answer: Answer<'_>,

@@ -82,8 +82,8 @@ pub enum Store {
     /// A put replaces the versions that its client had read. Concurrent puts become siblings, and a
     /// get returns them all.
     ///
-    /// A key is a set if the context of each write and delete is its own name: it adds or removes
-    /// that element.
+    /// A history can also use a key as a set. Each write and delete then has its own name as its
+    /// context, and adds or removes the element with that name.
     Siblings,
     /// A put replaces the single value.
     Register,
@@ -141,7 +141,7 @@ pub enum Operation {
         /// The context of the read whose values it deletes. A register ignores it.
         context: Option<Name>,
     },
-    /// Replaces one value of a register by another, if it is there (compare-and-set).
+    /// Compare-and-set: writes `to` if the register holds `from`.
     Swap {
         /// The expected value.
         from: Name,

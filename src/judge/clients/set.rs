@@ -39,11 +39,11 @@ struct Write {
 /// `acknowledged`.
 #[derive(Debug, Default)]
 struct Writes {
-    /// The acknowledged writes with a later call than every write acknowledged before them. For
-    /// `latest_before`.
+    /// Acknowledged writes, in order of acknowledgement. A write is appended only if it started
+    /// later than all writes in the list. Used by `latest_before`.
     youngest: Vec<Write>,
-    /// The acknowledged writes with an earlier call than every write acknowledged after them. For
-    /// `surviving`.
+    /// Acknowledged writes, in order of acknowledgement. A write is dropped when a newly
+    /// acknowledged write started no later than it did. Used by `surviving`.
     oldest: Vec<Write>,
     /// The call times of the unanswered writes.
     unanswered: BTreeSet<u64>,
@@ -54,7 +54,7 @@ struct Writes {
 struct Known {
     /// The session's latest acknowledged write, and whether that is an add.
     own: Option<(Write, bool)>,
-    /// The session has read a write that was called at this time or later.
+    /// The session has read a write of this element that started at or after this time.
     seen: u64,
 }
 
@@ -67,12 +67,14 @@ impl Writes {
         self.oldest.push(write);
     }
 
-    /// The write with the latest call among those that were acknowledged before this moment.
+    /// Considers the writes that were acknowledged before `moment`, and returns the one that
+    /// started last.
     fn latest_before(&self, moment: u64) -> Option<&Write> {
         self.youngest[..self.youngest.partition_point(|it| it.acknowledged < moment)].last()
     }
 
-    /// The earliest call time among the writes that a write called at `moment` does not replace.
+    /// Returns the earliest start time among the writes that survive a write that starts at
+    /// `moment`. A write survives unless it was acknowledged before `moment`.
     fn surviving(&self, moment: u64) -> Option<u64> {
         let first = self.oldest.get(self.oldest.partition_point(|it| it.acknowledged < moment));
         first.map(|it| it.called).into_iter().chain(self.unanswered.first().copied()).min()
@@ -130,7 +132,7 @@ impl Set {
         self.sessions.remove(client);
     }
 
-    /// The properties that a read violates, each once and with the first cause.
+    /// Checks a read of the set. Returns each violated property once, with the first cause found.
     pub(super) fn read(&mut self, read: &Read<'_>) -> Vec<(Property, String)> {
         let (mut wrong, mut present) = (vec![], BTreeSet::new());
         for value in read.values {
@@ -156,8 +158,8 @@ impl Set {
     }
 }
 
-/// Checks that some write of the element explains the read, and is not replaced by a write that the
-/// read must see.
+/// Checks one element in a read of a set. An add must explain a present element, and a remove an
+/// absent one. That write must not have been replaced by a write that the read has to see.
 fn check(
     name: &Name,
     element: &Element,

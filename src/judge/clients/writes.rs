@@ -1,8 +1,9 @@
 //! Tracks the writes of one key that an answer can still depend on.
 //!
-//! A write that an acknowledged write has replaced is eventually forgotten, so memory does not grow
-//! with the history. Writes are numbered in call order, and forgotten oldest first. So a value that
-//! is unknown here is either no newer than the newest forgotten write, or was never written.
+//! A write is eventually forgotten once an acknowledged write has replaced it, so memory does not
+//! grow with the history. Writes are numbered in call order, and forgotten oldest first. An unknown
+//! value therefore has two possible explanations: it was never written, or its write is no newer
+//! than the newest forgotten write.
 
 use super::Name;
 use alloc::{collections::VecDeque, vec, vec::Vec};
@@ -16,8 +17,8 @@ const NOTHING: &str = "nothing";
 /// A key keeps at least this many of its latest writes.
 const LATEST: usize = 8;
 
-/// A key with more writes than this forgets replaced ones even if a read that is still open could
-/// return them.
+/// A limit on the writes kept for one key. Above it, replaced writes are forgotten even if a
+/// pending read could still return them.
 const MOST: usize = 4096;
 
 #[derive(Debug)]
@@ -28,7 +29,7 @@ pub(super) struct Past {
     pub(super) line: u64,
     /// The writes that this one replaces, directly or transitively, sorted.
     covers: Vec<Number>,
-    /// Whether a delete that is now forgotten covered this write.
+    /// Whether this write was replaced by a delete that the checker has since forgotten.
     is_deleted: bool,
     /// When this write was replaced, and by which acknowledged write.
     replaced: Option<(u64, Name)>,
@@ -43,9 +44,10 @@ pub(super) struct Writes {
     frontier: Vec<Number>,
     /// A logical clock. It counts acknowledgements and starts of reads, to order them.
     moment: u64,
-    /// The newest forgotten write, and the latest time at which a forgotten write was replaced.
+    /// A summary of the forgotten writes: their highest number, and the latest time at which one of
+    /// them was replaced.
     forgotten: Option<(Number, u64)>,
-    /// The size of `kept` above which replaced writes are forgotten next.
+    /// The next cleanup of replaced writes happens when `kept` grows beyond this length.
     room: usize,
 }
 
@@ -56,12 +58,12 @@ pub(super) struct Begun {
     pub(super) frontier: Vec<Number>,
 }
 
-/// The writes that a read returned. For a register these are all writes of the returned value, one
-/// of which was read.
+/// The writes that a read returned. In a register, several writes may have the returned value. All
+/// of them are listed, and the read saw one of them.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Returned {
     pub(super) known: Vec<Number>,
-    /// The first value whose write is unknown here.
+    /// The first returned value that matches no write that the checker remembers.
     pub(super) unknown: Option<Name>,
 }
 
@@ -87,8 +89,9 @@ impl Writes {
         writes
     }
 
-    /// Records that a client which had read `read` calls a write, and returns the write's number. A
-    /// write of a register also replaces all writes that were acknowledged before its call.
+    /// Records the call of a write, and returns the write's number. The write replaces `read`, the
+    /// writes that its client had read. In a register, it also replaces all writes that were
+    /// acknowledged before its call.
     pub(super) fn call(
         &mut self,
         name: Name,
@@ -172,7 +175,8 @@ impl Writes {
         self.kept.iter().any(|past| past.name == *name)
     }
 
-    /// A returned write that was replaced before the read began, and the write that replaced it.
+    /// Finds a stale value in a read's result: a write that was replaced before the read began.
+    /// Returns that write, and the name of the write that replaced it.
     pub(super) fn stale(&self, begun: &Begun, returned: &Returned) -> Option<(&Past, &Name)> {
         let known = returned.known.iter().filter_map(|write| self.get(*write));
         let replaced = known.filter_map(|past| Some((past, past.replaced.as_ref()?)));
@@ -183,8 +187,9 @@ impl Writes {
         old.first().map(|(past, (_, newer))| (*past, newer))
     }
 
-    /// Why a read that began at `begun` must not return an unknown value. `None` if it may, because
-    /// the value could have been replaced and forgotten during the read.
+    /// Decides whether a read may return a value that the checker does not know. Returns the reason
+    /// if it may not. Returns `None` if the value's write could have been replaced and forgotten
+    /// while the read was pending.
     pub(super) fn against_unknown(&self, begun: &Begun) -> Option<&'static str> {
         match self.forgotten {
             None => Some("which nobody had written"),
@@ -195,9 +200,9 @@ impl Writes {
         }
     }
 
-    /// The first of `wanted` that the read misses: it returned neither this write nor one that may
-    /// have replaced it. A read cannot return a delete, so any delete is assumed to have taken
-    /// effect if that excuses the read.
+    /// Returns the first write in `wanted` that the read missed. A write is missed if the read
+    /// returned neither it nor a write that may have replaced it. Reads do not show deletes, so any
+    /// delete that would explain the absence is assumed to have taken effect.
     pub(super) fn missed(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let is_known = |write: &&Number| !returned.known.contains(write);
         let wanted: Vec<&Past> =
@@ -219,8 +224,9 @@ impl Writes {
             }
         };
         let missed: Vec<&Past> = wanted.into_iter().filter(is_missed).collect();
-        // An unknown value cannot cover a write that is newer than all forgotten ones, so missing
-        // that write is certainly wrong.
+        // A returned value that is unknown may come from a forgotten write, which can have replaced
+        // only older writes. So a missed write is certainly a violation if it is newer than all
+        // forgotten writes.
         let is_sure = |past: &&&Past| {
             returned.unknown.is_none() || self.forgotten.is_none_or(|(old, _)| past.number > old)
         };
@@ -231,7 +237,7 @@ impl Writes {
         }
     }
 
-    /// Two of these writes of which the second replaced the first.
+    /// Finds a pair `(older, newer)` in `writes` such that `newer` replaced `older`.
     pub(super) fn ordered(&self, writes: &[Number]) -> Option<(&Past, &Past)> {
         writes.iter().filter_map(|write| self.get(*write)).find_map(|newer| {
             let older = writes.iter().find(|other| newer.covers.contains(other))?;
@@ -243,7 +249,8 @@ impl Writes {
         self.get(newer).is_some_and(|newer| newer.covers.binary_search(&older).is_ok())
     }
 
-    /// These writes and those that they cover, in ascending order and without the forgotten ones.
+    /// Returns `writes` plus all writes that they replaced, in ascending order. Forgotten writes
+    /// are left out.
     fn covered_by(&self, mut writes: Vec<Number>) -> Vec<Number> {
         for place in 0..writes.len() {
             if let Some(past) = self.get(writes[place]) {
@@ -256,15 +263,16 @@ impl Writes {
         writes
     }
 
-    /// The replaced writes that are older than the newest forgotten one. A forgotten write may
-    /// cover them.
+    /// Returns the writes that a forgotten write may have replaced: those that are marked as
+    /// replaced, and are older than the newest forgotten write.
     pub(super) fn forgotten_neighbours(&self) -> impl Iterator<Item = Number> {
         let youngest = self.forgotten.map(|(number, _)| number);
         let near = self.kept.iter().filter(move |past| Some(past.number) < youngest);
         near.filter(|past| past.replaced.is_some()).map(|past| past.number)
     }
 
-    /// The values that a write removes: those that it covers and that are not yet replaced.
+    /// Returns the values that `write` removes from the key. These are the writes that it
+    /// overwrites, except those that an acknowledged write has already replaced.
     pub(super) fn removed_by(&self, write: Number) -> Vec<Name> {
         let covers = self.get(write).map_or(&[][..], |past| &past.covers);
         let covered = covers.iter().filter_map(|older| self.get(*older));

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 /// One random event. A number selects a put, modulo the number of puts called so far.
 #[derive(Clone, Debug)]
 enum Step {
-    /// A client that had read these writes calls a new one.
+    /// A client calls a new write. The number is a bit set of the writes that the client had read.
     Call(u32),
     Acknowledge(usize),
     /// Adds a copy of a write, or removes it if there is one.

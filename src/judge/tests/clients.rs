@@ -1,6 +1,6 @@
-//! The judge of clients' histories gives the same verdicts as the plain definitions, which look at
-//! the whole history. The histories come from a random store that is sometimes late and sometimes
-//! forgets.
+//! Checks that the incremental history checker gives the same verdicts as the plain definitions,
+//! which examine the whole history. The histories come from a random store that sometimes returns
+//! stale values and sometimes loses writes.
 
 use dynamo_judge::clients::{Event, EventKind, Judge, Name, Operation, Store, Verdict};
 use dynamo_judge::long::{History, Write};
@@ -18,7 +18,7 @@ type Step = (usize, u8, u8);
 #[derive(Clone, Default)]
 struct Client {
     open: Option<Open>,
-    /// The writes of its latest read, and how often it has read.
+    /// The writes that the client's latest read returned, and the number of that read.
     read: Option<(Vec<Write>, usize)>,
     own: Vec<Write>,
     seen: Vec<Write>,
@@ -29,8 +29,9 @@ struct Open {
     operation: usize,
     write: Option<Write>,
     is_final: bool,
-    /// The acknowledged writes at the call, and the number of states of the store.
+    /// The writes that were acknowledged when the operation was called.
     acknowledged: Vec<Write>,
+    /// How many states the store had gone through when the operation was called.
     states: usize,
 }
 
@@ -42,12 +43,12 @@ struct World {
     /// All states that the store has had.
     states: Vec<BTreeSet<Write>>,
     history: History,
-    /// For each write, itself and all that it replaced.
+    /// For each write, the set of that write and all writes that it replaced.
     covers: Vec<BTreeSet<Write>>,
     deletes: Vec<Write>,
     acknowledged: Vec<Write>,
     operations: usize,
-    /// The writes by their operations, for the judge of linearizability.
+    /// Maps an operation's number to its write's number, for the linearizability check.
     puts: BTreeMap<usize, usize>,
     ghost: Option<Ghost>,
     wrong: BTreeSet<Property>,
@@ -151,7 +152,8 @@ impl World {
         }
     }
 
-    /// Answers with the present state, one since the call, or an older one.
+    /// Answers a read. `luck` selects the store's current state, a state since the call, or an
+    /// older state.
     fn read(&mut self, client: usize, open: &Open, luck: u8) -> EventKind {
         let last = self.states.len() - 1;
         let state = match luck % 16 {
@@ -171,8 +173,8 @@ impl World {
         EventKind::Returned(returned.into_iter().map(name).collect(), context)
     }
 
-    /// The definitions: what is returned must not be replaced, and must cover what was there
-    /// before.
+    /// Checks a read against the plain definitions of the properties. The read must return no
+    /// replaced write, and must cover the writes that came before it.
     fn judge(&mut self, client: usize, open: &Open, returned: &[Write]) {
         let covers = |write: Write| &self.covers[write as usize];
         let is_replaced = |old: &Write| {
@@ -183,7 +185,8 @@ impl World {
                 let all = self.history.covered_by(&[returned, &self.deletes].concat());
                 wanted.iter().any(|write| !all.contains(write))
             }
-            // Nothing is older than every write, and as young as a delete that is not replaced.
+            // An empty result misses a wanted write unless a delete explains it. The delete must be
+            // that write itself, or one that the write has not replaced.
             (_, []) => wanted.iter().any(|write| {
                 !self.deletes.iter().any(|it| it == write || !covers(*write).contains(it))
             }),
@@ -276,7 +279,7 @@ fn compare(store: Store, steps: &[Step]) -> Result<BTreeSet<Property>, TestCaseE
     Ok(refuted)
 }
 
-/// One line for each event.
+/// Formats the events as text, one line each.
 fn told(events: &[Event]) -> String {
     let line = |event: &Event| match &event.what {
         EventKind::Returned(values, _) => {
@@ -310,7 +313,7 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 50, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Long enough that the judge forgets most writes.
+    /// These histories are long enough that the checker forgets most writes.
     #[test]
     fn long_histories_of_siblings(steps in steps(200..400)) {
         compare(Store::Siblings, &steps)?;

@@ -10,7 +10,7 @@ const ELEMENTS: i64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Action {
-    /// A set is a mask of bits.
+    /// A read and its result. A set is encoded as a bit mask.
     Read(i64),
     Member(i64, bool),
     Add(i64),
@@ -31,12 +31,12 @@ impl Action {
 struct Call {
     action: Action,
     called: usize,
-    /// `usize::MAX` without an answer.
+    /// The time of the answer; `usize::MAX` if there was none.
     answered: usize,
 }
 
-/// A history of four clients, and its operations that may have taken effect. Most reads return a
-/// recent state.
+/// Builds a history of four clients from random `steps`. Returns its events, and the operations
+/// that may have taken effect. Most reads return a recent state.
 fn history(store: Store, steps: &[(usize, u8)]) -> (Vec<Event>, Vec<Call>) {
     let (mut events, mut calls, mut states) = (vec![], vec![], vec![0]);
     let mut open: [Option<(Call, bool)>; 4] = [None; 4];
@@ -115,8 +115,9 @@ fn is_linearizable(
             })
 }
 
-/// Whether each read is linearizable with the writes if no other read is there. Elements count one
-/// at a time, and adds to a counter that overlap the read count in any combination.
+/// Whether every read is regular: the writes plus that read alone must be linearizable. Each
+/// element of a set is checked separately. For a counter, a read may count any subset of the adds
+/// that overlap it.
 fn is_regular(store: Store, calls: &[Call]) -> bool {
     let explains = |read: &Call, value: i64, mask: i64| {
         let writes = calls.iter().filter_map(|call| match call.action {
@@ -143,7 +144,8 @@ fn compare(store: Store, steps: &[(usize, u8)]) -> Result<(), TestCaseError> {
     let mut judge = Judge::new(store);
     events.iter().try_for_each(|event| judge.take(event)).map_err(TestCaseError::fail)?;
     let linearizable = is_linearizable(&calls, 0, 0, &mut BTreeSet::new());
-    // A read may rest on a write that is refused only later. Then only `linearizable` notices.
+    // A read may have returned a write that is refused later. Only the `linearizable` check detects
+    // that case.
     let has_refusal = events.iter().any(|event| event.what == EventKind::Refused);
     for finding in judge.findings() {
         let is_refuted = finding.verdict == Verdict::Refuted;

@@ -24,9 +24,9 @@ pub fn k_stale(quorum: Quorum, k: f64) -> f64 {
 /// an exponential time of `rate` per ms to each replica and everything else takes no time: p_s *
 /// e^(-rate R t).
 ///
-/// The exponential distribution has no memory. So the N - W replicas that lack the write at its
-/// acknowledgement start to wait again, and the read is stale if all R replicas that it reads are
-/// among them and still wait.
+/// The exponential distribution is memoryless. So for the N - W replicas that lack the write at its
+/// acknowledgement, the remaining delay is exponential again. The read is stale if it uses only
+/// such replicas, and the write has reached none of them after `t` ms.
 pub fn stale_with_exponential_writes(quorum: Quorum, rate: f64, t: f64) -> f64 {
     stale(quorum) * (-rate * quorum.r as f64 * t).exp()
 }

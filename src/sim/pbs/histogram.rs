@@ -6,18 +6,20 @@ use serde::{Deserialize, Serialize};
 /// The largest relative error of a value read from the histogram: half the width of a bin.
 pub const RELATIVE_ERROR: f64 = 0.000_5;
 
-/// Smaller values, in milliseconds, and negative ones count as 0. This is about 1 ns.
+/// The smallest value that the histogram tells apart from 0, in milliseconds (about 1 ns). Smaller
+/// and negative values count as 0.
 pub const SMALLEST_MS: f64 = 1.0 / 1_048_576.0;
 
 /// The number of low bits of a float that do not affect its bin. What is left of the mantissa gives
 /// 1024 bins for each doubling.
 const DROPPED: u32 = 42;
 const FIRST: u64 = SMALLEST_MS.to_bits() >> DROPPED;
-/// One bin for zeros, then 1024 for each doubling from 2^-20 to 2^40 ms (35 years). The last bin
-/// also counts all larger values.
+/// The number of bins: one for zero, then 1024 for each doubling from 2^-20 to 2^40 ms (35 years).
+/// The last bin also counts all larger values.
 const BINS: usize = 60 * 1024 + 1;
 
-/// The number of values in each bin. Files contain a list of the non-empty bins with their counts.
+/// A histogram of durations, which counts the values in each bin. It is serialised as a list of the
+/// non-empty bins with their counts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Vec<(u32, u64)>", try_from = "Vec<(u32, u64)>")]
 pub struct Histogram {
@@ -75,9 +77,9 @@ impl Histogram {
         sum / self.count().max(1) as f64
     }
 
-    /// The smallest value in milliseconds that a share `q` in (0, 1] of all values does not exceed,
-    /// within [`RELATIVE_ERROR`]. The interval around it encloses the true quantile with the
-    /// probability [`super::CONFIDENCE`], and is widened to the ends of the bins.
+    /// Returns the quantile `q` in milliseconds, within [`RELATIVE_ERROR`]. `q` must be in (0, 1].
+    /// The result's interval contains the true quantile with the probability [`super::CONFIDENCE`].
+    /// The interval is widened to the edges of the bins.
     ///
     /// # Panics
     /// If there are no values.
@@ -96,8 +98,8 @@ impl Histogram {
         }
     }
 
-    /// The cumulative distribution: for each non-empty bin its upper end in milliseconds, and the
-    /// share of values below. These shares are exact.
+    /// Returns the cumulative distribution, with one pair for each non-empty bin. A pair holds the
+    /// bin's upper edge in milliseconds, and the exact share of values below that edge.
     pub fn cumulative(&self) -> impl Iterator<Item = (f64, f64)> {
         let all = self.count() as f64;
         let sums = self.counts.iter().scan(0, |sum, count| {

@@ -35,7 +35,8 @@ pub fn wilson(hits: u64, trials: u64) -> Proportion {
     let (shrink, z2) = (1.0 + Z * Z / n, Z * Z);
     let centre = (p + z2 / (2.0 * n)) / shrink;
     let half = Z * (p * (1.0 - p) / n + z2 / (4.0 * n * n)).sqrt() / shrink;
-    // Here the formula gives exactly 0 or 1, except for rounding.
+    // With no hits the lower end is exactly 0, and with only hits the upper end is exactly 1. Set
+    // these cases directly, to avoid rounding errors.
     let low = if hits == 0 { 0.0 } else { (centre - half).max(0.0) };
     let high = if hits == trials { 1.0 } else { (centre + half).min(1.0) };
     Proportion { p, low, high }
@@ -53,9 +54,10 @@ pub struct Quantile {
     pub high: Option<f64>,
 }
 
-/// The ranks of the samples that estimate the quantile `q` and enclose it, from 1 to `count`. The
-/// number of samples below the true quantile is binomially distributed; this uses the normal
-/// approximation and rounds outwards. A bound is `None` if it would lie outside the samples.
+/// Returns three ranks among `count` sorted samples, counted from 1: the lower bound, the estimate
+/// and the upper bound of the quantile `q`. The number of samples below the true quantile is
+/// binomially distributed. This function uses the normal approximation, and rounds outwards. A
+/// bound is `None` if it would lie outside the samples.
 pub(super) fn quantile_ranks(q: f64, count: u64) -> (Option<u64>, u64, Option<u64>) {
     let n = count as f64;
     let (mean, half) = (n * q, Z * (n * q * (1.0 - q)).sqrt());

@@ -2,7 +2,8 @@
 //! likely is a stale read if R + W <= N, and how old is its result?
 //!
 //! [`closed`] contains the formulas. [`Study::run`] simulates the WARS model, in which one write
-//! and one read race over N replicas.
+//! and one read race over N replicas. The model is named after its four message delays: write,
+//! acknowledgement, read and response.
 //!
 //! The model has no failures, read repair, handoff or anti-entropy. Its replicas are independent
 //! and alike, and its coordinators are not replicas. So it overestimates the staleness of a store
@@ -122,15 +123,16 @@ impl Study {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outcome {
     samples: u64,
-    /// For each time, the number of trials that are consistent then.
+    /// Pairs of a time after the write's acknowledgement and the number of trials in which a read
+    /// at that time is consistent.
     fresh: Vec<(f64, u64)>,
     /// Latency of reads, in milliseconds.
     pub read: Histogram,
     /// Latency of writes, in milliseconds.
     pub write: Histogram,
-    /// For each trial, the time after the write's acknowledgement from which on a read is
-    /// consistent, in milliseconds; 0 if it always is. The quantiles of this histogram are the
-    /// t-visibility.
+    /// How long after the write's acknowledgement reads become consistent, in milliseconds. Each
+    /// trial adds one value, which is 0 if its reads are always consistent. The PBS paper calls the
+    /// quantiles of this histogram the t-visibility.
     pub visibility: Histogram,
 }
 
@@ -155,7 +157,9 @@ impl Outcome {
         self.visibility.add(&other.visibility);
     }
 
-    /// Counts trials by their latencies and thresholds, in milliseconds.
+    /// Records a batch of trials. Each trial has a read latency, a write latency, and a threshold:
+    /// the time after the acknowledgement at which reads become consistent. All are in
+    /// milliseconds.
     fn record(&mut self, read: &[f64], write: &[f64], thresholds: &[f64]) {
         self.samples += thresholds.len() as u64;
         for (time, fresh) in &mut self.fresh {
@@ -166,7 +170,8 @@ impl Outcome {
         thresholds.iter().for_each(|threshold| self.visibility.record(*threshold));
     }
 
-    /// P(consistent) over t up to `end` ms, as points that are at least `end` / 1000 apart.
+    /// Returns points `(t, p)`, where `p` is the probability that a read `t` ms after the write is
+    /// consistent. The points reach up to `end` ms, and are at least `end` / 1000 apart.
     pub fn curve(&self, end: f64) -> Vec<(f64, f64)> {
         let mut points: Vec<(f64, f64)> = vec![];
         for (t, p) in self.visibility.cumulative().take_while(|(t, _)| *t <= end) {
@@ -177,7 +182,8 @@ impl Outcome {
         points
     }
 
-    /// P(consistent) at each time of the study, in the given order.
+    /// Returns each time of the study, in the given order, with the probability that a read at that
+    /// time is consistent.
     pub fn consistent(&self) -> impl Iterator<Item = (f64, Proportion)> {
         self.fresh.iter().map(|(time, fresh)| (*time, wilson(*fresh, self.samples)))
     }

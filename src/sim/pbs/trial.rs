@@ -1,4 +1,5 @@
-//! Trials of the WARS model, [`LANES`] at a time.
+//! Runs trials of the WARS staleness model, in which one write and one read race over N replicas.
+//! Trials run in batches of [`LANES`].
 //!
 //! Replica i receives the write after W[i], and its acknowledgement arrives A[i] later. It receives
 //! the read after R[i], and its answer arrives S[i] later. The write is acknowledged at w_t, the
@@ -12,7 +13,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 
 type Lanes = [f64; LANES];
 
-/// The drawn delays of [`LANES`] trials, for each of N replicas, in milliseconds.
+/// A batch of [`LANES`] trials: the random message delays of each of N replicas, in milliseconds.
 pub(super) struct Trials<'a> {
     legs: &'a Legs,
     quorum: Quorum,
@@ -20,11 +21,12 @@ pub(super) struct Trials<'a> {
 }
 
 struct Replica {
-    /// W + A: when its acknowledgement arrives, after the write was sent.
+    /// The time from sending the write until this replica's acknowledgement arrives (W + A).
     acknowledged: Lanes,
-    /// R + S: when its answer arrives, after the read was sent.
+    /// The time from sending the read until this replica's answer arrives (R + S).
     answered: Lanes,
-    /// W and R. Only used if the coordinators are replicas.
+    /// The delays of the write (W) and of the read (R) on their way to this replica. Only used if
+    /// the coordinators are replicas.
     legs: [Lanes; 2],
     /// W - R: how long after the write a read must be sent so that this replica answers with the
     /// new value.
@@ -75,7 +77,8 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Makes one replica the coordinator of the write and one, possibly the same, that of the read.
+    /// Makes replica `writer` the write's coordinator, and replica `reader` the read's coordinator.
+    /// They may be the same replica. A coordinator reaches its own copy without delay.
     fn localise(&mut self, [writer, reader]: &[[usize; LANES]; 2]) {
         for (index, replica) in self.replicas.iter_mut().enumerate() {
             let [w, r] = &mut replica.legs;
@@ -98,8 +101,8 @@ impl<'a> Trials<'a> {
         [uniform(random), uniform(random)].map(|all| all.map(one))
     }
 
-    /// Adds the `remote` delay to all replicas except the one near the writer, and for reads except
-    /// the one near the reader.
+    /// Adds the `remote` delay to messages that cross data centres. A write is delayed at every
+    /// replica except `writer`, and a read at every replica except `reader`.
     fn separate(&mut self, remote: f64, [writer, reader]: &[[usize; LANES]; 2]) {
         for (index, replica) in self.replicas.iter_mut().enumerate() {
             for lane in 0..LANES {
@@ -112,8 +115,8 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// The latency of the read and of the write, and the threshold: a read that is sent at least
-    /// this long after the write's acknowledgement is consistent.
+    /// Returns the read latency, the write latency and the threshold of each trial. A read is
+    /// consistent if it is sent at least the threshold after the write's acknowledgement.
     fn judge(&mut self) -> (Lanes, Lanes, Lanes) {
         let Quorum { r, w, .. } = self.quorum;
         for place in 0..w {
@@ -172,7 +175,8 @@ mod tests {
         Legs::new(w, INSTANT, r, INSTANT, None).unwrap()
     }
 
-    /// The share of reads at `t` that `threshold` calls stale, in 128,000 trials.
+    /// Estimates the share of stale reads at time `t` from 128,000 trials. `threshold` computes the
+    /// time at which each trial's reads become consistent.
     fn stale(
         legs: &Legs,
         quorum: Quorum,
@@ -192,16 +196,18 @@ mod tests {
         trials.judge().2
     }
 
-    /// Whether the truth is within 2.5 times the interval, which is 5 standard deviations.
+    /// Whether `truth` lies in the estimate's confidence interval, widened 2.5 times. That allows
+    /// an error of 5 standard deviations.
     fn is_near(estimate: Proportion, truth: f64) -> bool {
         let slack = 0.75 * (estimate.high - estimate.low);
         (estimate.low - slack..=estimate.high + slack).contains(&truth)
     }
 
-    /// The exact probability if W is exponential with rate `WRITES`, R with rate `READS`, and A and
-    /// S take no time. It is [`closed::stale_with_exponential_writes`] times a factor for the time
-    /// that the read needs. That factor is a product, because the sum of the R smallest of N
-    /// exponential times is a sum of independent exponential times.
+    /// Returns the exact probability of a stale read at time `t`. The write's delay is exponential
+    /// with rate `WRITES`, the read's delay is exponential with rate `READS`, and replies take no
+    /// time. The result is [`closed::stale_with_exponential_writes`] times a factor for the read's
+    /// delay. That factor is a product, because the sum of the R smallest of N exponential times is
+    /// a sum of independent exponential times.
     fn exact(quorum: Quorum, t: f64) -> f64 {
         let (n, r) = (quorum.n as f64, quorum.r as f64);
         let spacing = |j: usize| {
@@ -237,7 +243,8 @@ mod tests {
         }
     }
 
-    /// The tests above would notice each of these wrong estimators.
+    /// Checks that the comparison with the exact formula detects three deliberately wrong
+    /// estimators.
     #[test]
     fn wrong_estimators_are_found_out() {
         let any_replicas = |trials: &mut Trials<'_>| -> Lanes {
@@ -266,8 +273,7 @@ mod tests {
 
     #[test]
     fn latencies_are_order_statistics() {
-        // The W-th smallest of N exponential times has as its mean the sum of 1/i for i from N-W+1
-        // to N, divided by the rate.
+        // The mean of the W-th smallest of N exponential times is (1/N + ... + 1/(N-W+1)) / rate.
         let legs = legs(Delay::Exponential { rate: WRITES }, Delay::Exponential { rate: READS });
         for quorum in quorums() {
             let (mut trials, mut random) = (Trials::new(&legs, quorum), stream(1, 0));

@@ -20,7 +20,8 @@ fn count(outcome: &Outcome, name: &str) -> u64 {
     outcome.counts.get(name).copied().unwrap_or(0)
 }
 
-/// The setup allows twice the time that the link needs for the data.
+/// Runs `setup`, and checks that the replicas catch up without sending much more than the missing
+/// data. The setup allows twice the time that the link needs for that data.
 fn catches_up(setup: &Setup) -> Outcome {
     let outcome = outcome(setup);
     let stored = count(&outcome, "puts-stored") * u64::from(setup.load.value_bytes);
@@ -71,7 +72,7 @@ fn many_writers_store_as_much_as_few() {
     }
 }
 
-/// Each of the writers adds a sibling, and each request moves all of them.
+/// Each writer adds a sibling to one key, so every request has to transfer all these siblings.
 #[test]
 fn a_hot_key_with_large_siblings_is_served_without_timeouts() {
     let mut setup = setup("writers.toml");

@@ -107,9 +107,9 @@ fn it_stops_when_told_to() {
     assert_eq!(study.run(NonZeroUsize::MIN, &|done| done < 100_000), None);
 }
 
-/// Values in the text of both papers, for N=3 and R=W=1 unless stated. They are shares of 50,000
-/// reads, printed with three digits. Ours may differ by three of their standard deviations plus
-/// half a digit.
+/// Compares our shares of consistent reads with those in the text of both PBS papers, for R=W=1.
+/// The published shares come from 50,000 reads and have three digits. So ours may differ by three
+/// standard deviations of the published share, plus its rounding error.
 #[test]
 fn published_shares_are_reproduced() {
     for (name, n, at, published) in [
@@ -128,7 +128,8 @@ fn published_shares_are_reproduced() {
     }
 }
 
-/// With the shape 3.35 that Table 3 prints, YMMR does not give the paper's results.
+/// Table 3 of the PBS paper prints the Pareto shape 3.35 for Yammer's delays (YMMR). That shape
+/// does not reproduce the paper's own results.
 #[test]
 fn the_printed_shape_of_ymmr_is_not_the_published_result() {
     let ours = |name| shares(&run(&study(&named(name), (3, 1, 1), 1_000_000, 1), 2))[0];
@@ -148,9 +149,10 @@ fn published_sweep_of_exponential_writes() {
     assert!((slow.visibility.quantile(0.999).ms - 65.0).abs() < 2.5);
 }
 
-/// Table 4. The latencies, from a million samples each, must be within a few standard deviations.
-/// The paper's t is the first time at which a share of 50,000 reads reached 99.9 % by chance, so it
-/// is too small by up to an eighth (`reports/pbs.md`).
+/// Compares our quantiles with Table 4 of the PBS paper. Its latencies come from a million samples
+/// each, and ours must be within a few standard deviations. Its t-visibility is too small by up to
+/// an eighth: the paper took the first time at which 99.9 % of 50,000 reads happened to be
+/// consistent (`reports/pbs.md`).
 #[test]
 fn published_quantiles_are_reproduced() {
     for (name, (r, w), [read, write, visibility]) in [
@@ -170,9 +172,9 @@ fn published_quantiles_are_reproduced() {
     }
 }
 
-/// About 190 of 200 independent 95 % intervals should contain the truth (binomial, standard
-/// deviation 3.1). The lower bound is five deviations away. If all 200 do, the interval is too
-/// wide.
+/// Of 200 independent 95 % confidence intervals, about 190 should contain the true value (standard
+/// deviation 3.1). The test demands at least 175, which is five deviations lower. It also demands
+/// fewer than 200, because otherwise the intervals are too wide.
 #[test]
 fn intervals_enclose_the_truth_as_often_as_they_say() {
     let (rate, quorum) = (0.2, Quorum::new(3, 1, 1).unwrap());

@@ -5,7 +5,7 @@ use dynamo_protocol::policy::Policy;
 use dynamo_sim::{Refine, Seeds, Setup, Shard, run, run_with_policy, sweep_refining};
 use std::num::NonZeroUsize;
 
-/// The default faults in a shorter time, and more lost disks.
+/// Returns the default setup with a shorter run, more frequent crashes, and more lost disks.
 fn setup() -> Setup {
     let mut setup = Setup::usual();
     setup.load.duration_ms = 8_000;

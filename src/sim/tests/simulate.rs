@@ -36,7 +36,7 @@ fn violations(outcome: &Outcome, property: Property) -> u64 {
     outcome.violations.get(&property).map_or(0, |violation| violation.runs)
 }
 
-/// Only a few seeds. `reports/simulation.md` covers ten thousand.
+/// Runs only 150 seeds. `reports/simulation.md` reports on ten thousand.
 #[test]
 fn the_default_faults_violate_no_property() {
     let setup = Setup::usual();
@@ -131,10 +131,10 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
     }
 }
 
-/// For twenty minutes a node fails every six seconds, and clients write two keys all the time.
-/// Contexts must not grow with each outage, or they would become too long for any put. They do grow
-/// when a node restarts while a neighbour is silent: it cannot know whether its disk is old
-/// (`marks.rs` in the core), and so begins a new incarnation.
+/// For twenty minutes, a node fails every six seconds while clients keep writing two keys. Contexts
+/// must not grow with each outage, or they would become too long for any put. They do grow in one
+/// case: a node restarts while a neighbour is silent. That node cannot tell whether its disk is an
+/// old backup (`marks.rs` in the core), so it starts a new incarnation.
 #[test]
 fn contexts_do_not_grow_with_the_number_of_outages() {
     let setup = usual(|setup| {
@@ -151,7 +151,8 @@ fn contexts_do_not_grow_with_the_number_of_outages() {
     let most = setup.nodes as usize + 1;
     assert!(outcome.actors.0.len() <= most + 1, "{:?}", outcome.actors);
     assert_eq!(outcome.actors.0.iter().sum::<u64>(), 2, "both keys are there in the end");
-    // Only a node that has just started refuses: it still asks its neighbours.
+    // Refusals must be rare. A node refuses requests only just after a start, while it asks its
+    // neighbours whether its disk is an old backup.
     assert!(outcome.counts.get("refused").is_none_or(|refused| *refused < 10));
 }
 
@@ -163,9 +164,9 @@ fn the_run_depends_on_the_seed() {
     assert_ne!(bytes(7), bytes(8));
 }
 
-/// Golden value: a seed gives the same run on every machine and in every version. If this must
-/// change for a good reason, seeds that people have written down get another meaning: say so in
-/// CHANGELOG.
+/// Golden value: a seed gives the same run on every machine and in every version. If you must
+/// change these numbers, say so in CHANGELOG: seeds that users have saved will then give different
+/// runs.
 #[test]
 fn outcomes_are_the_same_everywhere() {
     let outcome = run(&Setup::usual(), 1).unwrap();
@@ -227,8 +228,8 @@ fn overlapping_quorums_are_never_stale_without_failures() {
         let quorums = format!("n = {n}\nr = {r}\nw = {w}\nquorum = \"strict\"");
         let cluster = format!("{quorums}\nread-repair = \"{repair}\"");
         let outcome = all(&calm(&cluster, BUSY, ""), 1);
-        // A get concurrent with a put may return its value, and the next get may not (bug C3),
-        // unless read repair is blocking.
+        // Without blocking read repair, `monotonic-reads` may fail (museum bug C3): one get returns
+        // the value of a concurrent put, and the next get misses it.
         let mut violated = outcome
             .violations
             .keys()
@@ -248,8 +249,9 @@ fn quorums_that_do_not_overlap_are_sometimes_stale() {
     }
 }
 
-/// Three ways to compute the probability that a read is consistent t after the put was
-/// acknowledged: the simulator, PBS, and for R=W=1 a formula. All coordinators are owners.
+/// Computes the probability that a read `t` ms after a put's acknowledgement is consistent, and
+/// compares three methods: the simulator, the PBS model, and (for R=W=1) a formula. All
+/// coordinators are owners.
 #[test]
 fn the_simulator_and_pbs_agree_on_how_stale_reads_are() {
     let times = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0];
@@ -282,8 +284,8 @@ think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
     }
 }
 
-/// Each property that must hold is violated by a setup that should violate it.
-/// Each setup with a seed that shows it.
+/// Checks that the simulator can detect a violation of each required property. Each case pairs a
+/// property with a setup that should violate it.
 #[test]
 fn each_property_can_be_violated() {
     let lost = usual(|setup| setup.cluster.w = 1);

@@ -6,14 +6,15 @@ use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::versions::{Context, Written};
 use std::collections::BTreeMap;
 
-/// The maximum number of answers that are shown, and the most requests that wait for one.
+/// The maximum number of answered requests that the page shows. The same limit applies to requests
+/// that still wait for an answer.
 pub(crate) const MAX_ANSWERS: usize = 8;
 
 #[derive(Default)]
 pub(super) struct Answers {
-    /// The requests without an answer: for each its key, and its text.
+    /// The unanswered requests by their number, each as (key, description of the request).
     pub(super) waiting: BTreeMap<u64, (String, String)>,
-    /// The newest first.
+    /// The answered requests, newest first.
     answered: Vec<Answered>,
     /// The context of the user's latest read of each key.
     pub(super) contexts: BTreeMap<String, Context>,
@@ -25,7 +26,7 @@ pub struct Answered {
     /// The key of the request. Empty if there is no answer yet, or if the entry is not about a
     /// request.
     pub key: String,
-    /// Such as `get cart at n2`.
+    /// A description of the request, such as `get cart at n2`.
     pub request: String,
     pub answer: String,
     /// The values that a get has returned.
@@ -73,7 +74,7 @@ fn in_words(answer: Result<Answer, String>) -> (String, Vec<String>) {
     (text, Vec::new())
 }
 
-/// Such as `stored by n1, n2; n4 keeps a hint`.
+/// Describes where a put was stored, for example `stored by n1, n2; n4 keeps a hint`.
 fn stored(replicas: &Replicas) -> String {
     let names =
         |nodes: &[NodeId]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");

@@ -37,25 +37,25 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The maximum number of running clusters. Starting another one stops the oldest.
 const MAX_CLUSTERS: usize = 3;
 
-/// A cluster that runs while the page watches. An error is the reason why something is not
-/// possible, in one sentence.
+/// A running cluster, simulated or real, that the page can observe and control. When a method
+/// fails, its error is one sentence for the user.
 pub trait Running: Send {
     /// Advances the cluster by this many milliseconds of the user's wall clock.
     fn advance(&mut self, ms: f64);
     fn look(&mut self) -> Snapshot;
     fn change(&mut self, change: Change) -> Result<(), String>;
-    /// Sends one request. The result is its number among the next [`Running::answers`].
+    /// Sends one request, and returns a number that identifies its reply in [`Running::answers`].
     fn ask(&mut self, node: usize, key: Key, operation: Operation) -> Result<u64, String>;
     /// The replies since the last call.
     fn answers(&mut self) -> Vec<Reply>;
-    /// Starts clients that send `count` requests together.
+    /// Starts clients that send `count` requests in total.
     fn load(&mut self, load: &dynamo_sim::Load, count: u64) -> Result<(), String>;
-    /// Every finished request of these clients.
+    /// Returns all finished requests of the clients that `load` started.
     fn finished(&self) -> Vec<Finished>;
 }
 
-/// The answer to the request of this number, or why there is none. Without a number: why a change
-/// has failed.
+/// A request's number, with its answer or the reason why it failed. A reply without a number
+/// reports a failed change to the cluster.
 pub type Reply = (Option<u64>, Result<Answer, String>);
 
 /// What can be done to a cluster, or to one of its nodes.
@@ -84,9 +84,9 @@ pub enum Change {
 pub struct Snapshot {
     /// Milliseconds since the cluster was started, on its own clock.
     pub now_ms: f64,
-    /// The multiple of real time at which its clock runs; `None` for real nodes.
+    /// The speed of the simulated clock, as a multiple of real time; `None` for real nodes.
     pub speed: Option<f64>,
-    /// The number of a node is its place here.
+    /// The state of each node, indexed by node number.
     pub nodes: Vec<NodeState>,
     pub ring: Option<Arc<Ring>>,
     /// The messages in flight, if this kind of cluster can show them.
@@ -110,7 +110,7 @@ pub type StartReal = Box<dyn Fn(&Plan) -> Result<Box<dyn Running>, String> + Sen
 #[derive(Default)]
 pub struct Clusters {
     running: Mutex<BTreeMap<u64, Arc<Mutex<Watched>>>>,
-    /// Starts real nodes, if this engine can.
+    /// A function that starts real nodes; `None` where that is impossible, as in the browser.
     real: Option<StartReal>,
 }
 
@@ -138,7 +138,7 @@ fn locked<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Clusters {
-    /// For an engine that can also start real nodes.
+    /// Creates an empty set of clusters that can also start real nodes, by calling `real`.
     pub fn with_real(real: StartReal) -> Clusters {
         Clusters { real: Some(real), ..Clusters::default() }
     }
@@ -200,7 +200,8 @@ pub(crate) fn end(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal>
     Ok(html! { div data-go="cluster" {} })
 }
 
-/// Lets `ms` pass, and shows what can have changed.
+/// Advances a cluster by the query's `ms` milliseconds, and renders the parts that may have
+/// changed.
 pub(crate) fn tick(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal> {
     let (id, watched) = clusters.find(query)?;
     let mut watched = locked(&watched);

@@ -1,4 +1,5 @@
-//! The numbers of a load: latencies, stale reads beside the prediction, and files of all requests.
+//! Renders the statistics of a load: latencies, and observed and predicted stale reads. Also
+//! exports all requests as a file.
 
 use super::{Finished, Plan, Snapshot};
 use dynamo_shell::latency::{Latency, Legs};
@@ -8,7 +9,7 @@ use maud::{Markup, html};
 use std::num::NonZeroUsize;
 
 const SAMPLES: u64 = 1 << 15;
-/// The fewest reads from which a share is shown.
+/// The minimum number of reads in an age bucket for its share of stale reads to be shown.
 const MIN_READS: u64 = 20;
 const BARS: usize = 40;
 
@@ -113,7 +114,7 @@ fn prediction(plan: &Plan, times: Vec<f64>) -> Vec<f64> {
     predicted().unwrap_or_default()
 }
 
-/// All requests as a file: `json`, or else CSV.
+/// Formats all finished requests as JSON if `format` is `json`, and as CSV otherwise.
 pub(super) fn file(finished: &[Finished], format: Option<&str>) -> String {
     let is_json = format == Some("json");
     let line = |Finished { at_ms, took_ms, key, is_get, result }: &Finished| {

@@ -1,6 +1,6 @@
-//! The form that describes a cluster. It has the fields of the "Dynamo Simulator" (Chahal and
-//! Arora, New York University), with the same values; but gossip is on by default, because
-//! membership changes need it.
+//! The form that describes a cluster. Its fields and defaults are those of the "Dynamo Simulator"
+//! (Chahal and Arora, New York University). The exception is gossip, which is on by default here
+//! because membership changes need it.
 
 use crate::form::Control::{Choice, Number, Text};
 use crate::form::Field;
@@ -46,7 +46,8 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The cluster that the form describes. Missing fields have the values of the original form.
+    /// Reads a cluster's description from the submitted form. Missing fields take the defaults in
+    /// `FIELDS`.
     pub fn read(query: &Query) -> Result<Plan, Refusal> {
         let field = |name: &str| FIELDS.iter().find(|field| field.0 == name);
         let number = |name| field(name).expect("it is in the form").number(query);

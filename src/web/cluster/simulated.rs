@@ -1,11 +1,12 @@
-//! A simulated cluster as a [`Running`] one.
+//! Implements [`Running`] for a simulated cluster.
 
 use super::{Change, Finished, Plan, Reply, Running, Snapshot};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::Operation;
 use dynamo_sim::live::Live;
 
-/// The maximum number of events of one call, so that a fast clock does not stop the page.
+/// The maximum number of events that one call of `advance` simulates. Without this limit, a high
+/// simulation speed would freeze the page.
 const MAX_EVENTS: usize = 20_000;
 const MAX_FLIGHTS: usize = 150;
 

@@ -12,12 +12,13 @@ use dynamo_shell::leg::Leg;
 use maud::{Markup, html};
 use std::f64::consts::TAU;
 
-/// The radius of the ring of nodes, and of the partitions around it.
+/// The radius of the circle on which the nodes are drawn.
 const RADIUS: f64 = 205.0;
+/// The radius of the outer circle, which shows the partitions.
 const OUTER: f64 = 245.0;
 const MAX_ARCS: usize = 256;
 
-/// The command that does something to a cluster.
+/// Builds the command that performs the action `what` on cluster `id`.
 fn act(id: u64, what: &str) -> Query {
     Query::new("!act").with("id", id).with("do", what)
 }
@@ -68,7 +69,8 @@ pub(super) fn page(id: u64, watched: &mut Watched) -> Markup {
     }
 }
 
-/// The parts that can have changed. The numbers change too often to be drawn on each tick.
+/// Renders the parts of the cluster's page that may have changed. The partitions and the load
+/// statistics are included only `with_numbers`, because redrawing them on every tick is too much.
 pub(super) fn parts(id: u64, watched: &mut Watched, with_numbers: bool) -> Markup {
     let sight = watched.look();
     html! {
@@ -105,13 +107,14 @@ fn clock(id: u64, speed: f64) -> Markup {
     }
 }
 
-/// A point on a circle, from the top clockwise.
+/// Returns a point on a circle. `turn` is the angle as a fraction of a full circle, clockwise from
+/// the top.
 fn point(radius: f64, turn: f64) -> (f64, f64) {
     (radius * (turn * TAU).sin(), -radius * (turn * TAU).cos())
 }
 
-/// The partitions of the ring, each in the colour of its first owner. Of a ring with many, only
-/// some are drawn.
+/// Draws the ring's partitions, each in the colour of its first owner. If there are more than
+/// `MAX_ARCS`, only a sample is drawn.
 fn arcs(sight: &Snapshot) -> Markup {
     let all: Vec<_> = sight.ring.iter().flat_map(|ring| ring.ranges()).map(|(_, it)| it).collect();
     let count = all.len().min(MAX_ARCS);
@@ -137,7 +140,7 @@ fn place(node: usize, sight: &Snapshot) -> (f64, f64) {
     point(RADIUS, node as f64 / sight.nodes.len() as f64)
 }
 
-/// The state of a node: its class in the styles, and words.
+/// Returns the CSS class and the description of a node's state.
 fn state(node: &NodeState) -> (&'static str, &'static str) {
     match node {
         NodeState { is_member: false, .. } => ("outside", "does not take part"),
@@ -252,7 +255,7 @@ fn details(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     }
 }
 
-/// The nodes that can be asked. There are more when one has joined.
+/// Renders the menu of nodes that the user can send a request to. The menu grows when a node joins.
 fn contacts(sight: &Snapshot) -> Markup {
     html! {
         select #node name="node" data-part {
@@ -285,8 +288,8 @@ fn by_hand(id: u64, sight: &Snapshot) -> Markup {
     }
 }
 
-/// The latest answers. If the newest one about a key has siblings, they can be merged by hand, like
-/// the shopping cart of the paper.
+/// Renders the latest answers. If the newest answer for a key has siblings, a form lets the user
+/// merge them, as with the paper's shopping cart.
 fn answers(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let shown = watched.answers.shown();
     let is_newest = |place: usize, answer: &Answered| {

@@ -1,4 +1,5 @@
-//! The document: styles, script, the first answer, and the engine that answers all others.
+//! Builds the page's HTML document. It contains the styles, the script, the first view, and the
+//! code that fetches or computes all later views.
 
 use crate::cluster::Clusters;
 use crate::{Work, answer};
@@ -20,7 +21,7 @@ pub enum Engine<'a> {
     Module(&'a [u8]),
 }
 
-/// The parts of the page: the query and the name of each.
+/// The entries of the navigation bar, as (query, label).
 const PARTS: &[(&str, &str)] = &[
     ("promises", "Promises"),
     ("lessons", "Lessons"),
@@ -30,8 +31,8 @@ const PARTS: &[(&str, &str)] = &[
     ("scenarios", "All scenarios"),
 ];
 
-/// The whole page as one document without references to others. It opens with the answer to the
-/// first query, so that a user sees it before the engine has started.
+/// Returns the whole page as one self-contained HTML document. The document already contains the
+/// first view, so the user sees something before the engine has started.
 pub fn page(engine: Engine<'_>) -> String {
     let clusters = Clusters::default();
     let mut work = Work { limits: Limits::default(), report: &mut |_| true, clusters: &clusters };
@@ -80,7 +81,7 @@ pub fn page(engine: Engine<'_>) -> String {
     document.into_string()
 }
 
-/// The module, compressed with gzip: a third of its size.
+/// Compresses the WebAssembly module with gzip, to about a third of its size.
 fn packed(module: &[u8]) -> Vec<u8> {
     let mut packer = GzEncoder::new(Vec::new(), Compression::best());
     packer.write_all(module).and_then(|()| packer.finish()).expect("memory can be written")

@@ -8,9 +8,9 @@
 //! | `no-return` | the step after which the violation cannot be avoided |
 //! | `export` | the run as a file |
 //!
-//! A link names the scenario of the run and its steps (`world.rs`). Without steps the checker
-//! searches a shortest run that breaks the guarantee, or that `reaches` the mechanisms of the link.
-//! The command `open` turns a file into such a link.
+//! A link names the run's scenario and its steps (`world.rs`). If the link has no steps, the
+//! checker searches for a shortest run that violates the guarantee, or that reaches the mechanisms
+//! in the field `reaches`. The command `open` turns a file into such a link.
 
 mod player;
 mod world;
@@ -87,9 +87,9 @@ pub(crate) fn no_return(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// What can still go wrong from a state of a run: the checker explores everything that can follow.
-/// One item for each guarantee of the scenario: it is broken, it can still break (with a link to
-/// the shortest run), or it holds in everything that can follow.
+/// Explores every continuation of a run, and renders one item for each guarantee of the scenario.
+/// The item says that the guarantee is already violated, can still be violated (with a link to a
+/// shortest such run), or holds in every continuation.
 pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     let run = world.replay(query)?;
@@ -104,7 +104,9 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     let done = model.search(&open, work.limits, work.report);
     let item = |property: &Property| {
         let (class, word, way) = match done.trace(*property) {
-            // A property about the future is already broken if no continuation can satisfy it.
+            // An empty counterexample means that the current state already violates the property.
+            // This happens for a property about the future, such as convergence, if no continuation
+            // satisfies it.
             Some([]) => ("broken", "Broken already:", None),
             Some(actions) => ("broken", "Can still break:", Some(actions)),
             None if done.hit_limit() => ("open", "Unknown, a limit came first:", None),
@@ -154,9 +156,10 @@ pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
 /// How the journal of a node begins (`dynamo_journal::format::MAGIC`).
 const JOURNAL: &str = "dynamo journal";
 
-/// Opens a file: a trace (`dynamo trace --save` writes it, and so does the player), or a scenario,
-/// such as an incident of real nodes (`dynamo audit --from`). Leads the page to the run of a trace,
-/// once the core has taken it again, or to the shortest run that breaks a guarantee of a scenario.
+/// Opens a trace file or a scenario file, and redirects the page to a run. A trace comes from
+/// `dynamo trace --save` or from the player, and is first replayed on the protocol core. A scenario
+/// may come from `dynamo audit --from`; the page then shows a shortest run that violates one of its
+/// guarantees.
 pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
     let text = query.get("file").ok_or_else(|| Refusal::new("Choose a file."))?;
     if text.starts_with(JOURNAL) {

@@ -9,7 +9,8 @@ use dynamo_models::trace::{Step, Trace, copies, svg};
 use dynamo_models::world::{Action, Process, State, Violated};
 use maud::{Markup, PreEscaped, html};
 
-/// The whole player. It opens at the step `at` of the query, or at the beginning.
+/// Renders the player for a run. It opens at the step in the query's field `at`, or else at the
+/// beginning.
 pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
     let (places, count) = (places(run), run.steps.len());
     let link = world.link_to(run, &places);
@@ -70,7 +71,7 @@ fn headings(world: &World, run: &Trace) -> (&'static str, String) {
     }
 }
 
-/// The origin of the run, with a way back to it.
+/// Renders where the run's scenario comes from, with a link back to that page.
 fn about(world: &World) -> Markup {
     html! {
         @match &world.from {
@@ -91,7 +92,8 @@ fn about(world: &World) -> Markup {
     }
 }
 
-/// The one decision that causes a bug of the museum, as a switch.
+/// Renders a switch between the buggy and the fixed version of a museum exhibit. Renders nothing
+/// for other scenarios.
 pub(super) fn other_decision(world: &World) -> Markup {
     let Origin::Bug { exhibit, is_safe } = &world.from else { return html! {} };
     let changes = exhibit.changes.iter().map(|(key, value)| format!("{key} = {value}"));
@@ -127,7 +129,7 @@ fn controls(count: usize, at: usize, link: &Query) -> Markup {
     }
 }
 
-/// The guarantees that are false after a step, and were true before it.
+/// Renders the guarantees that held before this step and are violated after it.
 fn truth(run: &Trace, number: usize, step: &Step) -> Markup {
     let before = run.before(number - 1).violated;
     let asked = run.model.scenario().expect.iter().map(|(property, _)| *property);
@@ -136,7 +138,7 @@ fn truth(run: &Trace, number: usize, step: &Step) -> Markup {
     html! { @for property in fresh { p.broken { b { "Broken: " } (consequence(property)) } } }
 }
 
-/// The mechanisms that the run is to reach, and that this step is the first to reach.
+/// Renders the required mechanisms that the run reaches for the first time in step `number`.
 fn reached(run: &Trace, number: usize) -> Markup {
     let here = run.reaches().iter().filter(|(_, step)| step + 1 == number);
     html! {
@@ -144,8 +146,8 @@ fn reached(run: &Trace, number: usize) -> Markup {
     }
 }
 
-/// What each node holds after a step. What the step has written is marked, and what it has removed
-/// is struck out.
+/// Renders the copies that each node holds after a step. Copies that the step wrote are
+/// highlighted, and copies that it removed are struck out.
 fn nodes(before: &State, after: &State) -> Markup {
     html! {
         dl.nodes {

@@ -1,16 +1,16 @@
-//! The link to a run. It names a scenario: a scenario, and the guarantee that is at stake or the
-//! mechanisms to reach. And it has the steps of the run: `steps=0.3.1` takes the first of the
+//! Encodes a run as a link. The link names a scenario, and either the guarantee to violate or the
+//! mechanisms to reach. It also lists the run's steps: `steps=0.3.1` takes the first of the
 //! possible actions, then the fourth, then the second.
 //!
-//! Another version of the protocol may have other actions there. So a link also has a checksum (the
-//! field `seal`), made of the digests of all nodes at the end of the run.
+//! In a different version of the protocol, the same numbers may select different actions. To detect
+//! that, a link has a checksum (the field `seal`) of all node states at the end of the run.
 
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::promises::{Promise, counterexample, smallest, words};
 use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
 use dynamo_models::trace::{self, Found, Step, Trace, model_for};
 
-/// A scenario with what the page says about it.
+/// A scenario, together with the goal of its run and the link that names it.
 #[derive(Clone)]
 pub(super) struct World {
     pub(super) scenario: Scenario,
@@ -18,7 +18,7 @@ pub(super) struct World {
     pub(super) property: Option<Property>,
     /// The mechanisms that the run is to reach, if it is an example and not a counterexample.
     pub(super) reaches: Vec<Mechanism>,
-    /// The link to it, without steps.
+    /// The link to this scenario, without the steps of a run.
     pub(super) link: Query,
     pub(super) from: Origin,
 }
@@ -28,9 +28,9 @@ pub(super) struct World {
 pub(super) enum Origin {
     /// The suite of `dynamo check`.
     Suite,
-    /// The link itself, which has the text of the scenario.
+    /// The link itself, which contains the scenario's text.
     Text,
-    /// The museum, with the wrong decision or with the right one.
+    /// An exhibit of the museum. `is_safe` selects the version in which the bug is fixed.
     Bug { exhibit: &'static Exhibit, is_safe: bool },
     /// One of the smallest scenarios that can break a guarantee with these faults.
     Promise { asked: Query, promise: Promise, faults: FaultCounts },
@@ -42,7 +42,7 @@ impl World {
         World { scenario, property, reaches: Vec::new(), link, from }
     }
 
-    /// The same scenario, in which a run is to reach these mechanisms.
+    /// Sets the mechanisms that a run of this scenario must reach, and adds them to the link.
     pub(super) fn reaching(self, reaches: Vec<Mechanism>) -> World {
         let link = if reaches.is_empty() { self.link } else { reaching(self.link, &reaches) };
         World { reaches, link, ..self }
@@ -54,8 +54,9 @@ impl World {
         World::new(link, scenario, property, Origin::Text)
     }
 
-    /// The scenario that a query names by `scenario`, by `bug`, by the `text` of a scenario, or by
-    /// a cluster and a `promise`.
+    /// Returns the scenario that a query names. The query has one of four fields: `scenario` (a
+    /// name in the suite), `text` (a whole scenario), `bug` (a museum id), or `promise` (together
+    /// with a cluster's settings).
     pub(super) fn read(query: &Query) -> Result<World, Refusal> {
         let run = Query::new("run");
         if let Some(name) = query.get("scenario") {
@@ -98,7 +99,8 @@ impl World {
         Ok(World { scenario, property: Some(promise.property()), reaches: Vec::new(), link, from })
     }
 
-    /// The link to a run of this scenario whose steps have these indexes.
+    /// Returns the link to `run`. `places` gives each step's index among the actions that were
+    /// possible.
     pub(super) fn link_to(&self, run: &Trace, places: &[usize]) -> Query {
         self.link.clone().with("steps", written(places)).with("seal", checksum(run))
     }
@@ -128,8 +130,9 @@ impl World {
         }
     }
 
-    /// Searches a shortest run that breaks the guarantee, or that reaches the mechanisms. A
-    /// guarantee may have several scenarios: the result is the scenario in which it breaks.
+    /// Searches for a shortest run that violates the guarantee, or that reaches the mechanisms. A
+    /// guarantee may be checked in several scenarios, so this also returns the scenario in which
+    /// the run was found.
     pub(super) fn search(self, work: &mut Work<'_>) -> Result<(World, Found), Refusal> {
         if !self.reaches.is_empty() {
             let found = trace::example(&self.scenario, &self.reaches, work.limits, work.report)?;
@@ -164,8 +167,8 @@ impl World {
     }
 }
 
-/// The steps of a run after the setup of its scenario, each as its index among the actions that
-/// were possible.
+/// Encodes a run as indexes: for each step, the position of its action among the actions that were
+/// possible. The scenario's setup steps are skipped.
 pub(super) fn places(run: &Trace) -> Vec<usize> {
     let steps = run.steps.iter().enumerate().skip(run.model.setup().len());
     let place = |(number, step): (usize, &Step)| {
@@ -200,7 +203,7 @@ fn mechanisms(query: &Query) -> Result<Vec<Mechanism>, Refusal> {
     names.map(|name| name.parse().map_err(|error| Refusal::of("reaches", error))).collect()
 }
 
-/// Faults as a link writes them, such as `crash.drop`.
+/// Formats faults for use in a link, such as `crash.drop`.
 pub(crate) fn fault_names(faults: &FaultCounts) -> String {
     let names = faults.iter().flat_map(|(fault, times)| vec![fault.name(); times.into()]);
     names.collect::<Vec<_>>().join(".")

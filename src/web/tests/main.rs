@@ -1,4 +1,4 @@
-//! The answers to the queries of the page, without a browser.
+//! Tests the HTML that the page's queries return, without a browser.
 
 mod clusters;
 mod questions;
@@ -14,7 +14,7 @@ fn ask(question: &str) -> String {
 }
 
 fn ask_with(clusters: &Clusters, question: &str) -> String {
-    // Enough for every query of these tests that has to be answered.
+    // This limit is high enough for every search that these tests need to finish.
     let limits = Limits { states: Some(100_000), ..Limits::default() };
     dynamo_web::answer(question, &mut Work { limits, report: &mut |_| true, clusters })
 }

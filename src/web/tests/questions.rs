@@ -1,4 +1,4 @@
-//! Every part of the page has an answer, and so does any text that a link can contain.
+//! Tests that every section of the page renders, and that any text in a link gets a response.
 
 use super::{ask, asked, links, run_in};
 use dynamo_web::Query;
@@ -86,7 +86,7 @@ fn nonsense_is_refused_and_never_shown_as_html() {
     for question in questions {
         for field in fields {
             for value in values {
-                // A name of a scenario or a small cluster keeps each answer short.
+                // The cluster has only one node, which keeps each search short.
                 let answer =
                     ask(&format!("{question}?n=1&r=1&w=1&promise=no-lost-write&{field}={value}"));
                 assert!(!answer.contains("<img src=x>"), "{question}, {field}: {answer}");
@@ -95,7 +95,8 @@ fn nonsense_is_refused_and_never_shown_as_html() {
     }
 }
 
-/// A page of another site can open any link here. It must not start nodes.
+/// Another site can open any link into this page. So following a link must never start nodes or run
+/// other commands.
 #[test]
 fn a_question_does_nothing() {
     for command in ["start?nodes=3", "act?id=1&do=fail&node=0"] {
@@ -133,7 +134,7 @@ fn two_faults_break_more_than_one() {
     assert!(ask(&run).contains("This breaks the guarantee"));
 }
 
-/// Each task can be done, and is not done by every choice.
+/// Every task of every lesson is solved by some settings, but not by all settings.
 #[test]
 fn every_lesson_can_be_done() {
     let lessons: Vec<String> =
@@ -160,7 +161,8 @@ fn every_lesson_can_be_done() {
     }
 }
 
-/// Every combination of the fields of a form, numbers from 1 to 3.
+/// Returns every combination of values for the form in `page`. Number fields take the values 1 to
+/// 3.
 fn choices(page: &str) -> Vec<Vec<(String, String)>> {
     let mut all = vec![Vec::new()];
     for name in asked(page, "data-name") {

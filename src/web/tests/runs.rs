@@ -1,4 +1,5 @@
-//! Runs in the player: their links, other steps, and what can still go wrong.
+//! Tests the page's trace player: links to runs, alternative steps, and the search for violations
+//! from the middle of a run.
 
 use super::{ask, asked, links, run_in};
 use dynamo_models::trace::{TraceFile, replay_on_core};
@@ -49,7 +50,7 @@ fn what_can_still_go_wrong_is_found_and_shown() {
     assert!(ahead.contains("Cannot break from here"), "{ahead}");
 }
 
-/// The file that a browser saves.
+/// Exports the run of `link` in `format`, and returns the text that a browser would save.
 fn saved(link: &Query, format: &str) -> String {
     let answer = ask(&link.clone().with("format", format).to_string());
     let text =
@@ -68,7 +69,7 @@ fn runs_are_saved_in_formats_that_others_read() {
     assert!(saved(&link, "txt").contains("monotonic-reads is false."));
 }
 
-/// What the page does with a file that the user gives it.
+/// Opens a file with this content in the page, and returns the page's response.
 fn open(file: &str) -> String {
     ask(&Query::new("!open").with("file", file).to_string())
 }
@@ -81,7 +82,7 @@ fn a_trace_file_opens_in_the_player() {
     assert!(link.len() < 2_000, "{} characters", link.len());
     let answer = ask(&link);
     assert!(answer.contains("This breaks the guarantee"), "{answer}");
-    // The same run gives the same file, whoever asks.
+    // Exporting the reopened run must give the original file again.
     assert_eq!(saved(&Query::parse(&whole(&answer)).ask("export"), "json"), json);
     let steps = links(&ask(&Query::parse(&link)
         .without(&["seal"])

@@ -1,16 +1,16 @@
 //! The engine of the offline page: [`dynamo_web::answer`] as a WebAssembly module for a worker.
 //!
-//! The module imports nothing. The worker calls `room` for memory, writes the query there as UTF-8,
-//! and calls `answer`, which returns the place of the answer: four bytes of length, little-endian,
-//! then UTF-8.
+//! The module imports nothing. The worker calls `room` to allocate a buffer, writes the query there
+//! as UTF-8, and calls `answer`. That call returns the address of the answer, which consists of a
+//! 4-byte little-endian length and UTF-8 text.
 
 use dynamo_models::explore::Limits;
 use dynamo_web::Work;
 use dynamo_web::cluster::Clusters;
 use std::sync::{LazyLock, Mutex};
 
-/// Most states of one exploration. A module of WebAssembly has 4 GiB of memory at most, and a phone
-/// has less.
+/// The maximum number of states in one search. A WebAssembly module has at most 4 GiB of memory,
+/// and a phone has less.
 const MAX_STATES: u64 = 4_000_000;
 
 static QUESTION: Mutex<Vec<u8>> = Mutex::new(Vec::new());

@@ -1,11 +1,11 @@
-//! Ends the search early for a counter that only grows.
+//! Prunes the linearizability search for a counter that only grows.
 
 use super::super::counter::number;
 use super::{Action, Order};
 
 impl Order {
-    /// Whether the counter has passed the answer to an open read. Without a negative add it cannot
-    /// come back.
+    /// Whether the counter is already greater than the answer of a pending read. If no add is
+    /// negative, the counter cannot decrease, so the current order cannot succeed.
     pub(super) fn has_passed_a_read(&self) -> bool {
         if !self.adds_numbers || self.subtracts {
             return false;

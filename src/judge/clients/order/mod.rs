@@ -33,7 +33,8 @@ const MOST_WAITING: usize = 4096;
 /// key is inconclusive.
 const MOST_TRIED: usize = 2_000_000;
 
-/// Stands for every value that no read returns.
+/// A placeholder that replaces every value that no read returns, so that the search treats all such
+/// values as one.
 const UNSEEN: &str = "a value that no read returns";
 
 #[derive(Clone, Debug)]
@@ -55,11 +56,12 @@ pub(super) enum Outcome {
 
 #[derive(Debug)]
 pub(super) enum End {
-    /// No order explains this operation. Holds its line, its action, and some of the values that
-    /// were possible.
+    /// No order of operations explains one operation. The fields are that operation's line, its
+    /// action, and some of the values that the key could have had.
     NoOrder(u64, Action, Vec<Vec<Name>>),
     TooMany,
-    /// An answer came after [`MOST_WAITING`] other steps.
+    /// An answer came too late: after [`MOST_WAITING`] other steps, the search had already treated
+    /// its operation as unanswered.
     TooLate,
 }
 
@@ -110,30 +112,34 @@ pub(super) struct Order {
     waiting: VecDeque<Step>,
     operations: BTreeMap<Id, Operation>,
     next: Id,
-    /// The steps since the last read that fixed the value. `place` is how many of them the current
-    /// order covers.
+    /// The calls and returns since the last read that overlapped no write. Backtracking never goes
+    /// further back.
     taken: Vec<Step>,
+    /// How many steps of `taken` the current order has processed.
     place: usize,
     configuration: Configuration,
     choices: Vec<Choice>,
     failed: BTreeSet<(usize, Configuration)>,
-    /// The furthest return that no order has passed, and the values that were possible there. Used
-    /// to report a violation.
+    /// The furthest position in `taken` at which the search got stuck, and the values that the key
+    /// could have had there. Used to report a violation.
     furthest: (usize, BTreeSet<Vec<Name>>),
-    /// The pending reads, and the pending writes that will be acknowledged.
+    /// The pending reads that will be answered.
     reads: BTreeSet<Id>,
+    /// The pending writes that will be acknowledged.
     writes: BTreeSet<Id>,
     /// The unanswered writes, which may or may not take effect, by the value that they add.
     maybes: BTreeMap<Option<Name>, BTreeSet<Id>>,
     /// The pending reads that have overlapped no write so far.
     alone: BTreeSet<Id>,
-    /// Whether some writes append. The search then waits for the whole history.
+    /// Whether any write is an append. If so, the search starts only when the whole history is
+    /// known.
     appends: bool,
-    /// With appends: all values that reads return and swaps expect.
+    /// All values that reads return or that swaps expect. Filled only if the history has appends.
     wanted: BTreeSet<Name>,
     is_set: bool,
-    /// Whether the key is a counter, and whether a negative add was called.
+    /// Whether the key is a counter.
     adds_numbers: bool,
+    /// Whether an add of a negative number was called.
     subtracts: bool,
 }
 
@@ -207,7 +213,7 @@ impl Order {
         Ok(())
     }
 
-    /// Finds an order for all steps taken.
+    /// Searches for a valid order of all operations in `taken`, and backtracks where necessary.
     fn search(&mut self) -> Result<(), End> {
         while let Some(step) = self.taken.get(self.place).copied() {
             match step {
@@ -314,8 +320,8 @@ impl Order {
         });
     }
 
-    /// Linearizes every pending read that returns the current values. Doing so eagerly loses no
-    /// valid order.
+    /// Linearizes every pending read whose answer equals the key's current values. Doing this as
+    /// early as possible never rules out a valid order.
     fn read(&mut self) {
         let configuration = &mut self.configuration;
         for id in &self.reads {
@@ -389,8 +395,8 @@ impl Order {
         }
     }
 
-    /// Lets a write take effect. False if it cannot, or if a write without an answer would change
-    /// nothing.
+    /// Applies write `id` to the key's current values. Returns false if the write cannot take
+    /// effect, or if it is unanswered and would change nothing.
     fn apply(&mut self, id: Id) -> bool {
         let Some(values) = self.effect(id).and_then(|effect| effect.on(&self.configuration.values))
         else {
@@ -409,8 +415,9 @@ impl Order {
         true
     }
 
-    /// With appends, replaces a value that is not a prefix of any read's result by [`UNSEEN`]. All
-    /// such values are equivalent, which shrinks the search.
+    /// Replaces a value by [`UNSEEN`] if no read's result starts with it. This applies only to
+    /// histories with appends. No read can tell such values apart, so merging them shrinks the
+    /// search.
     fn simplified(&self, values: Vec<Name>) -> Vec<Name> {
         let is_wanted = |value: &Name| {
             let mut from = self.wanted.range(value.clone()..);
@@ -422,15 +429,16 @@ impl Order {
         }
     }
 
-    /// Drops the processed history after a read that overlapped no write, if the other pending
-    /// reads overlapped none either. Every valid order then leads to the current configuration.
+    /// Drops the processed history when backtracking into it can no longer help. That is the case
+    /// when a read returns, and neither this read nor any pending read has overlapped a write.
+    /// Every valid order then leads to the current configuration.
     fn forget(&mut self, step: Step) {
         let has_writes = !self.writes.is_empty() || !self.maybes.is_empty();
         match step {
             Step::Call(_) if has_writes => self.alone.clear(),
             Step::Call(id) if self.reads.contains(&id) => _ = self.alone.insert(id),
-            // Another pending read that overlaps a write could still force backtracking, so there
-            // must be none.
+            // Every other pending read must be in `alone` too. A read that overlaps a write could
+            // still force backtracking.
             Step::Return(id) if self.alone.remove(&id) && self.alone.len() == self.reads.len() => {
                 for step in core::mem::take(&mut self.taken) {
                     let (Step::Call(id) | Step::Return(id)) = step;

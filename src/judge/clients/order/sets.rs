@@ -8,8 +8,9 @@ impl Order {
     /// The writes that may take effect next, so that operation `id` can return. The most promising
     /// comes last.
     ///
-    /// They are the writes of the operation's own element and, for each pending read, those of the
-    /// first element on which the read and the set differ. Every other write can wait.
+    /// The candidates are the writes to the element that `id` itself writes. Each pending read adds
+    /// the writes to one more element: the first on which the read's answer differs from the
+    /// current set. All other writes can be applied later.
     pub(super) fn candidates_of_set(&self, id: Id) -> Vec<Id> {
         let is_open = |id: &&Id| self.configuration.done.binary_search(id).is_err();
         let acknowledged = |element: &Name| -> Vec<Id> {
@@ -37,7 +38,8 @@ impl Order {
         self.effect(write)?.element()
     }
 
-    /// The write that would remove the first difference between the set and a read's answer.
+    /// Compares a read's answer with the current set, and returns the add or remove that would fix
+    /// their first difference.
     fn first_flip(&self, read: Id) -> Option<Effect> {
         let Some(Action::Read(wanted)) = &self.operations[&read].action else { return None };
         let values = &self.configuration.values;
