@@ -2,11 +2,11 @@
 //!
 //! **A scan** asks every member for the same span of keys, and merges their copies. An acknowledged
 //! write is on W nodes, as an object or as a hint. A hint only ever moves to its owner, so the scan
-//! asks for hints first: then it cannot miss a write that moves meanwhile. All pages must be of one
-//! view, because old owners drop their copies when a change of the layout ends.
+//! asks for hints before objects, and cannot miss a write that moves in between. All members must
+//! answer under the same layout, because old owners drop their copies when a layout change ends.
 //!
-//! **An import** gives each object to all of its owners, which merge it. So it can be repeated, and
-//! undoes no later write.
+//! **An import** sends each object to all of its owners, which merge it. An import is therefore
+//! safe to repeat, and never undoes a later write.
 
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
@@ -38,8 +38,8 @@ pub struct Bulk {
     /// Members whose current address differs from the one in the layout.
     moved: Moved,
     ring: Ring,
-    /// Members that failed to return a complete page. The scan waits for them only if it needs
-    /// them.
+    /// Members that failed to return a complete page. The scan waits for them again only if too few
+    /// other members answer.
     absent: BTreeSet<NodeId>,
     missed: BTreeSet<String>,
     versioning: Option<Versioning>,
@@ -79,8 +79,8 @@ impl Bulk {
         bail!("none of the nodes answers; is the cluster running, and with the same secrets?")
     }
 
-    /// The members that were absent for some page. The scan can only lack writes that the loss of
-    /// these members' disks would lose too.
+    /// The names of the members that failed to answer some page of a scan. The scan can lack a
+    /// write only if that write exists on these members alone.
     pub fn missed(&self) -> &BTreeSet<String> {
         &self.missed
     }
@@ -103,11 +103,12 @@ impl Bulk {
         self.versioning.context("no member answers")
     }
 
-    /// The first objects of `span`, tombstones included. They hold every write that was
-    /// acknowledged before the call, or what has replaced it.
+    /// Returns the first objects of `span`, including tombstones. For these keys, the result has
+    /// every write that was acknowledged before the call, or a later write that replaced it.
     ///
     /// # Errors
-    /// W or more members do not answer, or refill. If writes are buffered, one is enough.
+    /// Fails if W or more members do not answer or are refilling. If writes are buffered, one such
+    /// member makes it fail.
     pub fn scan(&mut self, span: &Span) -> Result<Copies> {
         let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
         loop {
@@ -128,7 +129,8 @@ impl Bulk {
         }
     }
 
-    /// `None` if too many members are absent, or one knows of a later layout.
+    /// Asks all members for `span` once, and merges their pages. Returns `None` if too many members
+    /// gave no complete page, or if a member has a newer layout.
     fn scan_once(&mut self, span: &Span) -> Result<Option<Copies>> {
         let (mut copies, mut holders, view) = (Copies::default(), 0, self.membership.view());
         let (members, mut absent) = (self.members(), BTreeSet::new());
@@ -180,7 +182,8 @@ impl Bulk {
                 shares.entry(*owner).or_default().push(entry.clone());
             }
         }
-        // A node takes frames of more than 2 MiB only from an address that has imported before.
+        // A node accepts frames over 2 MiB only from an address that has imported before. So send
+        // an empty import ahead of a large one.
         let nothing = shares.keys().map(|owner| (*owner, Vec::new())).collect();
         if objects.iter().map(|(_, object)| object.value_bytes()).sum::<usize>() > 1 << 19 {
             self.give(nothing)?;
@@ -205,8 +208,8 @@ impl Bulk {
         Ok(())
     }
 
-    /// Sends each member its frame until it answers or the time is over. Does not wait for absent
-    /// members.
+    /// Sends each member in `open` its frame, and repeats it until the member answers or the
+    /// timeout passes. Returns the answers. Does not wait for the members in `self.absent`.
     fn ask(
         &mut self,
         asked: u64,
@@ -234,7 +237,7 @@ impl Bulk {
         Ok(answers)
     }
 
-    /// The members of the live layouts, with their addresses.
+    /// Returns the members and their addresses. While data moves, this includes the next layout.
     fn members(&self) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
         let change =
             self.membership.change().filter(|_| self.membership.view().phase != Phase::Settled);
@@ -251,8 +254,8 @@ impl Bulk {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// Asks the members for a later layout, and for new addresses of members. Returns whether there
-    /// is any.
+    /// Asks the members for a newer layout, and for changed addresses. Returns whether it found
+    /// either.
     fn refresh(&mut self) -> bool {
         for address in self.members().into_values().flatten() {
             let Some((its, moved)) = membership_at(&mut self.caller, address) else { continue };

@@ -64,13 +64,13 @@ impl Client {
         Ok(Cart { key: key.clone(), merge, contents, context })
     }
 
-    /// Writes a cart over the siblings that it was merged from.
+    /// Writes a cart. The put replaces the siblings that the cart was read from.
     ///
     /// # Errors
     /// As [`Client::put`]. After [`PutError::MaybeApplied`], put the same cart again: if both puts
-    /// take effect, they are equal siblings. Do not add the item to a new [`Cart`] instead. That
-    /// add has another tag, so the first one can arrive after the item was removed, and bring it
-    /// back.
+    /// take effect, they are equal siblings. Do not read a new [`Cart`] and add the item again. The
+    /// second add would get a different tag, so the first add could arrive after the item was
+    /// removed, and bring it back.
     pub fn put_cart(&mut self, cart: &Cart) -> Result<Replicas, PutError> {
         self.put(&cart.key, cart.contents.to_value(), Some(cart.context.clone()))
     }

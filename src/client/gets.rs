@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 
-/// If a node answers pings, the client waits this fraction (1/n) of the timeout before it asks
-/// another node too. The node's answer may be lost, or the node may be cut off from its peers.
+/// A get waits for the timeout divided by this number before it also asks the next node, even if
+/// the first node answers pings. The first node's answer may be lost, or that node may be cut off
+/// from its peers.
 const ALONE_FOR_ONE_IN: u32 = 4;
 
 /// A batch of concurrent gets.
@@ -21,7 +22,7 @@ struct Gets<'a> {
     answers: Vec<Option<Answer>>,
     /// For each outstanding request: its node, and the index of its key.
     open: BTreeMap<RequestId, (SocketAddr, usize)>,
-    /// Keys without a result.
+    /// The number of keys that have no result yet.
     missing: usize,
 }
 
@@ -133,7 +134,8 @@ impl Client {
         }
     }
 
-    /// Nodes keep no record of gets, so one session can have many in flight.
+    /// Builds a get request. All gets use the first session: nodes keep no record of gets, so one
+    /// session can have many in flight.
     fn get_request(&mut self, key: &Key) -> Request {
         self.last = self.sessions[0].next_id();
         Request {

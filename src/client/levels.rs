@@ -12,15 +12,16 @@ use std::net::SocketAddr;
 pub(super) struct Levels {
     read: Level,
     write: Level,
-    /// The nodes that have said that they understand levels.
+    /// The nodes that have confirmed that they support consistency levels.
     understood_by: BTreeSet<SocketAddr>,
 }
 
 impl Client {
     /// Sets the consistency level of the following gets. `Level::default()` is the cluster's R.
     ///
-    /// A local level refers to the zone of the node that is asked. So give the client only nodes of
-    /// its own zone; with a local level it asks no others, even if it is partition-aware.
+    /// A local level refers to the zone of the node that the client contacts. So give the client
+    /// only nodes of its own zone. With a local level the client contacts only those nodes, even if
+    /// it is partition-aware.
     ///
     /// ```no_run
     /// # use dynamo_client::{Client, Count};
@@ -48,8 +49,9 @@ impl Client {
         self.quorum(is_put)?.level()
     }
 
-    /// Whether the request has a level, and `node` is of a version without levels. Such a node
-    /// drops the request without an answer. Call this only while no request is in flight.
+    /// Whether the next request has a consistency level that `node` cannot handle, because it runs
+    /// a release without levels. Such a node would drop the request silently. Call this only while
+    /// no request is in flight.
     pub(super) fn is_too_old(&mut self, node: SocketAddr, is_put: bool) -> io::Result<bool> {
         if self.level(is_put).is_none() || self.levels.understood_by.contains(&node) {
             return Ok(false);

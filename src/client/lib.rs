@@ -62,10 +62,11 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client of a cluster.
 ///
-/// If a node does not answer a get, the client asks the next node. It never repeats a put that may
-/// have been applied, because the repetition would become a sibling of the first. It returns
-/// [`PutError::MaybeApplied`] and continues as a new session. So it sends a put only to a node that
-/// has just answered. The clients of one process share which nodes are silent, and try those last.
+/// If a node does not answer a get, the client asks the next node. The client never repeats a put
+/// that may have been applied, because the repetition would become a sibling of the first. Instead
+/// it returns [`PutError::MaybeApplied`] and continues in a new session. To make that rare, it
+/// sends a put only to a node that has just answered. All clients in a process share a list of
+/// unresponsive nodes, and try those nodes last.
 ///
 /// By default the client sends every request to one of the nodes that it was given, and that node
 /// finds the key's owners (server-driven coordination, paper §6.4). A
@@ -87,7 +88,8 @@ pub struct Client {
     /// Whether the client has compared its clock with a node's, to correct its session ids.
     knows_clock: bool,
     is_sealed: bool,
-    /// `None` unless the client is partition-aware.
+    /// The state for routing requests to a key's owners; `None` unless the client is
+    /// partition-aware.
     routing: Option<Routing>,
     /// One session for each put that can be in flight; never empty. Gets use the first.
     sessions: Vec<Session>,
@@ -97,7 +99,7 @@ pub struct Client {
     /// The id of the latest request.
     last: RequestId,
     recorder: Option<Recorder>,
-    /// The put whose answer the recorder waits for.
+    /// The put in flight that has been recorded, and whose answer is still to be recorded.
     recorded: Option<recorder::Open>,
 }
 
@@ -139,8 +141,8 @@ impl Client {
         self
     }
 
-    /// Seals all datagrams. A cluster with secrets answers no other client, and one without does
-    /// not answer this one.
+    /// Encrypts and authenticates all datagrams with `secrets`. A cluster with secrets answers only
+    /// clients that use them. A cluster without secrets does not answer such a client.
     #[must_use]
     pub fn with_secrets(mut self, secrets: &Secrets) -> Client {
         self.caller = self.caller.sealed(Some(secrets));
@@ -162,10 +164,12 @@ impl Client {
         self
     }
 
-    /// Makes the client find a key's owners itself (paper §6.4): each request goes to the first
-    /// node of the key's preference list that has not failed to answer lately. The client fetches
-    /// the layout before its first request, every [`POLL_EVERY`], and as soon as an answer shows
-    /// that the layout changed. Until it has one, it asks the nodes that it was given.
+    /// Makes the client find a key's owners itself (paper §6.4). Each request then goes to the
+    /// first node in the key's preference list that has not timed out recently.
+    ///
+    /// The client fetches the layout before its first request, every [`POLL_EVERY`], and as soon as
+    /// an answer shows that the layout has changed. Until it has a layout, it asks the nodes that
+    /// it was given.
     #[must_use]
     pub fn partition_aware(mut self) -> Client {
         self.routing = Some(Routing::new(Instant::now()));
@@ -177,8 +181,8 @@ impl Client {
         self.routing.as_ref().map_or(0, Routing::refreshes)
     }
 
-    /// The view that a partition-aware client routes by; `None` until it has one, and for other
-    /// clients.
+    /// The version of the layout that a partition-aware client routes by. `None` before the client
+    /// has fetched a layout, and for clients that are not partition-aware.
     pub fn view(&self) -> Option<View> {
         self.routing.as_ref().and_then(Routing::view)
     }
@@ -212,15 +216,15 @@ impl Client {
         self.suspects_last(nodes)
     }
 
-    /// The nodes that the client was given, from the preferred one on.
+    /// Returns the nodes that the client was given, rotated so that the preferred node is first.
     fn given_nodes(&self) -> Vec<SocketAddr> {
         let mut nodes = self.nodes.clone();
         nodes.rotate_left(self.nodes.iter().position(|it| *it == self.preferred).unwrap_or(0));
         nodes
     }
 
-    /// Moves suspected nodes to the end of `nodes`, and pings them now and then. Their pongs are
-    /// read during later requests.
+    /// Moves suspected nodes to the end of `nodes`, and pings them periodically. Does not wait for
+    /// their answers, which are read during later requests.
     fn suspects_last(&mut self, mut nodes: Vec<SocketAddr>) -> std::io::Result<Vec<SocketAddr>> {
         let due = suspects().demote(&mut nodes, Instant::now());
         for node in due {
@@ -269,7 +273,8 @@ impl Client {
         Ok(Some(id))
     }
 
-    /// Corrects the session ids by a node's clock. A put in flight keeps its id.
+    /// Corrects the client's session ids, which are based on time, using a node's clock. A put in
+    /// flight keeps its id.
     fn compare_clocks(&mut self, clock_ms: u64) {
         self.knows_clock = true;
         self.sessions.iter_mut().for_each(|session| session.compare_clocks(clock_ms));
@@ -281,7 +286,8 @@ impl Client {
         self.sessions[0].pass(id.client);
     }
 
-    /// The id of the latest request. Reads name a version by the id of its put.
+    /// The id of the latest request. After a put, this id identifies the put's version in the
+    /// results of later gets.
     pub fn last_request(&self) -> RequestId {
         self.last
     }

@@ -12,16 +12,17 @@ pub enum Read {
         /// The current versions. More than one means that writes were concurrent: the reader must
         /// merge them.
         siblings: Vec<Written>,
-        /// Pass it to the put that replaces these versions.
+        /// The context to pass to the put that replaces these versions.
         context: Context,
         /// The replicas whose copies were read.
         replicas: Replicas,
     },
     /// A quorum answered, and the key has no value.
     NotFound {
-        /// The puts that deleted it, if it ever had one.
+        /// The ids of the deletes that removed the key's values; empty if the key was never
+        /// written.
         deletes: Vec<RequestId>,
-        /// Pass it to a put that must not become concurrent with these deletes.
+        /// The context to pass to the next put, so that the put replaces these deletes.
         context: Context,
         /// The replicas whose copies were read.
         replicas: Replicas,
@@ -68,8 +69,8 @@ pub enum PutError {
     /// The socket failed before the put was sent.
     #[error("not applied: the socket failed: {0}")]
     NotSent(std::io::Error),
-    /// Some replicas may have the put. A get can find it now, later or never, so a get cannot
-    /// decide it. To recover, get the key, and put again with that context.
+    /// Some replicas may have stored the put. A get may find it now, later or never, so a get
+    /// cannot prove that the put failed. To recover, get the key, and put again with that context.
     #[error(
         "maybe applied: {0}; a get may find it now, later or never: get the key, then put what it shall hold"
     )]
@@ -79,10 +80,10 @@ pub enum PutError {
 /// Why the client does not know whether a put was applied.
 #[derive(Debug, thiserror::Error)]
 pub enum Doubt {
-    /// Fewer than W replicas confirmed it.
+    /// Fewer than W replicas confirmed the put.
     #[error("only {got} of {need} replicas answered")]
     QuorumUnavailable {
-        /// Replicas that confirmed it.
+        /// The number of replicas that confirmed the put.
         got: u8,
         /// Replicas that were needed (W).
         need: u8,
@@ -90,8 +91,8 @@ pub enum Doubt {
     /// The node forwarded the put to an owner, which did not answer in time.
     #[error("its coordinator did not answer in time")]
     TimedOut,
-    /// The node no longer serves this client's session. The client continues with a session that it
-    /// serves.
+    /// The node no longer serves this client's session. The client switches to a new session that
+    /// the node accepts.
     #[error(
         "the node has forgotten this client's session: it lost data or served many other clients, or one of \
          the two clocks is wrong"

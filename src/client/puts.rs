@@ -1,8 +1,8 @@
 //! Puts. A put goes to a second node only after the first has refused it, so it has at most one
 //! coordinator.
 //!
-//! Each put in flight has a session of its own. A node ignores a put that a later put of the same
-//! session has overtaken.
+//! Each put in flight has its own session, because a node ignores a put that arrives after a later
+//! put of the same session.
 
 use super::watch::Event;
 use super::{Client, Context, Doubt, Key, PutError, Value};
@@ -22,7 +22,7 @@ pub struct Put {
     pub value: Option<Value>,
     /// The put replaces the versions that this context covers.
     pub context: Option<Context>,
-    /// The put gets a higher id than these, as after [`Client::continue_after`].
+    /// The put gets a higher id than all of these requests, as with [`Client::continue_after`].
     pub after: Vec<RequestId>,
 }
 
@@ -38,7 +38,7 @@ fn can_move(outcome: &Outcome) -> bool {
     )
 }
 
-/// Refuses the puts that no node has accepted.
+/// Sets the outcome of every put that no node has accepted to `refusal`.
 fn refuse(outcomes: &mut [Outcome], refusal: Refusal) {
     let left = outcomes.iter_mut().filter(|outcome| can_move(outcome));
     left.for_each(|outcome| outcome.1 = Err(PutError::Refused(refusal)));
@@ -76,8 +76,9 @@ impl Client {
         self.put_all(&[&put]).pop().map_or(Err(PutError::NobodyThere), |(_, result)| result)
     }
 
-    /// Writes several keys at the same time, through one node, in any order. Returns the id of each
-    /// put, and what [`Client::put`] would. A busy node refuses more than 32 puts of one client.
+    /// Writes several keys concurrently through one node, in no particular order. For each put,
+    /// returns its id and the result that [`Client::put`] would give. A busy node accepts at most
+    /// 32 puts from one client, and refuses the rest.
     pub fn put_all(&mut self, puts: &[&Put]) -> Vec<(RequestId, Result<Replicas, PutError>)> {
         self.put_all_while(puts, &|| true)
     }
@@ -104,7 +105,8 @@ impl Client {
         outcomes
     }
 
-    /// Offers the puts to one live node after the other, until none is refused.
+    /// Sends the puts to a live node, and sends those that it refuses to the next live node. Stops
+    /// when no put is left that another node might accept, or when no node is left.
     fn offer(
         &mut self,
         puts: &[&Put],
@@ -174,8 +176,9 @@ impl Client {
         Ok(())
     }
 
-    /// Waits for the answers of the current node. With `has_choice` (another node is available), it
-    /// waits only half of the timeout for a node that does not answer pings.
+    /// Waits for the current node to answer the `open` puts. `has_choice` says that the client
+    /// knows other nodes. In that case it gives up once the node has ignored pings for half of the
+    /// timeout.
     fn await_puts(
         &mut self,
         has_choice: bool,

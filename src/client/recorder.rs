@@ -14,10 +14,11 @@ use std::io::{Error, Result, Write};
 use std::path::Path;
 use std::sync::Arc;
 
-/// A longer value is recorded by its beginning and its hash.
+/// Values of this many bytes or more are recorded as their first bytes and a hash.
 const MAX_VALUE_BYTES: usize = 40;
 
-/// Records the requests of one client. Clones with other names write to the same file.
+/// Records the requests of one client in a history file. [`Recorder::of`] creates recorders for
+/// other clients that write to the same file.
 #[derive(Clone, Debug)]
 pub struct Recorder {
     file: Arc<File>,
@@ -46,14 +47,15 @@ struct Line<'a> {
     r#final: bool,
 }
 
-/// A version that a get returned, by the request that wrote it. A tombstone has no value.
+/// A version that a get returned, identified by the request that wrote it. A tombstone has no
+/// value.
 #[derive(Serialize)]
 struct Version {
     request: String,
     value: Option<String>,
 }
 
-/// A request without an answer.
+/// A recorded request whose answer has not been recorded yet.
 #[derive(Debug)]
 pub(super) struct Open {
     key: String,
@@ -61,8 +63,8 @@ pub(super) struct Open {
 }
 
 impl Recorder {
-    /// Records into a new file at `path`. An old one is replaced: a history has one cluster, from
-    /// its start.
+    /// Creates a history file at `path`. Replaces an existing file, because a history must cover
+    /// one cluster from its start.
     ///
     /// # Errors
     /// The file cannot be written.
@@ -78,8 +80,8 @@ impl Recorder {
         Recorder { client: client.into(), ..self.clone() }
     }
 
-    /// Marks the following gets as final: no faults and no writes are left, and all replicas are
-    /// equal. A get that misses a write then shows that it is lost.
+    /// Marks the following gets as final. Call this only when all faults and writes have ended and
+    /// the replicas have converged. If a final get misses a write, the write is lost.
     #[must_use]
     pub fn of_final_reads(self) -> Recorder {
         Recorder { is_final: true, ..self }
@@ -161,7 +163,8 @@ pub fn value_name(value: &Value) -> String {
     }
 }
 
-/// A name for a context. It links a put to the get that returned the context.
+/// Returns a short hash that identifies a context. It links a put to the get that returned the
+/// context.
 pub fn context_name(context: &Context) -> String {
     digest(&postcard::to_allocvec(context).unwrap_or_default())
 }

@@ -1,10 +1,11 @@
 //! Routing by the layout (paper §6.4): a partition-aware client sends a request directly to an
-//! owner of the key. So no put is forwarded, and a get needs one remote copy less.
+//! owner of the key. Puts then need no forwarding, and the coordinator of a get has one of the
+//! copies locally.
 //!
-//! As in the paper the client pulls: it asks a random node for the layout every [`POLL_EVERY`]. It
-//! learns of a change earlier, because every answer names the view of the node that gave it. A
-//! client with an old layout is slower but not wrong: any node forwards or coordinates whatever it
-//! is asked.
+//! As in the paper, the client asks a random node for the layout every [`POLL_EVERY`]. It usually
+//! learns of a change sooner, because every answer says which layout the node uses. A client with
+//! an old layout is slower but still correct, because any node can coordinate or forward any
+//! request.
 
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{Membership, Phase, View};
@@ -30,22 +31,22 @@ pub(super) struct Routing {
     known: Option<Known>,
     /// When to ask for the layout next.
     due: Instant,
-    /// A node whose view is newer than this client's.
+    /// A node that has answered with a newer layout than this client's. The next poll goes to it.
     ahead: Option<SocketAddr>,
     /// Nodes that did not answer, and until when they are asked last.
     silent: BTreeMap<SocketAddr, Instant>,
     refreshes: u64,
 }
 
-/// A membership, with the rings and addresses that follow from it.
+/// A membership, with the rings and addresses computed from it.
 #[derive(Debug)]
 struct Known {
     membership: Arc<Membership>,
     view: View,
     /// The ring of the layout that gets use in the present phase.
     gets: Ring,
-    /// The ring of the newest layout that puts use. During a change puts need a quorum in both
-    /// layouts, and the owners of the new one stay.
+    /// The ring that puts are routed by. During a layout change puts need a quorum in both layouts.
+    /// The client uses the new one, because its owners keep their keys after the change.
     puts: Ring,
     addresses: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
 }
@@ -69,7 +70,7 @@ impl Known {
 }
 
 impl Routing {
-    /// Knows no layout, and asks for one at once.
+    /// Creates the routing state with no layout. The first poll for the layout is due at once.
     pub(super) fn new(now: Instant) -> Routing {
         Routing { known: None, due: now, ahead: None, silent: BTreeMap::new(), refreshes: 0 }
     }
@@ -108,9 +109,9 @@ impl Routing {
         self.silent.remove(&node);
     }
 
-    /// Compares the view named in an answer with this client's. If it is newer, the client asks
-    /// that very node for the layout at once, since others may not know it yet. The next stage of a
-    /// known change needs no request.
+    /// Compares the `view` in an answer from `node` with this client's view. If it is newer, the
+    /// client asks that same node for the layout at once, because other nodes may not have it yet.
+    /// If the view is only the next stage of a known change, the client computes the layout itself.
     pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
         let Some(known) = &self.known else { return };
         // A different view that is not older is newer, or belongs to another cluster.
@@ -145,7 +146,7 @@ impl Routing {
         nodes.get(draw(nodes.len())).copied()
     }
 
-    /// Takes the answer to a request for the layout; `None` if there was none.
+    /// Handles the result of polling for the layout. `membership` is `None` if no node answered.
     pub(super) fn polled(&mut self, membership: Option<Arc<Membership>>, now: Instant) {
         self.due = now + if membership.is_some() { POLL_EVERY } else { RETRY_AFTER };
         let Some(membership) = membership else { return };

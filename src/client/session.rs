@@ -5,7 +5,7 @@
 //! drop a put silently.
 //!
 //! A session's id is the time at which the session began, followed by random bits. A node that has
-//! lost its record of sessions refuses all that began before that.
+//! lost its session records refuses all sessions that began before the loss.
 
 use crate::wire::now_ms;
 use dynamo_protocol::ids::{ClientId, RequestId};
@@ -21,7 +21,8 @@ const SPREAD_MS: u64 = 4096;
 
 const _: () = assert!(SPREAD_MS < MAX_SESSION_LEAD_MS, "nodes would refuse these sessions");
 
-/// A difference between the client's and a node's clock up to which the client keeps its own time.
+/// The client keeps its own time if its clock differs from a node's by at most this much, plus
+/// `SPREAD_MS`.
 const MAX_DIFFERENCE_MS: u64 = 1000;
 
 /// How long a client uses a session for puts. A node with too many sessions forgets the oldest, and
@@ -33,7 +34,7 @@ const MAX_AGE_MS: u64 = 10_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     id: RequestId,
-    /// Added to this client's clock, because a node's clock shows something else.
+    /// The offset added to the client's clock so that it matches a node's clock.
     correction_ms: i64,
 }
 
@@ -74,8 +75,8 @@ impl Session {
     }
 
     /// Compares this client's clock with a node's. If they differ by more than
-    /// [`MAX_DIFFERENCE_MS`], the client starts a new session by the node's clock: a session that
-    /// seems to begin too early or too late would be refused.
+    /// [`MAX_DIFFERENCE_MS`] plus `SPREAD_MS`, starts a new session based on the node's clock. A
+    /// node refuses a session that seems to begin too early or too late.
     pub(super) fn compare_clocks(&mut self, clock_ms: u64) {
         if self.now_ms().abs_diff(clock_ms) > MAX_DIFFERENCE_MS + SPREAD_MS {
             self.begin_after(clock_ms);
@@ -90,7 +91,7 @@ impl Session {
         }
     }
 
-    /// The corrected time.
+    /// The client's time in milliseconds since 1970, corrected to match the nodes' clocks.
     fn now_ms(&self) -> u64 {
         now_ms().saturating_add_signed(self.correction_ms)
     }
@@ -101,9 +102,9 @@ impl Session {
         self.id = RequestId { client: beginning_at(begins), sequence: 0 };
     }
 
-    /// Continues as a session that begins after `after`, as a node has asked for. Corrects the
-    /// clock if a session that begins now would be refused again, for beginning too early or in the
-    /// node's future.
+    /// Starts a new session with an id above `after`, because a node has refused the current one.
+    /// Also corrects the clock if the node would refuse a session that begins now, as too old or as
+    /// lying in the future.
     pub(super) fn renew_after(&mut self, after: ClientId) {
         let was_in_the_future = self.id.client > after;
         if was_in_the_future || self.now_ms() <= session_started_ms(after) {
@@ -135,8 +136,8 @@ mod tests {
         session_started_ms(session.id.client)
     }
 
-    /// Whether a node would serve the session, if it has just forgotten all sessions up to
-    /// `node_ms` on its own clock.
+    /// Whether a node would serve `session`. The node's clock shows `node_ms`, and it has just
+    /// forgotten all sessions up to that time.
     fn is_served(session: &Session, node_ms: u64) -> bool {
         (node_ms + 1..=node_ms + MAX_SESSION_LEAD_MS).contains(&started_ms(session))
     }

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 /// Interval between pings to a suspect. No request waits for them.
 const PROBE_EVERY: Duration = Duration::from_millis(250);
 
-/// A suspect is forgotten if no client has considered it for this long.
+/// A suspect is forgotten if no client has pinged it for this long.
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
 /// Each suspect, and when it was last pinged.
@@ -39,7 +39,8 @@ impl Suspects {
         self.0.contains_key(&node)
     }
 
-    /// Moves the suspects to the end of `nodes`. Returns those that the caller must ping.
+    /// Moves the suspects to the end of `nodes`. Returns the suspects that are due for a ping,
+    /// which the caller must send.
     pub(super) fn demote(&mut self, nodes: &mut [SocketAddr], now: Instant) -> Vec<SocketAddr> {
         if self.0.is_empty() {
             return Vec::new();

@@ -14,23 +14,24 @@ use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// A node is pinged when a request has waited this long, plus twice the usual latency. Without that
-/// margin, pings and repeated gets would add to the load of a busy cluster. The intervals between
-/// further pings double.
+/// The client pings a node once a request has waited this long, plus twice the usual latency.
+/// Without that margin, pings and repeated gets would add load to a busy cluster. The interval
+/// doubles after each ping.
 const PING_AFTER: Duration = Duration::from_millis(10);
 
 /// The longest interval between pings to a node that a request waits for.
 const MAX_PING_INTERVAL: Duration = Duration::from_millis(160);
 
-/// The cap on one latency sample, so that a single stall hardly delays the next suspicion.
+/// The cap on one latency sample. Without it, a single stall would inflate the latency estimate and
+/// delay the detection of dead nodes.
 const MAX_USUAL: Duration = Duration::from_millis(100);
 
 /// A node becomes a suspect if a ping stays unanswered for this long, plus twice the latency of
 /// pings or requests.
 const SUSPECT_AFTER: Duration = Duration::from_millis(20);
 
-/// A put goes only to a node that has answered this recently. The outcome of a put to a dead node
-/// would stay unknown for ever.
+/// A put is sent only to a node that has answered within this time. If a put went to a dead node,
+/// its outcome would stay unknown forever.
 const FRESH_FOR: Duration = Duration::from_millis(50);
 
 /// A node that the client waits for.
@@ -41,7 +42,7 @@ pub(super) struct Watch {
     nonce: u64,
     next_ping: Instant,
     interval: Duration,
-    /// When the first ping was sent that the node has not answered.
+    /// When the oldest unanswered ping was sent; `None` if the node has answered all pings.
     pub(super) silent_since: Option<Instant>,
     pub(super) is_suspected: bool,
     has_answered: bool,
@@ -69,8 +70,9 @@ impl Client {
         Watch::new(node, PING_AFTER + 2 * self.usual)
     }
 
-    /// Pings and suspects the watched nodes, and waits for one event, at most until `until`. Drops
-    /// replies that are not `awaited`.
+    /// Waits for one event from the watched nodes, until `until` at the latest. Meanwhile sends the
+    /// pings that are due, and suspects nodes that do not answer them. Drops replies for which
+    /// `awaited` returns false.
     pub(super) fn listen(
         &mut self,
         watches: &mut [Watch],
@@ -83,8 +85,8 @@ impl Client {
         };
         let timers = watches.iter().flat_map(|watch| [Some(watch.next_ping), suspicion(watch)]);
         let wake = timers.flatten().fold(until, Instant::min);
-        // Check timers only when the socket is empty: this process may have been slow, and not the
-        // node.
+        // Check the timers only when the socket is empty. Otherwise a pause of this process could
+        // make a healthy node look slow.
         let Some((from, frame)) = self.caller.receive(wake)? else {
             let now = Instant::now();
             for watch in watches {
@@ -141,8 +143,9 @@ impl Client {
         }
     }
 
-    /// Finds a node that is alive, and removes it from `nodes`. Pings the first one, and a further
-    /// one whenever the latest becomes a suspect. If no node answers, `nodes` ends up empty.
+    /// Finds a live node, removes it from `nodes` and returns it. Pings the nodes in order, adding
+    /// the next node whenever the previous one becomes a suspect. If no node answers, `nodes` ends
+    /// up empty.
     pub(super) fn choose(&mut self, nodes: &mut Vec<SocketAddr>) -> Result<Option<SocketAddr>> {
         let mut watches: Vec<Watch> = Vec::new();
         loop {
@@ -168,7 +171,7 @@ impl Client {
     }
 
     fn is_fresh(&self, node: SocketAddr) -> bool {
-        // Before its first put, a client needs the clock in a pong.
+        // Before its first put, a client must ping a node to learn the cluster's time.
         self.knows_clock
             && self.heard.get(&node).is_some_and(|at| at.elapsed() < FRESH_FOR)
             && !suspects().contains(node)
@@ -192,6 +195,6 @@ pub(super) enum Event {
     Reply(RequestId, Answer),
     /// The caller's deadline has passed, and no frame is waiting.
     Deadline,
-    /// A watch may have changed.
+    /// Nothing for the caller to handle, but the state of a `Watch` may have changed.
     Other,
 }

@@ -21,7 +21,7 @@ pub type Content = Option<Arc<Record>>;
 
 pub(crate) struct RecordedStore(RefCell<Tape>);
 
-/// The journal of the current iteration, and what is known of the node's store.
+/// The journal data of the event-loop iteration being replayed, and a cache of the node's store.
 pub(crate) struct Tape {
     turn: Vec<u8>,
     at: usize,
@@ -29,8 +29,9 @@ pub(crate) struct Tape {
     pub(crate) known: RecordCache<RecordKey, Content>,
     /// Writes and effects of the current input, encoded.
     outcome: Vec<u8>,
-    /// What the core has read and written in the current step.
+    /// The records that the core has read in the current step.
     pub(crate) reads: Vec<(RecordKey, Content)>,
+    /// The records that the core has written in the current step.
     pub(crate) writes: Vec<(RecordKey, Content)>,
     /// The content of each written record before its first write in the current step.
     replaced: BTreeMap<RecordKey, Content>,
@@ -43,7 +44,8 @@ pub(crate) struct Tape {
 }
 
 impl RecordedStore {
-    /// A store whose first answer is the record of the membership.
+    /// Creates a store that answers its first read with `membership`, which a node reads on
+    /// creation.
     pub(crate) fn new(membership: Option<&Record>) -> RecordedStore {
         let mut turn = Vec::new();
         append(membership, &mut turn);
@@ -65,7 +67,8 @@ impl RecordedStore {
         self.0.get_mut()
     }
 
-    /// The content of a record before the current step; `None` also if it is not known.
+    /// Returns the content of a record before the current step. `None` means that the record was
+    /// absent, or that its content is not known.
     pub(crate) fn before(&self, name: &RecordKey) -> Option<Record> {
         let tape = self.0.borrow();
         let content = tape.replaced.get(name).or_else(|| tape.latest(name));
@@ -79,8 +82,8 @@ impl Tape {
         (self.turn, self.at, self.is_durable) = (turn, at, false);
     }
 
-    /// The content of a record that the current step has not written. The cache omits large
-    /// records.
+    /// Returns the last known content of a record that the current step has not written. Also looks
+    /// in the step's reads, because the cache omits large records.
     fn latest(&self, name: &RecordKey) -> Option<&Content> {
         let read = || self.reads.iter().find(|read| read.0 == *name).map(|read| &read.1);
         self.known.get(name).or_else(read)
@@ -127,7 +130,8 @@ impl Tape {
         Some(value)
     }
 
-    /// The answer for the record `name`; `None` if the journal has another answer here.
+    /// Reads the store's recorded answer for the record `name` from the journal. Returns `None` if
+    /// the journal has a different kind of entry at this position.
     fn content(&mut self, name: &RecordKey) -> Option<Content> {
         let content = match self.byte()? {
             SAME => self.known.get(name)?.clone(),
@@ -152,8 +156,8 @@ impl Tape {
         }
     }
 
-    /// Returns the answer. If there is none, records a mismatch: the core queries the store
-    /// differently than the node did.
+    /// Passes `answer` through. If it is `None`, records a mismatch: the replayed core reads the
+    /// store differently than the recorded node did.
     fn or_note<T>(&mut self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && self.trouble.is_none() {
             self.trouble = Some(Mismatch::Questions);
@@ -187,7 +191,8 @@ impl Tape {
     }
 }
 
-/// Whether a record has not changed. A tree changes with its keys, and after a restart it is gone.
+/// Whether two contents of a record are equal, ignoring Merkle trees. Tree records change without
+/// recorded writes when their keys change, and they are gone after a restart.
 fn is_same(known: &Content, now: &Content) -> bool {
     let without_trees = |content: &Content| match content.as_deref() {
         Some(Record::Tree(_)) => None,

@@ -1,5 +1,5 @@
-//! The files of a node's journal: segments of limited size in one folder, of which the oldest are
-//! deleted.
+//! Writes a node's journal as files of limited size, called segments, in one folder. The oldest
+//! segments are deleted to make room.
 //!
 //! One system call for each event-loop iteration would cost a node that serves gets a quarter of
 //! its CPU time. So iterations that accept no put and change nothing on disk are buffered and
@@ -17,14 +17,14 @@ pub const ENDING: &str = "journal";
 /// Into how many segments a full journal is divided. The oldest is deleted to make room.
 const SEGMENTS: u64 = 4;
 
-/// This many bytes may stay buffered until the next urgent iteration.
+/// Most bytes that may stay buffered before they are written to the file.
 const MAX_WAITING_BYTES: usize = 64 << 10;
 
 /// How long bytes may stay buffered, in microseconds. The first iteration after this time writes
 /// them.
 const MAX_WAITING_US: u64 = 100_000;
 
-/// The files of one node. Other nodes can have theirs in the same folder.
+/// The journal files of one node. Several nodes can share a folder.
 pub struct Files {
     folder: PathBuf,
     header: Header,
@@ -86,8 +86,9 @@ impl Files {
         Ok(())
     }
 
-    /// Adds the frame of an iteration that ended at `time_us`. Its first [`FRAME_BYTES`] are free.
-    /// If it `is_urgent`, it is written before this returns.
+    /// Appends the frame of an event-loop iteration that ended at `time_us`. The caller leaves the
+    /// first [`FRAME_BYTES`] free for the length and checksum. If `is_urgent`, the frame is written
+    /// to the file at once; otherwise it may be buffered.
     pub(crate) fn write(
         &mut self,
         frame: &mut [u8],
@@ -105,7 +106,7 @@ impl Files {
         self.flush()
     }
 
-    /// Whether the next iteration belongs into another segment.
+    /// Whether the current segment is full, so that the next iteration needs a new one.
     pub(crate) fn is_full(&self) -> bool {
         self.written > self.limit / SEGMENTS
     }

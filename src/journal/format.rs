@@ -7,12 +7,13 @@
 //! | length (4 bytes) | xxh3 of the content (8) | content ... |
 //! ```
 //!
-//! Numbers are little-endian. The first frame is a [`Header`] in JSON, the second a [`Checkpoint`]
-//! in postcard. Each further frame is an iteration of the node's event loop: time, number of the
-//! store's last commit, hash of the node's memory (`TURN_BYTES` together), then for each input
+//! Numbers are little-endian. The first frame is a [`Header`] in JSON, and the second is a
+//! [`Checkpoint`] in postcard. Each further frame is one iteration of the node's event loop. It
+//! begins with the time, the number of the store's last commit, and a hash of the node's memory
+//! (`TURN_BYTES` in total). Then, for each input, it has:
 //!
 //! - the input, in postcard;
-//! - each answer of the store, as one of the `ANSWER` bytes and what follows it;
+//! - each answer of the store, as a tag byte (`SAME` to `FULL`) followed by its data;
 //! - `END`, and the xxh3 of all writes and effects of the input.
 
 use dynamo_protocol::config::Config;
@@ -28,28 +29,29 @@ use std::sync::Arc;
 /// The first bytes of a file, with the number of this format.
 pub const MAGIC: &[u8] = b"dynamo journal 1\n";
 
-/// The hash of the sources of this program's core.
+/// The hash of the protocol core's source code in this build.
 pub const CORE: &str = env!("DYNAMO_CORE");
 
-/// Length of what comes before the content of a frame, in bytes.
+/// The size of a frame's header (length and checksum), in bytes.
 pub(crate) const FRAME_BYTES: usize = 12;
 
-/// Length of what comes before the inputs of an iteration, in bytes.
+/// The size of an iteration's header (time, commit number and memory hash), in bytes.
 pub(crate) const TURN_BYTES: usize = 24;
 
-/// The end of an input's answers.
+/// The tag that ends the store's answers for one input.
 pub(crate) const END: u8 = 0;
-/// An answer: the content that the record had when it was last read or written.
+/// The tag of a store read that found the record unchanged since it was last read or written.
 pub(crate) const SAME: u8 = 1;
-/// An answer: there is no such record.
+/// The tag of a store read that found no record.
 pub(crate) const ABSENT: u8 = 2;
-/// An answer: the record that follows.
+/// The tag of a store read that found a record. The record follows.
 pub(crate) const PRESENT: u8 = 3;
-/// An answer: the name that follows, and then the answer for the record of this name.
+/// The tag of a `Store::next` that found a record. The record's name follows, and then its content,
+/// encoded like any other read.
 pub(crate) const NEXT: u8 = 4;
-/// An answer: the store has room.
+/// The tag of a `Store::is_full` that returned false.
 pub(crate) const ROOM: u8 = 5;
-/// An answer: the store is full.
+/// The tag of a `Store::is_full` that returned true.
 pub(crate) const FULL: u8 = 6;
 
 /// Identifies the node that wrote a journal, and holds its configuration.
@@ -78,14 +80,14 @@ pub struct Header {
     pub cluster: Option<String>,
     /// Whether the node gossips.
     pub gossip: bool,
-    /// The name of each protocol decision with that of its choice.
+    /// For each protocol decision that can re-create a known bug, the name of the selected choice.
     pub policy: BTreeMap<String, String>,
 }
 
 /// The state of the node at the beginning of a segment.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Checkpoint {
-    /// [`dynamo_protocol::node::Node::memory`].
+    /// The node's in-memory state, as encoded by [`dynamo_protocol::node::Node::memory`].
     #[serde(with = "serde_bytes")]
     pub memory: Vec<u8>,
     /// The record of the membership, which a node reads before its first input.

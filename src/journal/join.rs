@@ -18,11 +18,13 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The minimum number of sent messages that are remembered.
 const MESSAGES: usize = 1 << 18;
 
-/// If the sender's journal is this many microseconds past a received message, the send counts as
-/// missing from all journals. It must exceed the longest message delay.
+/// How long a received message waits for its send to appear in the sender's journal, in
+/// microseconds of journal time. After that, the send counts as missing. The value must exceed the
+/// longest message delay.
 const PATIENCE_US: u64 = 10_000_000;
 
-/// The runs of several nodes as one sequence. Each item has the index of its node in the list.
+/// An iterator that merges the replayed runs of several nodes into one sequence. Each item is an
+/// event together with the index of its node.
 pub struct Joined<R> {
     nodes: Vec<Node<R>>,
     sent: RecordCache<u64, ()>,
@@ -31,7 +33,7 @@ pub struct Joined<R> {
 struct Node<R> {
     id: NodeId,
     run: R,
-    /// What comes next in its run; `None` at the end.
+    /// The next event in this node's run; `None` at the end.
     head: Option<Event>,
     /// The hash and the sender of the message that the next step receives.
     awaits: Option<(u64, NodeId)>,
@@ -49,12 +51,13 @@ impl<R: Iterator<Item = Event>> Joined<R> {
         Joined { nodes: nodes.collect(), sent: RecordCache::new(MESSAGES * LEAST) }
     }
 
-    /// Whether the next step of `node` receives a message that its sender may still have to send.
+    /// Whether the next step of `node` must wait, because it receives a message whose send has not
+    /// been replayed yet and may still come.
     fn waits(&self, node: &Node<R>) -> bool {
         let Some((hash, from)) = node.awaits else { return false };
         let may_send = |sender: &Node<R>| {
-            // `kill -9` can lose the last iterations of a journal. Their sends are not in a later
-            // run, so do not wait for them.
+            // `kill -9` can lose the last iterations of a journal. If the sender restarts next, the
+            // missing send will never appear, so do not wait for it.
             let patience = if sender.starts_again() { 0 } else { PATIENCE_US };
             sender.id == from
                 && sender.head.is_some()
@@ -73,7 +76,7 @@ impl<R: Iterator<Item = Event>> Joined<R> {
 }
 
 impl<R: Iterator<Item = Event>> Node<R> {
-    /// Takes the next event out, and looks at the one after it.
+    /// Removes and returns the node's next event, and loads the following event into `head`.
     fn advance(&mut self) -> Option<Event> {
         let event = std::mem::replace(&mut self.head, self.run.next());
         self.awaits = match &self.head {
@@ -85,7 +88,7 @@ impl<R: Iterator<Item = Event>> Node<R> {
         event
     }
 
-    /// Whether a new process of the node comes next.
+    /// Whether the node's next event is a restart of its process.
     fn starts_again(&self) -> bool {
         let Some(Event::Step(Step { input: Input::Start(start), .. })) = &self.head else {
             return false;
@@ -134,8 +137,8 @@ mod tests {
         (View::default(), Message::AnyLayout(AnyLayout::Replicated { id }))
     }
 
-    /// A step of a node. It receives the message `hears` and sends the message `tells`, if they are
-    /// given.
+    /// Builds a step that receives the message `hears` and sends the message `tells`, if given.
+    /// Each is a pair of the peer's id and a message number.
     fn step(time_us: u64, hears: Option<(u64, u64)>, tells: Option<(u64, u64)>) -> Event {
         let input = hears.map_or(Input::Timer(Timer::Settle), |(from, sequence)| {
             let ((view, message), ambient) = (message(sequence), Ambient::default());

@@ -1,12 +1,11 @@
-//! A table of the records that were read or written last, so that the journal need not repeat their
-//! content.
+//! A cache of recently read or written records, so that the journal need not repeat their content.
 
 use dynamo_protocol::store::Record;
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
-/// The latest content of each record. Two generations bound it: when the younger one is full, it
-/// becomes the older one, and what the older one held is forgotten.
+/// A bounded cache of the latest content of each record. It has two generations. When the young
+/// generation is full, it replaces the old one, whose entries are dropped.
 pub(crate) struct RecordCache<K, V> {
     young: HashMap<K, V, Quick>,
     old: HashMap<K, V, Quick>,
@@ -29,11 +28,12 @@ pub(crate) fn weight(record: Option<&Record>) -> usize {
     }
 }
 
-/// A hasher for use within one process. It is several times faster than encoding and then hashing a
-/// record, and a collision is as unlikely.
+/// A fast hasher whose hashes never leave the process. It is several times faster than encoding and
+/// then hashing a record, and collisions are no more likely.
 pub(crate) type Quick = BuildHasherDefault<Folded>;
 
-/// Multiplies each word into the state, and folds the product.
+/// The state of the `Quick` hasher. For each input word it computes a 128-bit product and XORs the
+/// two halves.
 pub(crate) struct Folded(u64);
 
 impl Default for Folded {
@@ -63,7 +63,7 @@ impl Hasher for Folded {
 }
 
 impl<K: Hash + Eq, V> RecordCache<K, V> {
-    /// A table of two generations of `limit` bytes.
+    /// Creates an empty cache in which each of the two generations holds up to `limit` bytes.
     pub(crate) fn new(limit: usize) -> RecordCache<K, V> {
         RecordCache { young: HashMap::default(), old: HashMap::default(), bytes: 0, limit }
     }
@@ -72,7 +72,8 @@ impl<K: Hash + Eq, V> RecordCache<K, V> {
         self.young.get(name).or_else(|| self.old.get(name))
     }
 
-    /// Keeps the content of a record, which has this size, and returns the one before.
+    /// Caches `content` for the record `name`, counting it as `bytes` bytes. Returns the previous
+    /// content.
     pub(crate) fn set(&mut self, name: K, bytes: usize, content: V) -> Option<V> {
         let old = if self.old.is_empty() { None } else { self.old.remove(&name) };
         self.bytes += bytes.max(LEAST);

@@ -1,6 +1,7 @@
-//! Journals of nodes. The core is deterministic, so a node that writes down its inputs and what its
-//! store answered can be re-executed, in linear time. If every effect and every write is the same,
-//! what ran is what was checked.
+//! Records and replays the journals of nodes. A journal holds a node's inputs and its store's
+//! answers. The protocol core is deterministic, so the journal is enough to re-execute the node, in
+//! linear time. If the replay gives the same effects and writes, the node behaved exactly like the
+//! code that was model-checked.
 //!
 //! | module | purpose |
 //! |---|---|

@@ -1,5 +1,5 @@
-//! Shows each re-executed step to a further check, such as the comparison with the proved model.
-//! This crate is part of a production node, so it must not depend on that check.
+//! A hook that passes each re-executed step to an external check, such as the comparison with the
+//! proved model. This crate is part of a production node, so it must not depend on that check.
 
 use crate::replay::Step;
 use dynamo_protocol::config::Config;
@@ -13,9 +13,9 @@ pub struct Replayed<'a> {
     /// The node after the step. Do not read its store: a read consumes the journal.
     pub node: &'a Node,
     pub step: &'a Step,
-    /// The content of a record before the step. A record that the journal has not shown lately
-    /// counts as absent. The step has not read such a record, so it is the same step on a disk
-    /// without it.
+    /// Returns the content of a record before the step. A record that has not appeared in the
+    /// journal recently is reported as absent. That is safe: the step did not read the record, so
+    /// it would behave the same without it.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
     /// The written records that a crash can undo.
     pub buffered: &'a [RecordKey],
@@ -25,7 +25,7 @@ pub trait Observer {
     /// The node is about to handle `input`.
     fn before(&mut self, _node: &Node, _input: &Input) {}
 
-    /// The node has handled it as the journal says.
+    /// Called after the node has handled an input, if the result matches the journal.
     fn after(&mut self, _replayed: &Replayed<'_>) {}
 }
 

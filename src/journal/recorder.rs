@@ -24,30 +24,30 @@ use std::io;
 use std::ops::{Deref, DerefMut};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The size of each generation of the recorder's cache, in bytes of records. The cache itself holds
-/// only hashes. A reader keeps four times as much, so it has every record that the recorder treats
-/// as known.
+/// The size of each generation of the recorder's cache, measured in bytes of the records. The cache
+/// itself stores only their hashes. The replay's cache is four times as large, so it holds every
+/// record that the recorder has left out of the journal as "unchanged".
 pub(crate) const KNOWN_BYTES: usize = 4 << 20;
 
-/// The table does not keep a record larger than this, in bytes.
+/// Records larger than this many bytes are not cached.
 pub(crate) const MAX_KNOWN_RECORD: usize = KNOWN_BYTES / 4;
 
-/// Inputs between two hashes of the node's memory.
+/// The number of inputs after which the journal again records a hash of the node's memory.
 const HASH_EVERY: u64 = 4096;
 
-/// A store that notes what it answers and what is written, if a journal is open.
+/// A wrapper around a store that records its reads and writes while a journal is open.
 pub struct Recorder<S> {
     store: S,
     tape: Option<RefCell<Tape>>,
 }
 
-/// The notes of the current iteration.
+/// The journal data that is being collected for the current event-loop iteration.
 struct Tape {
     files: Files,
     /// Whether the node is handling an input. Reads by others, such as status requests, are not
     /// recorded.
     is_on: bool,
-    /// The frame of this iteration: room for its head, then the inputs so far.
+    /// The frame of this iteration: space for its header, followed by the inputs so far.
     turn: Vec<u8>,
     /// Writes and effects of the current input.
     outcome: Vec<u8>,
@@ -59,12 +59,12 @@ struct Tape {
     inputs: u64,
     /// The number of inputs at which the memory is hashed again.
     next_hash: u64,
-    /// The last commit that the journal names.
+    /// The number of the last store commit that the journal has recorded.
     commit: u64,
 }
 
 impl<S> Recorder<S> {
-    /// Notes nothing until a journal is opened.
+    /// Wraps `store`. Nothing is recorded until a journal is opened.
     pub fn new(store: S) -> Recorder<S> {
         Recorder { store, tape: None }
     }
@@ -75,7 +75,7 @@ impl<S> Recorder<S> {
     }
 }
 
-/// Opens a journal for `node`, whose store has made `commit` as its last commit.
+/// Opens a journal for `node`. `commit` is the number of its store's last commit.
 pub fn open<S: Store>(node: &mut Node<Recorder<S>>, files: Files, commit: u64) -> io::Result<()> {
     let mut tape = Tape {
         files,
@@ -103,8 +103,9 @@ pub fn handle<S: Store>(node: &mut Node<Recorder<S>>, input: Input) -> Effects {
     node.handle(input)
 }
 
-/// Writes the notes since the last call into the journal. `time_us` is the time in microseconds
-/// since 1970, and `commit` the number of the store's last commit.
+/// Ends an event-loop iteration: writes everything recorded since the last call to the journal.
+/// `time_us` is the time in microseconds since 1970, and `commit` is the number of the store's last
+/// commit.
 ///
 /// # Errors
 /// The journal cannot be written. It ends here, and the node goes on without it.
@@ -181,7 +182,7 @@ impl Tape {
         append(record, &mut self.outcome);
     }
 
-    /// Keeps the content of a record. Returns whether it was known.
+    /// Caches the hash of a record's content. Returns whether the cache already had the same hash.
     fn keep(&mut self, name: &RecordKey, record: Option<&Record>) -> bool {
         let (hasher, bytes) = (Quick::default(), weight(record));
         let (name, content) = (hasher.hash_one(name), hasher.hash_one(record));
@@ -193,7 +194,7 @@ impl Tape {
     }
 }
 
-/// Appends a record as an answer.
+/// Appends the result of a read to `to`: the tag `PRESENT` and the record, or the tag `ABSENT`.
 pub(crate) fn append(record: Option<&Record>, to: &mut Vec<u8>) {
     match record {
         Some(record) => {

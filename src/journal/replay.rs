@@ -24,7 +24,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Step {
     /// The number of the input since the start of the node's process, from 1.
     pub number: u64,
-    /// The end of the iteration in which the node handled it, in microseconds since 1970.
+    /// When the event-loop iteration that handled the input ended, in microseconds since 1970.
     pub time_us: u64,
     /// The input that the node handled.
     pub input: Input,
@@ -39,11 +39,11 @@ pub struct Step {
 pub struct Difference {
     /// How the node and the core differ.
     pub what: Mismatch,
-    /// The step, as the core does it.
+    /// The step, with the effects and writes of the re-executed core.
     pub step: Step,
     /// The unfinished requests before and after the step.
     pub pending: [Vec<RequestId>; 2],
-    /// The answers of the store.
+    /// The records that the step has read from the store.
     pub reads: Vec<(RecordKey, Content)>,
 }
 
@@ -54,7 +54,7 @@ pub enum Mismatch {
     Outcome,
     /// The node's reads from its store differ from the core's.
     Questions,
-    /// The store returned other content than was last written or read.
+    /// The store returned content that differs from what was last written or read.
     Store {
         /// The record.
         name: RecordKey,
@@ -87,13 +87,14 @@ pub struct Replay {
     commit: u64,
     /// The last commit that no crash can undo.
     durable: u64,
-    /// The mismatch if the store has lost a durable commit in a restart on the same disk.
+    /// Set if the node restarted on a store that lacks a durable commit. The next start reports
+    /// this mismatch, unless the node has itself noticed the data loss.
     lost: Option<Mismatch>,
 }
 
 impl Replay {
-    /// The node at the beginning of a segment. Fails if this program's core cannot be in that
-    /// state.
+    /// Restores the node from the checkpoint at the start of a segment. Fails if this build's core
+    /// cannot load that state or configuration.
     pub fn new(header: &Header, from: &Checkpoint) -> Result<Replay, SkipReason> {
         let store = RecordedStore::new(from.membership.as_ref());
         let other_core = || SkipReason::OtherCore(header.core.clone());
@@ -104,8 +105,8 @@ impl Replay {
         Ok(Replay { run: header.run, config, node, inputs, time_us, memory, commit, durable, lost })
     }
 
-    /// Continues with the next segment of the same node. Returns the reason if inputs before it are
-    /// missing, or a comparison is skipped.
+    /// Continues with the next segment of the same node. Returns `Ok(Some(reason))` if the replay
+    /// can continue, but inputs before the segment are missing or a comparison was skipped.
     pub fn enter(
         &mut self,
         header: &Header,
@@ -134,13 +135,13 @@ impl Replay {
         Ok(skipped)
     }
 
-    /// Takes the inputs of an iteration. [`Replay::step`] re-executes them.
+    /// Loads the inputs of one event-loop iteration. [`Replay::step`] then re-executes them.
     pub fn load(&mut self, turn: Turn) {
         (self.time_us, self.memory, self.commit) = (turn.time_us, turn.memory, turn.commit);
         self.node.store_mut().tape().load(turn.bytes, TURN_BYTES);
     }
 
-    /// Takes the next step of the current iteration; `None` at its end.
+    /// Re-executes the next input of the loaded iteration. Returns `None` if no input is left.
     ///
     /// # Errors
     /// The step does not fit the journal. The steps after it mean nothing.

@@ -14,12 +14,12 @@ use std::io::{self, Read};
 #[expect(clippy::large_enum_variant, reason = "nearly every event is a step")]
 #[derive(Debug)]
 pub enum Event {
-    /// The core does what the node has done.
+    /// A step in which the re-executed core matches the recorded node.
     Step(Step),
     /// A part of the journal cannot be checked, or a comparison was skipped. The re-execution
     /// continues after it.
     Skipped(Skipped),
-    /// The core behaves differently. This is the last event.
+    /// A step in which the re-executed core differs from the recorded node. This is the last event.
     Differs(Box<Difference>),
 }
 
@@ -32,8 +32,8 @@ pub struct Skipped {
     pub why: SkipReason,
 }
 
-/// A node that is re-executed from `segments`: the name of each, and where to read it, oldest
-/// first.
+/// An iterator that re-executes a node from its journal. `segments` yields the name and a reader of
+/// each journal file, oldest first.
 pub struct Run<I, R> {
     segments: I,
     /// The segment that is being read, with its name.

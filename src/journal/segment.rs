@@ -25,17 +25,18 @@ pub enum SkipReason {
     /// The operating system cannot read the file.
     #[error("cannot be read: {0}")]
     Io(#[from] io::Error),
-    /// This many inputs before the segment are in none of the given files.
+    /// This many inputs are missing before the segment: none of the given files contains them.
     #[error("begins after {0} inputs of the same run that no given file has")]
     Missing(u64),
-    /// The node restarted on another commit than the journal's last, so the two runs are not
-    /// compared.
+    /// The node restarted from a different store commit than the last one in its journal. The
+    /// store's content before and after the restart is therefore not compared.
     #[error(
         "begins with another commit than the last one before it: the node ended between a commit and its journal, or \
          ran without one, so what its store held is not compared"
     )]
     OtherCommit,
-    /// The core with this hash wrote the segment, and behaves differently.
+    /// A different version of the core, with this hash, wrote the segment, and it behaves
+    /// differently from this build's core.
     #[error(
         "was written by another version of the core ({0}, this is {CORE}), which does something else, so it cannot be \
          judged; use the `dynamo` that ran the node"
@@ -44,8 +45,8 @@ pub enum SkipReason {
 }
 
 impl SkipReason {
-    /// Whether some inputs are not checked. Otherwise only a comparison between two runs is left
-    /// out.
+    /// Whether this reason leaves some inputs unchecked. If false, only the comparison of the store
+    /// across a restart was skipped.
     pub fn is_loss(&self) -> bool {
         !matches!(self, SkipReason::OtherCommit)
     }
@@ -61,16 +62,16 @@ pub struct Segment<R> {
     at: u64,
 }
 
-/// The inputs that a node has handled between two commits.
+/// One event-loop iteration: the inputs that a node has handled between two commits.
 #[derive(Debug, Default)]
 pub struct Turn {
-    /// When it ended, in microseconds since 1970.
+    /// When the iteration ended, in microseconds since 1970.
     pub time_us: u64,
-    /// The number of the store's last commit at its end.
+    /// The number of the store's last commit at the end of the iteration.
     pub commit: u64,
-    /// The hash of the node's memory after it; 0 if it was not computed.
+    /// The hash of the node's memory after the iteration; 0 if it was not computed.
     pub memory: u64,
-    /// The inputs, with the head of the iteration before them.
+    /// The encoded iteration: its header, followed by the inputs.
     pub(crate) bytes: Vec<u8>,
 }
 

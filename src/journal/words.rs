@@ -1,4 +1,4 @@
-//! Inputs, effects and records in words.
+//! Describes inputs, effects and records as text for people.
 
 use crate::answers::Content;
 use dynamo_protocol::door::{Effect, Input, Start};

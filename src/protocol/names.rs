@@ -1,5 +1,5 @@
-//! Enums whose variants have names in files, on command lines and in reports; and the error
-//! messages for unknown names, with a suggestion.
+//! Declares enums whose variants have text names for files, command lines and reports. Also builds
+//! the error for an unknown name, with a suggestion.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -17,7 +17,7 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// A problem and its solution. Each is a part of one sentence.
+    /// Creates a problem. `message` and `help` are printed as one sentence, joined by a colon.
     pub fn new(message: impl Into<String>, help: impl Into<String>) -> Problem {
         Problem { message: message.into(), help: help.into() }
     }
@@ -77,12 +77,14 @@ macro_rules! named {
     };
 }
 
-/// The problem that `text` is none of the names in `known`. `what` says what these names stand for.
+/// Returns the error that `text` is not one of the `known` names. `what` is the kind of name, such
+/// as "quorum".
 pub fn unknown(what: &str, text: &str, known: &[&str]) -> Problem {
     Problem::new(format!("{what} `{text}` is unknown"), help(text, known))
 }
 
-/// What to write instead of `text`, which is none of the names in `known`.
+/// Returns advice for a user who wrote the unknown name `text`: the nearest of the `known` names,
+/// or else the whole list.
 pub fn help(text: &str, known: &[&str]) -> String {
     match nearest(text, known) {
         Some(name) => format!("did you mean `{name}`?"),
@@ -99,7 +101,7 @@ pub fn nearest<'n>(text: &str, names: &[&'n str]) -> Option<&'n str> {
     near.min_by_key(|(edits, _)| *edits).map(|(_, name)| name)
 }
 
-/// "`a`, `b` or `c`".
+/// Formats names as a list of alternatives: "`a`, `b` or `c`".
 pub fn one_of(names: &[&str]) -> String {
     let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     match quoted.split_last() {

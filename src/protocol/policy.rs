@@ -1,14 +1,15 @@
-//! The protocol decisions that are known to go wrong. Each bug of the museum is one of these
-//! decisions, made wrongly.
+//! Switches that re-create known bugs. Each switch is a protocol *decision* with one safe choice
+//! and one or more wrong choices. Each bug in the museum of known bugs is a wrong choice.
 //!
-//! Only a scenario can make a wrong choice: the configuration of a node has no key for a
-//! [`Policy`]. Without the feature `museum` no wrong choice has a name, and [`Policy::has`] is
-//! always false, so the compiler removes from a production node what a wrong choice would do.
+//! Only a checker scenario can select a wrong choice; a node's configuration file has no key for a
+//! [`Policy`]. Without the feature `museum`, wrong choices have no names and [`Policy::has`] is
+//! always false. The compiler therefore removes the buggy code from a production node.
 
-/// Declares the decisions: the name of each and of its safe choice, then its wrong choices.
+/// Declares the decisions. Each entry gives a decision's name, the name of its safe choice, and
+/// then its wrong choices.
 macro_rules! decisions {
     ($($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*) => {
-        /// A wrong choice. The comments in `policy.rs` describe each one.
+        /// A deliberately wrong protocol choice. The comments in `policy.rs` describe each one.
         #[doc(hidden)]
         #[derive(Clone, Copy, Debug)]
         pub enum Wrong {
@@ -53,7 +54,8 @@ impl Policy {
         true
     }
 
-    /// The name of each decision with that of its choice, in the order of [`Self::DECISIONS`].
+    /// Returns the name of each decision and the name of its selected choice, in the order of
+    /// [`Self::DECISIONS`].
     pub fn choices(self) -> impl Iterator<Item = (&'static str, &'static str)> {
         Policy::DECISIONS.iter().map(move |&(decision, choices)| {
             let mut wrong = self.unsafe_choices();
@@ -71,155 +73,170 @@ impl Policy {
 decisions! {
     // A: versions.
 
-    // The actor whose counter numbers a new version is the coordinator in one epoch of one
-    // incarnation. Wrong: the node in all its incarnations and epochs (bugs A2, A6, A15, B1, B2 and
-    // G5); the time at which the node has started, which other nodes may share (A5); the client
-    // (A7).
+    // Correct: a new version's actor is the coordinator, with its incarnation and epoch.
+    // Museum bugs A2, A6, A15, B1, B2 and G5: the actor is only the node id.
+    // Museum bug A5: the actor is the node's start time, which other nodes may share.
+    // Museum bug A7: the actor is the client.
     "actor": "epoch", ActorNode = "node", ActorStartTime = "start-time", ActorClient = "client";
 
-    // A new version continues the last counter that this node has recorded. If the copy or the
-    // context knows a later one, the put begins a new epoch. Wrong: the highest counter in the
-    // coordinator's copy, which starts again at 1 without a copy (A3 and A4); the highest one in
-    // the client's context (A15).
+    // Correct: a new version continues the counter that this node has recorded. If the copy or the
+    // context has a higher counter, the put begins a new epoch.
+    // Museum bugs A3 and A4: the counter comes from the coordinator's copy, so it restarts at 1 if
+    // there is no copy.
+    // Museum bug A15: the counter comes from the client's context.
     "counter": "recorded", CounterOfCopy = "of-copy", CounterOfContext = "of-context";
 
-    // After a put, the coordinator's copy claims to know the dots of the copy, those of the
-    // client's context, and the new one. Wrong: all earlier dots of the new version's actor as well
-    // (A16).
+    // Correct: after a put, the version vector has the dots of the old copy, the dots of the
+    // client's context, and the new dot.
+    // Museum bug A16: the vector also gets all earlier dots of the new version's actor.
     "claims": "known", ClaimsAllBefore = "all-before";
 
-    // A put replaces the versions that its context covers. Wrong: all or none, because one clock
-    // stands for all siblings (A8); none, because the context is ignored (H4).
+    // Correct: a put replaces the versions that its context covers.
+    // Museum bug A8: a put replaces all siblings or none, because they share one clock.
+    // Museum bug H4: a put replaces nothing, because its context is ignored.
     "replaces": "covered", ReplacesAllOrNothing = "all-or-nothing", ReplacesNothingRead = "nothing-read";
 
-    // An oversized vector clock drops its oldest pairs first, and the coordinator's own last.
-    // Wrong: the newest first (A12).
+    // Correct: an oversized vector clock drops its oldest pairs first, and the coordinator's last.
+    // Museum bug A12: the clock drops its newest pairs first.
     "truncation": "oldest-first", TruncatesNewestFirst = "newest-first";
 
-    // During a change of the layout, a coordinator sends the new object to the next owners. Wrong:
-    // the client's request as well, which they coordinate a second time (A9).
+    // Correct: during a layout change, a coordinator sends the new object to the next owners.
+    // Museum bug A9: it also sends them the client's request, and they coordinate the put again.
     "handover": "object", HandsOverRequest = "request";
 
-    // A node forwards a put to a second coordinator when the first has refused it, and so has not
-    // applied it. Wrong: also when the first does not answer (A10).
+    // Correct: a node forwards a put to a second coordinator only if the first has refused it.
+    // Museum bug A10: the node also does so after a timeout, when the put may have been applied.
     "second-coordinator": "after-refusal", SecondCoordinatorAfterTimeout = "after-timeout";
 
     // B: deletes.
 
-    // Every node of the cluster must agree before a tombstone is removed. Wrong: only the key's
-    // owners (B1, B3, B6, B12); nobody, the key's first owner removes it after the delay (B4, B5).
+    // Correct: every node of the cluster must agree before a tombstone is removed.
+    // Museum bugs B1, B3, B6 and B12: only the key's owners must agree.
+    // Museum bugs B4 and B5: the key's first owner removes it after a delay, without asking.
     "reap-rule": "every-node", ReapedByPrimaries = "primaries", ReapedAlone = "alone";
 
-    // A tombstone that could not be removed is tried again later. Wrong: it stays for ever (B7).
+    // Correct: if a tombstone could not be removed, the node tries again later.
+    // Museum bug B7: the node gives up, and the tombstone stays forever.
     "failed-reap": "tried-again", FailedReapGivenUp = "given-up";
 
-    // An owner does not take back a tombstone that it has just removed. Wrong: it does, so that an
-    // exchange can undo each round (B5).
+    // Correct: an owner refuses to store a tombstone that it has just removed.
+    // Museum bug B5: the owner stores it again, so anti-entropy can undo every removal.
     "reaped-tombstone": "refused", ReapedTombstoneTaken = "taken-again";
 
-    // A delete leaves a tombstone on each replica. Wrong: nothing, each replica removes the covered
-    // versions (B11).
+    // Correct: a delete leaves a tombstone on each replica.
+    // Museum bug B11: each replica removes the deleted versions and keeps no tombstone.
     "deletion": "tombstone", DeletionRemoves = "removal";
 
-    // While data moves, a delete acts on the owners in both layouts, as any put. Wrong: on the old
-    // owners only (B9).
+    // Correct: while data moves, a delete goes to the owners in both layouts, like any put.
+    // Museum bug B9: a delete goes only to the old owners.
     "moving-deletes": "forwarded", MovingDeletesKept = "kept";
 
     // C: quorums.
 
-    // A request that asks for a kind of quorum gets it. Wrong: it gets the configured one (C6).
+    // Correct: a request that asks for a strict or a sloppy quorum gets that kind.
+    // Museum bug C6: the request always gets the configured kind.
     "request-quorum": "honoured", RequestQuorumIgnored = "ignored";
 
-    // A put that has not reached its quorum may be applied, now or later. Wrong: the client hears
-    // that it is not (C2).
+    // Correct: a put that has not reached its quorum is reported as "maybe applied".
+    // Museum bug C2: the client is told that the put was not applied.
     "failed-put": "maybe-applied", FailedPutNotApplied = "not-applied";
 
-    // A put fails if no node is left to stand in for its silent replicas. Wrong: the coordinator
-    // stands in, and counts as several replicas (C7).
+    // Correct: a put fails if too few replicas answer and no fallback is left.
+    // Museum bug C7: the coordinator stands in for the missing replicas, and counts once for each.
     "stand-in": "nobody", CoordinatorStandsIn = "coordinator";
 
-    // Read repair writes to all owners that hold less than the merged object. Wrong: not to those
-    // without a copy (C8).
+    // Correct: read repair writes to all owners that lack part of the merged object.
+    // Museum bug C8: read repair skips owners that have no copy at all.
     "repair-set": "all-that-lack", RepairsStaleOnly = "stale-only";
 
     // D: hints.
 
-    // A fallback releases a hint when the home has durably merged exactly this hint. Wrong: when it
-    // is sent (D1); when the home has merged any hint of the key (D2).
+    // Correct: a fallback deletes a hint once the owner has durably merged exactly this hint.
+    // Museum bug D1: the fallback deletes the hint as soon as it has sent it.
+    // Museum bug D2: the fallback deletes the hint once the owner has merged any hint of the key.
     "hint-release": "when-merged", HintReleasedOnSend = "on-send", HintReleasedByKey = "by-key";
 
-    // A node merges an object with the copy that it holds. Wrong: it replaces its copy (D4); of two
-    // objects with the same time it keeps the first, whichever node made them (H3); it stamps the
-    // object with its own id first (A14).
+    // Correct: a node merges a received object with its own copy.
+    // Museum bug D4: the node overwrites its copy.
+    // Museum bug H3: of two objects with the same timestamp, the node keeps the first to arrive.
+    // Museum bug A14: the node stamps the object with its own id before merging.
     "store": "merge", StoreOverwrites = "overwrite", StoreKeepsFirstOfTie = "first-of-tie", StoreRestamps = "restamped";
 
-    // The list of homes that a node has hints for is on its disk. Wrong: in memory, which a restart
-    // empties (D3).
+    // Correct: a node reads from its disk which owners it keeps hints for.
+    // Museum bug D3: that list is only in memory, so a restart empties it.
     "hint-index": "on-disk", HintIndexInMemory = "in-memory";
 
-    // A hint whose home no longer owns the key goes to the key's new owners. Wrong: it is dropped
-    // (D5).
+    // Correct: a hint for a node that no longer owns the key goes to the key's new owners.
+    // Museum bug D5: the hint is dropped.
     "homeless-hint": "rehomed", HomelessHintDropped = "dropped";
 
-    // An old owner removes a copy that moves when all new owners have confirmed that they hold it,
-    // and the change has ended. Wrong: when it is sent (D6).
+    // Correct: an old owner removes its copy only after all new owners have confirmed that they
+    // hold it, and the layout change has ended.
+    // Museum bug D6: the old owner removes its copy as soon as it has sent it.
     "donor": "keeps-until-settled", DonorKeepsUntilSent = "keeps-until-sent";
 
     // E and F: layouts and gossip.
 
-    // An answer to a put counts as the replica that sends it, once. Wrong: as one more replica,
-    // whichever it is (E5).
+    // Correct: each replica's answer to a put counts once towards the quorum.
+    // Museum bug E5: every answer counts, even a duplicate.
     "tally": "replicas", TallyOfMessages = "messages";
 
-    // While data moves, a put needs a quorum of the present owners, and one of the next owners.
-    // Wrong: the next owners are sent the put, but not waited for (E1), or not as soon as one of
-    // them is suspected (E3); one quorum of all these owners together (E6).
+    // Correct: while data moves, a put needs one quorum of the old owners and one of the new.
+    // Museum bug E1: the put is sent to the new owners, but does not wait for them.
+    // Museum bug E3: the put stops waiting for the new owners if one of them is suspected.
+    // Museum bug E6: the put needs only one quorum among the old and new owners together.
     "put-quorum": "each-layout", PutQuorumOfPresent = "present-layout", PutQuorumUnlessSuspected = "unless-suspected",
         PutQuorumOfAny = "any-layout";
 
-    // A new owner fetches its copies from all other owners. Wrong: from any one of them (E2).
+    // Correct: a new owner fetches its copies from all other owners.
+    // Museum bug E2: it fetches from only one of them.
     "fetch": "from-all", FetchesFromOne = "from-one";
 
-    // While data moves, gets act on the present owners. Wrong: on the next owners (E4).
+    // Correct: while data moves, gets read from the old owners.
+    // Museum bug E4: gets already read from the new owners.
     "moving-reads": "present-owners", MovingReadsOfNext = "next-owners";
 
-    // The copies of an owner that is refilling do not count for gets. Wrong: they do, as far as
-    // they are fetched (E4).
+    // Correct: the copies of an owner that is still fetching its data do not count for gets.
+    // Museum bug E4: the owner answers gets with whatever it has fetched so far.
     "while-refilling": "refuses", AnswersWhileRefilling = "answers";
 
-    // Two nodes know the same layouts if the hashes are the same. Wrong: if the versions are (E7).
+    // Correct: two nodes compare their layouts by hash.
+    // Museum bug E7: they compare only the version numbers.
     "same-layout": "hash", SameLayoutByVersion = "version";
 
-    // An operator's plan takes effect stage by stage, each when all awaited nodes have done their
-    // part. Wrong: at once, on the node where it is committed (E8).
+    // Correct: a layout change enters each stage only when all awaited nodes are ready.
+    // Museum bug E8: the change takes effect at once, on the node where it is committed.
     "commit": "agreed", CommitAtOnce = "at-once";
 
-    // A member whose disk is empty fetches its copies from the other owners before they count for
-    // reads. Wrong: it founds a new cluster (E11); it goes on as if it had not lost anything (F7).
+    // Correct: a member with an empty disk fetches the other owners' copies before it serves reads.
+    // Museum bug E11: the member founds a new cluster.
+    // Museum bug F7: the member continues as if it had lost nothing.
     "empty-disk": "refill", EmptyDiskFoundsCluster = "found-cluster", EmptyDiskIgnored = "same-node";
 
-    // Gossip about an older layout is answered with the present one. Wrong: it is ignored if no
-    // change waits for its sender (F3).
+    // Correct: a node answers gossip about an older layout with the present layout.
+    // Museum bug F3: the node ignores such gossip, unless a change is waiting for the sender.
     "stale-gossip": "answered", StaleGossipIgnored = "ignored";
 
-    // A change waits for the nodes that are to join as for all others. Wrong: it does not (F6).
+    // Correct: a layout change waits for joining nodes, as it does for members.
+    // Museum bug F6: the change does not wait for joining nodes.
     "joiners": "awaited", JoinersOnTrust = "on-trust";
 
-    // A change does not wait for members that were declared down. Wrong: it waits for every member
-    // (F8).
+    // Correct: a layout change does not wait for members that were declared down.
+    // Museum bug F8: the change waits for every member.
     "declared-down": "not-awaited", DeclaredDownAwaited = "awaited";
 
     // G: Merkle trees.
 
-    // A Merkle tree hashes a copy's canonical form: values and version stamps. Wrong: the hash
-    // depends on the order in which versions arrived (G1); it covers the version stamps alone (G5).
+    // Correct: a Merkle tree hashes a copy's canonical form, with values and version stamps.
+    // Museum bug G1: the hash depends on the order in which the versions arrived.
+    // Museum bug G5: the hash covers only the version stamps.
     "tree-hash": "canonical", TreeHashByArrival = "by-arrival", TreeHashOfClocks = "clocks-only";
 
-    // The records of a tree reach the disk together with the copy that they describe. Wrong: later,
-    // and what a crash loses is not rebuilt (G2).
+    // Correct: a Merkle tree's records reach the disk together with the copy that they describe.
+    // Museum bug G2: they are written later, and are not rebuilt if a crash loses them.
     "tree-update": "with-data", TreeUpdatedLater = "later";
 
-    // An exchange merges the other node's object. Wrong: it replaces the copy, even if that has
-    // changed since the trees were compared (G3).
+    // Correct: anti-entropy merges the other node's object into the local copy.
+    // Museum bug G3: it overwrites the copy, even if that changed after the trees were compared.
     "exchange": "merges", ExchangeCopies = "copies";
 }

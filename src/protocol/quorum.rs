@@ -1,5 +1,5 @@
-//! Counts the answers to a quorum request. It counts distinct replicas, never messages: a repeated
-//! answer must not complete a quorum (bug E5).
+//! Counts the answers to a quorum request. It counts distinct replicas, never messages, because a
+//! duplicate answer must not complete a quorum (museum bug E5).
 
 use crate::encoding::Extended;
 use crate::ids::NodeId;
@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tally {
     need: Need,
-    /// Sets of replicas that must each give `need` answers: the owners in each live layout. If
-    /// there are none, all answers count together.
+    /// During a layout change, the key's owners in each of the two layouts. Each set must give
+    /// `need` answers. If the list is empty, all answers count together.
     quorums: Vec<BTreeSet<NodeId>>,
     silent: BTreeSet<NodeId>,
     yes: BTreeSet<NodeId>,
@@ -23,7 +23,7 @@ pub struct Tally {
     homes: BTreeMap<NodeId, NodeId>,
 }
 
-/// The answers that a tally needs: one number, or one for each of two live layouts.
+/// How many answers a quorum needs: one number, or two if a layout change alters the quorum size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Need(Extended<[u8; 2]>);
 
@@ -84,15 +84,15 @@ impl Tally {
         tally
     }
 
-    /// The same tally, but each of these sets must give `need` answers.
+    /// Makes the tally require `need` answers from each of the sets in `quorums`.
     #[must_use]
     pub fn in_each(mut self, quorums: Vec<BTreeSet<NodeId>>) -> Tally {
         self.quorums = quorums;
         self
     }
 
-    /// Starts the tally again after a change of the layout, with other replicas and sets. Replicas
-    /// that have accepted still count.
+    /// Restarts the tally after a layout change, with new `quorums` and new replicas to wait for.
+    /// Replicas that have already accepted still count.
     pub fn renew(
         &mut self,
         quorums: Vec<BTreeSet<NodeId>>,
@@ -105,7 +105,7 @@ impl Tally {
         asked.into_iter().for_each(|target| self.ask(target));
     }
 
-    /// Replaces the need, after a change of the layout.
+    /// Sets the number of required answers, after a layout change.
     pub fn set_need(&mut self, need: Need) {
         self.need = need;
     }
@@ -137,7 +137,7 @@ impl Tally {
         }
     }
 
-    /// Counts a refusal, under the same conditions.
+    /// Counts a refusal. A node that was not asked, or that has answered before, does not count.
     pub fn refuse(&mut self, from: NodeId) {
         if self.silent.remove(&from) {
             self.no.insert(from);
@@ -154,9 +154,11 @@ impl Tally {
         }
     }
 
-    /// Counts the distinct replicas among `nodes`, in the quorum that has the fewest. A fallback
-    /// counts as the owner that it stands in for, because after the handoff the two hold one
-    /// replica. A quorum that needs fewer than [`Tally::need`] starts with the difference.
+    /// Counts the distinct replicas among `nodes`. With several quorums, returns the lowest count.
+    ///
+    /// A fallback counts as the owner that it stands in for, because after the handoff the two hold
+    /// only one copy. If a quorum needs fewer answers than [`Tally::need`], the difference is added
+    /// to its count, so that all counts can be compared with the same number.
     fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
         if self.homes.is_empty() && self.quorums.is_empty() {
             return nodes.count() as u8;
@@ -170,12 +172,12 @@ impl Tally {
         counts.min().unwrap_or(places.len()) as u8
     }
 
-    /// The score for the tally's own quorum.
+    /// Returns how close the tally is to its own `need`, ignoring any consistency level.
     pub(crate) fn score(&self) -> Score {
         Score { standing: self.standing(), got: self.got(), need: self.need() }
     }
 
-    /// The score for a condition of a request's level.
+    /// Returns how close the tally is to `demand`, one condition of a request's consistency level.
     pub(crate) fn score_for(&self, demand: &Demand) -> Score {
         let answers = |nodes: &BTreeSet<NodeId>, owner: NodeId| {
             // A node counts for one owner only, even if a change of the layout has made a fallback
@@ -200,7 +202,7 @@ impl Tally {
         self.count(self.accepted())
     }
 
-    /// The largest need of any quorum.
+    /// The number of required answers. If two layouts differ in this, returns the larger number.
     pub fn need(&self) -> u8 {
         self.need.in_layout(0).max(self.need.in_layout(1))
     }
@@ -228,7 +230,7 @@ impl Tally {
         self.homes.get(&node).copied()
     }
 
-    /// The nodes that have accepted, owners and fallbacks apart.
+    /// Returns the nodes that have accepted, split into owners and fallbacks.
     pub fn replicas(&self) -> Replicas {
         let is_fallback = |node: &NodeId| self.homes.contains_key(node);
         let (fallbacks, primaries) = self.yes.iter().copied().partition(is_fallback);

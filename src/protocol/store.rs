@@ -20,7 +20,7 @@ pub enum RecordKey {
     Identity,
     /// How many client sessions have a record, and which sessions are forgotten.
     Sessions,
-    /// The highest put of a session that this node was asked for.
+    /// The highest sequence number of the puts that this node has received in a client session.
     Session(ClientId),
     /// The object of a key that this node owns.
     Object(Key),
@@ -38,8 +38,8 @@ pub enum RecordKey {
     /// The progress of a refill: some copies of this node do not count for reads yet. Absent if all
     /// copies count.
     Refill,
-    /// An index entry: the key's object consists of tombstones only, and this node is the key's
-    /// reaper.
+    /// An index entry for a key whose object has only tombstones. It exists only on the node that
+    /// is responsible for removing them, the key's first owner.
     Tombstone(Key),
     /// A node of the Merkle tree over the objects of a range (paper §4.7).
     Tree {
@@ -62,7 +62,8 @@ pub enum RecordKey {
 }
 
 impl RecordKey {
-    /// Whether this names a rollback counter. Writing one does not count for [`Store::has_news`].
+    /// Whether the record is a rollback counter. Writing one does not count for
+    /// [`Store::has_news`].
     pub fn is_mark(&self) -> bool {
         matches!(self, RecordKey::MarkFor(_) | RecordKey::MarkOf(_))
     }
@@ -71,7 +72,7 @@ impl RecordKey {
 /// The content of a record. Each [`RecordKey`] has one kind of content.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Record {
-    /// Of [`RecordKey::Identity`].
+    /// The content of [`RecordKey::Identity`]: which node the disk belongs to, and its format.
     Identity {
         /// The node that owns this disk.
         node: NodeId,
@@ -85,37 +86,37 @@ pub enum Record {
         /// some of it.
         buffered: bool,
     },
-    /// Of [`RecordKey::Sessions`].
+    /// The content of [`RecordKey::Sessions`]: a summary of the client sessions.
     Sessions {
         /// The number of session records.
         count: u64,
         /// All sessions up to this one are forgotten, and their puts are refused.
         forgotten: Option<ClientId>,
     },
-    /// Of [`RecordKey::Session`]: the sequence number of the put.
+    /// The content of [`RecordKey::Session`]: the sequence number of the session's latest put.
     Session(u64),
-    /// Of [`RecordKey::Object`] and [`RecordKey::Hint`].
+    /// The content of [`RecordKey::Object`] and [`RecordKey::Hint`]: a copy of a key.
     Object(Object),
-    /// Of [`RecordKey::Counter`].
+    /// The content of [`RecordKey::Counter`]: the last dot that this node issued for a key.
     Counter {
         /// The epoch of the last dot.
         epoch: Epoch,
         /// The counter of the last dot.
         counter: u64,
     },
-    /// Of [`RecordKey::Refill`].
+    /// The content of [`RecordKey::Refill`]: the progress of fetching data from other owners.
     Refill(Refill),
-    /// Of [`RecordKey::Tombstone`].
+    /// The content of [`RecordKey::Tombstone`]. The record holds no data.
     Tombstone,
-    /// Of [`RecordKey::Tree`].
+    /// The content of [`RecordKey::Tree`]: one node of a Merkle tree.
     Tree(TreeNode),
-    /// Of [`RecordKey::Membership`].
+    /// The content of [`RecordKey::Membership`]: the current layout and any change in progress.
     Membership(Arc<Membership>),
-    /// Of [`RecordKey::Staged`].
+    /// The content of [`RecordKey::Staged`]: the steps of an operator's uncommitted plan.
     Staged(Vec<Step>),
-    /// Of [`RecordKey::Founding`]: [`Membership::cluster`] at the first start.
+    /// The content of [`RecordKey::Founding`]: [`Membership::cluster`] at the node's first start.
     Founding(LayoutHash),
-    /// Of [`RecordKey::MarkFor`] and [`RecordKey::MarkOf`].
+    /// The content of [`RecordKey::MarkFor`] and [`RecordKey::MarkOf`]: a rollback counter.
     Mark(u64),
 }
 
@@ -126,20 +127,19 @@ pub struct Refill {
     pub missing: Missing,
     /// The nodes whose copies this node has merged completely.
     pub merged: BTreeSet<NodeId>,
-    /// Lost disks of other nodes that this node has heard of. A further one makes the refill start
-    /// again from all other owners: the copies merged so far may lack a put that the lost disk had
-    /// acknowledged.
+    /// The other nodes that are known to have lost their disks, with their incarnations. When this
+    /// node hears of a new loss, it restarts the refill from all owners. The copies merged so far
+    /// may lack a put that the lost disk had acknowledged.
     pub lost: BTreeSet<(NodeId, Incarnation)>,
 }
 
 /// The copies of a refilling node that do not count for reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Missing {
-    /// All copies: the disk is younger than the cluster, or the node has missed a change of the
-    /// layout.
+    /// No copy counts, because the node has lost its disk or has missed a layout change.
     All,
-    /// The copies of keys that the node gains by the change under way. If N, R or W change, also
-    /// the other copies, for gets in the next layout.
+    /// Only the copies of keys that the node gains in the current layout change do not count. If N,
+    /// R or W change, its other copies also do not count for gets in the next layout.
     Gained,
 }
 
@@ -150,8 +150,8 @@ impl Refill {
     }
 }
 
-/// The indexes that a node keeps beside its objects. If the configuration asks for others than the
-/// disk has, the next start builds or removes them.
+/// The indexes that a node keeps beside its objects. If the configuration asks for different
+/// indexes than the disk has, the next start builds or removes them.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -162,8 +162,8 @@ pub struct Indexes {
     pub tombstones: bool,
 }
 
-/// What a crash can do to a write. The safer variant comes first, because the core takes the
-/// smaller of two when it needs the safer one.
+/// Whether a crash can undo a write. The safer variant must come first, because the core uses `min`
+/// to pick the safer of two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Durability {
     /// A crash cannot undo the write once the effects of the same step have left the node.
@@ -203,15 +203,15 @@ pub trait Store: 'static {
         merkle::update(self, range, key, hash, durability);
     }
 
-    /// The most keys in a leaf of a Merkle tree. All nodes of a cluster must agree on it; only a
-    /// model takes fewer.
+    /// The most keys in a leaf of a Merkle tree. All nodes of a cluster must use the same number.
+    /// Only the model checker lowers it.
     #[doc(hidden)]
     fn leaf_keys(&self) -> usize {
         merkle::LEAF_MAX
     }
 
-    /// The hash of the Merkle tree of `range`. An exchange asks for all ranges at once, so a store
-    /// may keep them.
+    /// Returns the root hash of the Merkle tree of `range`. Anti-entropy asks for the roots of all
+    /// ranges at once, so a store may want to cache them.
     fn root(&self, range: RangeId) -> Hash {
         merkle::root(self, range)
     }
@@ -222,14 +222,14 @@ pub trait Store: 'static {
     /// Called after the node has handled an input, with the effects.
     fn ends(&mut self, _effects: &Effects) {}
 
-    /// Whether a record other than a rollback counter was written since the last commit. For
-    /// shells.
+    /// Whether a record other than a rollback counter was written since the last commit. Only the
+    /// shell calls this, not the core.
     fn has_news(&self) -> bool {
         false
     }
 
-    /// The names of up to `most` records after `name`. A store may know them without reading the
-    /// records. For shells.
+    /// Returns the names of up to `most` records after `name`. A store can override this to avoid
+    /// reading the records. Only the shell calls this, not the core.
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {
         let after =
             core::iter::successors(self.next(Some(name)), |(name, _)| self.next(Some(name)));
@@ -270,8 +270,8 @@ pub(crate) fn feed_records<S: Store + ?Sized>(hasher: &mut blake3::Hasher, store
     records(store).for_each(|record| feed(hasher, &record));
 }
 
-/// Feeds the length and the canonical encoding of `value`. Without the length two different
-/// sequences of records could feed the same bytes.
+/// Hashes the length and the canonical encoding of `value`. Without the length, two different
+/// sequences of records could produce the same bytes.
 pub(crate) fn feed<T: Serialize>(hasher: &mut blake3::Hasher, value: &T) {
     let mut bytes = Vec::new();
     crate::encoding::append(value, &mut bytes);

@@ -22,7 +22,7 @@ pub struct Caller {
     endpoint: Endpoint,
     /// The sockets with their local addresses; never empty.
     sockets: Vec<(IpAddr, Socket)>,
-    /// Whether to open a further socket for a node that the others cannot reach.
+    /// Whether to open another socket when no existing socket can reach a node.
     can_open: bool,
     poll: Poll,
     events: Events,
@@ -33,8 +33,8 @@ pub struct Caller {
 
 impl Caller {
     /// Opens a socket that can reach `node`. If `node` is on loopback, the socket is too, so that
-    /// other machines cannot send to it. Nodes of another kind, such as IPv6 after IPv4, get a
-    /// socket when they are first asked.
+    /// other machines cannot send to it. A node that this socket cannot reach, such as an IPv6 node
+    /// after an IPv4 one, gets another socket on first use.
     pub fn towards(node: SocketAddr) -> Result<Caller> {
         Ok(Caller { can_open: true, ..Caller::bind((local_for(node), 0).into())? })
     }
@@ -62,8 +62,8 @@ impl Caller {
         Ok(self.sockets.len() - 1)
     }
 
-    /// The index of the socket that sends to `node`. It stays the same, because a node knows a
-    /// client by its address.
+    /// Returns the index of the socket that sends to `node`, and opens one if needed. A node always
+    /// gets the same socket, because it identifies a client by its address.
     fn socket_for(&mut self, node: SocketAddr) -> Result<usize> {
         let local = local_for(node);
         let reaches =
@@ -74,7 +74,7 @@ impl Caller {
         }
     }
 
-    /// Seals all datagrams with these secrets, if there are any.
+    /// Encrypts and authenticates all datagrams with `secrets`, if they are given.
     #[must_use]
     pub fn sealed(mut self, secrets: Option<&Secrets>) -> Caller {
         let seal = |secrets: &Secrets| Seal::new(secrets.clone(), rand::random(), rand::random());
@@ -150,16 +150,16 @@ impl Caller {
         Ok(None)
     }
 
-    /// Sends a frame and does not wait. Large frames need calls of [`Caller::receive`] to be sent
-    /// to the end.
+    /// Sends a frame without waiting. A large frame is sent completely only if the caller then
+    /// keeps calling [`Caller::receive`].
     pub fn send(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         self.queue(node, frame)?;
         self.flush();
         Ok(())
     }
 
-    /// Sends a frame as soon as [`Caller::receive`] has to wait, together with others to the same
-    /// node. So one caller can serve many sessions.
+    /// Queues a frame. It is sent when [`Caller::receive`] next has to wait, in one batch with
+    /// other frames for the same node. This lets one caller serve many sessions.
     pub fn queue(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         match self.endpoint.queue(node, frame, self.started.elapsed()) {
             None => Ok(()),
@@ -242,8 +242,8 @@ impl Caller {
         Ok((0, Received::Drained))
     }
 
-    /// Sends the queued datagrams. One that the kernel refuses is lost, as any datagram may be: the
-    /// client then tries another node.
+    /// Sends the queued datagrams. If the kernel refuses a datagram, it counts as lost in the
+    /// network, and the client later tries another node.
     fn flush(&mut self) {
         let now = self.started.elapsed();
         self.endpoint.release(now);

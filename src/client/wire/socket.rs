@@ -1,6 +1,7 @@
 //! A non-blocking UDP socket, for clients and nodes.
 //!
-//! An IPv6 socket shows IPv4 addresses as mapped ones. Callers see and name them as IPv4.
+//! An IPv6 socket reports IPv4 peers with IPv4-mapped addresses. This module converts them, so
+//! callers always use plain IPv4 addresses.
 
 use dynamo_shell::counters::Counters;
 use dynamo_shell::wire::codec::Datagram;
@@ -9,8 +10,8 @@ use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr};
 
-/// The size of socket buffers to ask the kernel for. A few of the largest objects fit, whose
-/// datagrams arrive in a burst.
+/// The socket buffer size to request from the kernel. It holds a few of the largest objects,
+/// because an object's datagrams arrive in a burst.
 const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]

@@ -51,7 +51,7 @@ struct Host {
 }
 
 impl Host {
-    /// Starts the node on `disk`, which has seen this many commits.
+    /// Starts a recorded node on `disk`. `commits` is the number of commits already on that disk.
     fn start(folder: &Path, (disk, commits): (Disk, u64), start: Start) -> Host {
         let address = String::new();
         let me = Member { id: NodeId(7), name: "n7".into(), weight: 1, zone: None, address };
@@ -67,7 +67,7 @@ impl Host {
 
     fn take(&mut self, input: Input) {
         self.effects.push(recorder::handle(&mut self.node, input));
-        // Two inputs an iteration.
+        // End an event-loop iteration after every second input.
         if self.effects.len().is_multiple_of(2) {
             self.end_turn();
         }

@@ -4,25 +4,26 @@ use super::Replication;
 use crate::ids::NodeId;
 use alloc::string::String;
 
-/// Members of a layout. The paper's clusters have "a couple of hundred" nodes (§6.6). A layout of
-/// this many members fits into one frame, whatever their names are (`tests/codec.rs`).
+/// Most members of a layout. The paper's clusters have "a couple of hundred" nodes (§6.6). A layout
+/// with this many members fits into one frame, even with the longest names (`tests/codec.rs`).
 pub const MAX_MEMBERS: usize = 1024;
 
-/// Tokens of one node, T times its weight (strategies 1 and 2).
+/// Most tokens of one node under strategies 1 and 2. A node has T tokens for each unit of weight.
 pub const MAX_TOKENS_PER_NODE: u32 = 4096;
 
-/// Q, the number of equal partitions (strategies 2 and 3).
+/// The largest Q, which is the number of equal partitions under strategies 2 and 3.
 pub const MAX_PARTITIONS: u32 = 65_536;
 
-/// Tokens (or partitions) of the whole ring times members. This is the total length of all
-/// preference lists, and the number of steps that a [`Ring`](super::Ring) takes to compute. A ring
-/// keeps twelve bytes for each of the first N places of each list: 768 MiB if every member stores
-/// every key. The limit allows 100 nodes of 4096 tokens each, 1000 nodes of 64, and any permitted
-/// number of partitions.
+/// The limit on a ring's size: its tokens (or partitions) multiplied by its members.
+///
+/// This product is the total length of all preference lists, and the number of steps needed to
+/// compute a [`Ring`](super::Ring). A ring keeps twelve bytes for each of the first N places of
+/// each list: 768 MiB if every member stores every key. The limit allows 100 nodes of 4096 tokens
+/// each, 1000 nodes of 64, and any permitted number of partitions.
 pub const MAX_PREFERENCE_PLACES: u64 = 1 << 26;
 const _: () = assert!(MAX_MEMBERS as u64 * MAX_PARTITIONS as u64 <= MAX_PREFERENCE_PLACES);
 
-/// Bytes of a member's name, zone or address.
+/// Most bytes in a member's name, zone or address.
 pub const MAX_NAME_BYTES: usize = 255;
 
 /// Why a layout is invalid.
@@ -49,7 +50,7 @@ pub enum LayoutError {
     /// N is 0.
     #[error("N is 0; store each key on at least one node")]
     ZeroReplicas,
-    /// N copies need N machines (paper §4.3).
+    /// The layout has fewer than N members, but N copies need N machines (paper §4.3).
     #[error("N is {n}, which needs {n} members, not {members}; add members, or lower N")]
     TooFewMembers {
         /// N, the number of owners of a key.

@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "Unchecked")]
 pub struct Layout {
     strategy: Strategy,
-    /// N alone, until N, R or W change for the first time. Earlier versions cannot decode the
-    /// longer form.
+    /// Holds only N at first. Once an operator changes N, R or W, it holds all three. Earlier
+    /// releases cannot decode that longer form.
     n: Extended<Replication>,
     members: Vec<Member>,
     owners: Vec<NodeId>,
@@ -63,25 +63,25 @@ impl Layout {
         self.with(members, |_| self.owners.iter().map(in_place).collect())
     }
 
-    /// The layout with another weight for `node`, which gains or loses partitions or tokens
+    /// Returns the layout with a new weight for `node`, which gains or loses partitions or tokens
     /// accordingly.
     pub fn reweigh(&self, node: NodeId, weight: u32) -> Result<Layout, LayoutError> {
         let members = self.with_member(node, |member| member.weight = weight)?;
         self.with(members, |members| owners::reweigh(&self.owners, members, node))
     }
 
-    /// The layout with another zone for `node`.
+    /// Returns the layout with a new zone for `node`.
     pub fn rezone(&self, node: NodeId, zone: Option<String>) -> Result<Layout, LayoutError> {
         self.with(self.with_member(node, |member| member.zone = zone)?, |_| self.owners.clone())
     }
 
-    /// The layout with another address for `node`. No key moves.
+    /// Returns the layout with a new address for `node`. No key moves.
     pub fn readdress(&self, node: NodeId, address: String) -> Result<Layout, LayoutError> {
         let members = self.with_member(node, |member| member.address = address)?;
         self.with(members, |_| self.owners.clone())
     }
 
-    /// The layout with other N, R and W. The first owner of each key stays the same.
+    /// Returns the layout with a new N, R and W. The first owner of each key stays the same.
     pub fn replicate(&self, replication: Replication) -> Result<Layout, LayoutError> {
         Layout { n: Extended::More(replication), ..self.clone() }.checked()
     }
@@ -92,8 +92,8 @@ impl Layout {
         Ok(self)
     }
 
-    /// The layout with other members and the owners that follow from them. Fails if the members are
-    /// invalid.
+    /// Returns this layout with new `members`. The function `owners` computes the partition owners
+    /// from them. Fails if the members are invalid.
     fn with(
         &self,
         mut members: Vec<Member>,
@@ -132,7 +132,7 @@ impl Layout {
         }
     }
 
-    /// N, R and W; `None` if they have never changed, so that those of the cluster's settings
+    /// The layout's N, R and W. `None` if they have never been changed; the cluster's settings then
     /// apply.
     pub fn replication(&self) -> Option<Replication> {
         match self.n {

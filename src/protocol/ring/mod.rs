@@ -1,10 +1,10 @@
 //! The ring: which nodes store which key (paper §4.2, §4.3 and §6.2).
 //!
 //! A [`Layout`] names the members and one of the paper's three partitioning strategies. A [`Ring`]
-//! is computed from it and answers questions. A key belongs to the first token *strictly greater*
-//! than its position, wrapping around. So a key on a token belongs to the next token, and a token
-//! owns the range `[previous token, token)`. Equal partitions follow the same rule, with exclusive
-//! ends. Any other rule gives a boundary two owners, or none.
+//! is computed from a layout, and finds the owners of keys. A key belongs to the first token
+//! *strictly greater* than its position, wrapping around. So a key exactly on a token belongs to
+//! the next token, and a token owns the range `[previous token, token)`. Equal partitions also
+//! exclude their ends. Mixing different rules would give a key on a boundary two owners, or none.
 
 mod error;
 mod layout;
@@ -43,7 +43,7 @@ pub struct RangeId(pub u32);
 pub struct Ring {
     ranges: Ranges,
     lists: Lists,
-    /// See [`Layout::replication`].
+    /// The layout's own N, R and W, if they were ever changed. See [`Layout::replication`].
     pub(crate) replication: Option<Replication>,
 }
 
@@ -55,9 +55,9 @@ enum Ranges {
 }
 
 impl Ring {
-    /// The ring of `layout`. Takes time in proportion to tokens (or partitions) times members,
-    /// which [`MAX_PREFERENCE_PLACES`] limits, and memory in proportion to tokens (or partitions)
-    /// times N.
+    /// Computes the ring of `layout`. Let T be the number of tokens or partitions. The time is
+    /// proportional to T times the number of members, which [`MAX_PREFERENCE_PLACES`] limits. The
+    /// memory is proportional to T times N.
     pub fn new(layout: &Layout) -> Ring {
         let nodes = nodes_of(layout);
         let (ranges, lists) = match layout.strategy() {
@@ -159,15 +159,15 @@ impl Ring {
         (0..self.lists.len()).map(|range| self.ranges.start(range))
     }
 
-    /// The number of positions of which each member is the first owner (paper §6.2). All 2^128
-    /// positions count as [`u128::MAX`].
+    /// For each member, returns the number of ring positions where it is the first owner (paper
+    /// §6.2). The whole ring of 2^128 positions is reported as [`u128::MAX`].
     pub fn ownership(&self) -> BTreeMap<NodeId, u128> {
         self.positions_of(|list| &list.primaries()[..1])
     }
 
-    /// The number of positions of which each member is one of the N owners (paper §6.2). This is
-    /// its share of the requests, if all keys are requested equally often. All 2^128 positions
-    /// count as [`u128::MAX`].
+    /// For each member, returns the number of ring positions where it is one of the N owners (paper
+    /// §6.2). This is the member's share of the requests, if all keys are equally popular. The
+    /// whole ring of 2^128 positions is reported as [`u128::MAX`].
     pub fn load(&self) -> BTreeMap<NodeId, u128> {
         self.positions_of(PreferenceList::primaries)
     }
@@ -251,7 +251,8 @@ fn over_partitions(
     (Ranges::Equal(partitions), lists)
 }
 
-/// The members with the numbers of their zones. A member without a zone has a zone of its own.
+/// Collects the layout's members and numbers their zones. A member without a zone gets a zone of
+/// its own.
 fn nodes_of(layout: &Layout) -> Nodes {
     let members = layout.members();
     let with_zone = |zone| members.iter().position(|member| member.zone == zone);

@@ -1,13 +1,15 @@
 //! Strategy 3: the table of each partition's first owner, and how it changes when members join,
 //! leave or get another weight (paper §6.2).
 //!
-//! The number of partitions of each member follows Webster's method of apportionment. A member of
-//! weight w claims its c-th further partition with (c + 1/2) / w, and the Q lowest claims are
-//! served. The first partition of each member comes before all others. Such methods never need to
-//! move a partition between two members that stay (Balinski and Young, *Fair Representation*,
-//! 1982). With equal weights each member owns Q/S partitions, rounded up or down. With unequal
+//! Partitions are divided among the members by Webster's method of apportionment. A member of
+//! weight w that holds c partitions has the *claim* (c + 1/2) / w to one more. The Q lowest claims
+//! get a partition, except that every member gets its first partition before any gets a second.
+//! Such methods never need to move a partition between two members that stay (Balinski and Young,
+//! *Fair Representation*, 1982).
+//!
+//! With equal weights, each of S members owns Q/S partitions, rounded up or down. With unequal
 //! weights, moving one partition never makes two members more equal. But a large member among many
-//! small ones can be more than one partition away from its exact share, and no method of this kind
+//! small ones can be more than one partition away from its exact share; no method of this kind
 //! avoids that.
 
 use super::Position;
@@ -18,7 +20,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// A member's claim to a partition: `halves / 2 / weight`. The lowest claim is served first.
+/// A member's priority for getting one more partition, as the fraction `halves / 2 / weight`. The
+/// member with the lowest claim gets the next partition.
 #[derive(Clone, Copy, Debug)]
 struct Claim {
     halves: u64,
@@ -46,7 +49,8 @@ impl Holding {
         self.claim_beyond(self.partitions)
     }
 
-    /// The claim with which the member got its last partition. It must own at least one.
+    /// The priority (`Claim`) with which the member got its most recent partition. The member must
+    /// own at least one partition.
     fn last_claim(&self) -> Claim {
         self.claim_beyond(self.partitions - 1)
     }
@@ -57,7 +61,8 @@ impl Holding {
     }
 }
 
-/// The table of a new cluster. The first member owns everything, then the others join in order.
+/// Returns the owner of each partition in a new cluster. The first member starts with all
+/// partitions, and then the other members join in order.
 pub(super) fn found(partitions: u32, members: &[Member]) -> Vec<NodeId> {
     let mut owners = vec![members[0].id; partitions as usize];
     let mut holdings = holdings(&owners, &members[..1]);
@@ -68,15 +73,15 @@ pub(super) fn found(partitions: u32, members: &[Member]) -> Vec<NodeId> {
     owners
 }
 
-/// The table after `joiner` has joined `members`. Partitions move only to `joiner`.
+/// Returns the owner of each partition after `joiner` has joined. Partitions move only to `joiner`.
 pub(super) fn join(owners: &[NodeId], members: &[Member], joiner: &Member) -> Vec<NodeId> {
     let (mut after, mut holdings) = (owners.to_vec(), holdings(owners, members));
     take_share(&mut after, &mut holdings, joiner);
     after
 }
 
-/// Gives partitions to `joiner`, one at a time, from the member that has the most for its weight,
-/// until another one would be unfair. Returns what `joiner` owns then.
+/// Gives partitions to `joiner` until it has its fair share. Each partition comes from the member
+/// that has the most for its weight. Returns the joiner's resulting `Holding`.
 fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) -> Holding {
     let partitions = owners.iter().filter(|owner| **owner == joiner.id).count() as u64;
     let mut own = Holding { node: joiner.id, weight: joiner.weight, partitions };
@@ -89,8 +94,8 @@ fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) 
         own.partitions += 1;
         *to_give.entry(giver.node).or_default() += 1;
     }
-    // Sort only the partitions of members that give some away: with many members these are few of
-    // all.
+    // Sort only the partitions of members that give some away. In a large cluster, that is a small
+    // part of all partitions.
     let from_givers: Vec<usize> =
         (0..owners.len()).filter(|p| to_give.contains_key(&owners[*p])).collect();
     for partition in in_token_order(joiner, from_givers) {
@@ -102,8 +107,8 @@ fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) 
     own
 }
 
-/// The table after `leaver` has left. Each of its partitions goes to the member that has the fewest
-/// for its weight. No other partition moves.
+/// Returns the owner of each partition after `leaver` has left. Each of the leaver's partitions
+/// goes to the member that has the fewest for its weight. No other partition moves.
 pub(super) fn leave(owners: &[NodeId], members: &[Member], leaver: &Member) -> Vec<NodeId> {
     let mut holdings = holdings(owners, members);
     let mut owners = owners.to_vec();
@@ -118,8 +123,8 @@ pub(super) fn leave(owners: &[NodeId], members: &[Member], leaver: &Member) -> V
     owners
 }
 
-/// The table after `node` has got another weight; `members` already contain it. The node takes or
-/// gives one partition at a time, as if it joined or left with the difference in weight.
+/// Returns the owner of each partition after the weight of `node` has changed. `members` already
+/// has the new weight. The node takes or gives one partition at a time until it has its fair share.
 pub(super) fn reweigh(owners: &[NodeId], members: &[Member], node: NodeId) -> Vec<NodeId> {
     let Some(member) = members.iter().find(|member| member.id == node) else {
         return owners.to_vec();

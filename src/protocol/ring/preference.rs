@@ -5,9 +5,11 @@ use crate::ids::NodeId;
 use alloc::vec::Vec;
 use core::fmt;
 
-/// The preference list of a key: all nodes, each machine once, in the order in which they are asked
-/// to store the key (paper §4.3). It is a place on the ring. The first N nodes are stored with that
-/// place. The fallbacks are computed on demand, by walking on along the ring.
+/// The preference list of a key: all nodes, each once, in the order in which they are asked to
+/// store the key (paper §4.3).
+///
+/// The value only points to a place on the ring. The first N nodes are precomputed for each place.
+/// The fallbacks are computed on demand, by walking further along the ring.
 #[derive(Clone, Copy)]
 pub struct PreferenceList<'ring> {
     lists: &'ring Lists,
@@ -77,14 +79,15 @@ impl<'ring> PreferenceList<'ring> {
     }
 }
 
-/// The members of the layout. Inside this module a node is its index here.
+/// The members of the layout. This module identifies a node by its index in `ids`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Nodes {
     pub(super) ids: Vec<NodeId>,
     /// The zone of each member, as the index of a member in that zone.
     pub(super) zones: Vec<u16>,
     pub(super) n: usize,
-    /// Whether all replicas are spread over the zones, and not only one for each zone.
+    /// Whether all N replicas are spread evenly over the zones. If false, each zone gets one
+    /// replica, and the remaining replicas ignore zones.
     pub(super) is_even: bool,
 }
 
@@ -93,9 +96,9 @@ impl Nodes {
         0..self.ids.len() as u16
     }
 
-    /// The first N nodes of a walk, spread over as many zones as possible (paper §4.6). A round
-    /// takes the next node of each zone. After one round, unless placement is even, the other nodes
-    /// follow in the order of the walk.
+    /// Picks a key's N owners from `walk`, the nodes in ring order, using as many zones as possible
+    /// (paper §4.6). Each round picks the next node of every zone. With even placement the rounds
+    /// repeat. Otherwise there is one round, and the remaining owners follow in ring order.
     fn first(&self, walk: &[u16]) -> impl Iterator<Item = NodeId> {
         let (mut first, mut taken) = (Vec::new(), IndexSet::default());
         for _ in 0..if self.is_even { self.n } else { 1 } {
@@ -117,20 +120,20 @@ pub(super) struct Lists {
     pub(super) nodes: Nodes,
     /// The member at each place of the ring, in the order of the walk.
     ring: Vec<u16>,
-    /// The owners for the walk that begins at each place: N nodes for each place, one after the
-    /// other.
+    /// The N owners for each place on the ring, concatenated into one vector.
     primaries: Vec<NodeId>,
-    /// The place at which the walk of each range begins.
+    /// For each range, the index in `ring` at which its preference list begins.
     pub(super) begins: Vec<u32>,
 }
 
 impl Lists {
-    /// The lists of the walks that begin at each place of a ring. `ring` names the member at each
-    /// place.
+    /// Computes the preference list that begins at each place on the ring. `ring` gives the member
+    /// at each place.
     pub(super) fn of_walks(ring: Vec<u16>, nodes: Nodes) -> Lists {
-        // The walk from one place is the walk from the next place with this place's node moved to
-        // the front. So the loops go backwards: the first round brings all nodes into order, the
-        // second one yields the walks. A node without a place on the ring stays at the end.
+        // `walk` lists the nodes in ring order from some place. Moving the previous place's node to
+        // the front gives the walk from that previous place, so both loops go backwards. The first
+        // loop puts all nodes in order, and the second produces the walks. A node without a place
+        // on the ring stays at the end.
         let mut walk: Vec<u16> = nodes.indexes().collect();
         ring.iter().rev().for_each(|node| move_to_front(&mut walk, *node));
         let mut primaries = alloc::vec![NodeId(0); ring.len() * nodes.n];

@@ -1,15 +1,16 @@
 //! N, R and W as part of a layout, so that they can change in a running cluster.
 //!
-//! Such a change has the stages of any other ([`crate::membership`]), and four more rules:
+//! Such a change has the same stages as any layout change ([`crate::membership`]), and four more
+//! rules:
 //!
 //! - Each layout has its own quorums. A put needs the old W of the old owners and the new W of the
 //!   new owners. A get needs the R of the layout that it reads.
 //! - Every owner in the next layout fetches its keys, even those that it owned before. An old put
-//!   is only on W old owners, and the new R may miss them all (`node/refill.rs`).
-//! - A get that restarts under another layout counts no copy that was served under the earlier one.
-//!   That copy may be from before its owner had fetched (`node/mod.rs`).
-//! - Fewer than R owners of a key may be declared down. They stay in the old layout, where R of
-//!   them could answer a get by themselves (`node/base/rings.rs`).
+//!   may be on only W old owners, and the new R may miss them all (`node/refill.rs`).
+//! - A get that restarts under a new layout ignores copies served under the earlier layout. The
+//!   owner may have sent such a copy before it fetched its keys (`node/mod.rs`).
+//! - Fewer than R owners of a key may be declared down. These owners keep using the old layout,
+//!   where R of them could answer a get by themselves (`node/base/rings.rs`).
 
 use super::LayoutError;
 use crate::settings::Settings;
@@ -33,7 +34,7 @@ impl Replication {
         Replication { n, r, w }
     }
 
-    /// `settings` with these N, R and W.
+    /// Returns `settings` with its N, R and W replaced by those of `self`.
     pub fn over(self, settings: &Settings) -> Settings {
         Settings { n: self.n, r: self.r, w: self.w, ..*settings }
     }

@@ -21,20 +21,21 @@ pub enum Strategy {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
     },
-    /// Strategy 2: the tokens of strategy 1 over equal partitions. The owners of a partition are
-    /// the nodes whose tokens come first from its end on, as in strategy 1 for its last position. A
-    /// token exactly on the end counts.
+    /// Strategy 2: the ring is cut into equal partitions, and nodes have random tokens as in
+    /// strategy 1. A partition's owners are the nodes with the first tokens at or after the
+    /// partition's end. These are the owners that strategy 1 gives to the partition's last
+    /// position.
     RandomTokensEqualPartitions {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
-        /// Q: the number of partitions. It should be much larger than S*T.
+        /// Q: the number of partitions. It should be much larger than the total number of tokens.
         partitions: u32,
     },
-    /// Strategy 3: equal partitions, each with an explicit first owner. With equal weights each
-    /// node is the first owner of Q/S partitions. The further owners of a partition are the first
-    /// owners of the partitions after it.
+    /// Strategy 3: equal partitions, each with an explicit first owner. With equal weights, all
+    /// nodes are the first owner of about the same number of partitions. The further owners of a
+    /// partition are the first owners of the partitions after it.
     EqualPartitions {
-        /// Q: the number of partitions. It should be much larger than S.
+        /// Q: the number of partitions. It should be much larger than the number of nodes.
         partitions: u32,
     },
     /// Strategy 3 with `placement = "even"`: a zone gets a further replica of a key only when every
@@ -55,7 +56,8 @@ impl Strategy {
         }
     }
 
-    /// T under strategies 1 and 2, and Q under strategies 2 and 3.
+    /// Returns the tokens per unit of weight (T) and the number of partitions (Q). Each is `None`
+    /// if the strategy does not use it.
     pub fn sizes(self) -> (Option<u32>, Option<u32>) {
         match self {
             Strategy::RandomTokens { tokens } => (Some(tokens), None),
@@ -74,7 +76,8 @@ impl Strategy {
 pub struct Member {
     /// The node's id, which stays when its address changes.
     pub id: NodeId,
-    /// The name. Its hashes are the member's tokens, so another name means other ranges.
+    /// The member's name. Its tokens are hashes of the name, so a different name gives it different
+    /// ranges.
     pub name: String,
     /// The capacity in units of the operator's choice, at least 1.
     pub weight: u32,
@@ -86,8 +89,9 @@ pub struct Member {
     pub address: String,
 }
 
-/// The tokens of all members in ring order, each with the member's index. Of two equal tokens, the
-/// one with the smaller index comes first. It owns the range, and the range of the other is empty.
+/// Returns the tokens of all members in ring order, each with its member's index. If two tokens are
+/// equal, the one with the smaller index comes first and owns the range. The other token's range is
+/// empty.
 pub(super) fn random_tokens(members: &[Member], tokens: u32) -> Vec<(Position, u16)> {
     let mut ring = Vec::new();
     for (index, member) in (0..).zip(members) {

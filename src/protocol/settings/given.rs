@@ -17,7 +17,7 @@ pub enum Given {
     Number(i64),
     /// A string.
     Text(String),
-    /// Another type, by its name in TOML, such as `boolean`.
+    /// A value of any other type. The string is the type's name in TOML, such as `boolean`.
     #[serde(skip)]
     Other(String),
 }
@@ -63,8 +63,8 @@ impl Choice<'_> {
         }
     }
 
-    /// Reads a number of replicas, which is at most `most`. For the error message, `of` names the
-    /// setting with the value `most`.
+    /// Reads a number of replicas, which must be at most `most`. The error message names `of` as
+    /// the setting that imposes this limit, and gives `why` as the reason.
     pub(super) fn replicas(&self, most: u32, of: &str, why: &str) -> Result<u8, Problem> {
         let key = self.key;
         match self.value {
@@ -76,7 +76,8 @@ impl Choice<'_> {
         }
     }
 
-    /// Reads R or W: a number, or the name of a level that is the same number for all keys.
+    /// Reads R or W: a number, or `one`, `quorum` or `all`. Levels that depend on zones are
+    /// refused.
     pub(super) fn quorum_size(&self, n: u8, why: &str) -> Result<u8, Problem> {
         let (key, Given::Text(text)) = (self.key, &self.value) else {
             return self.replicas(n.into(), "n", why);

@@ -108,7 +108,7 @@ impl Versioning {
 }
 
 impl Settings {
-    /// These N, R and W, and the defaults of all other settings.
+    /// Returns settings with the given N, R and W, and defaults for everything else.
     pub const fn new(n: u8, r: u8, w: u8) -> Settings {
         Settings {
             n,
@@ -139,7 +139,8 @@ impl Settings {
         Settings::new(1, 1, 1).with(nodes, given)
     }
 
-    /// These settings, changed where `given` has a value.
+    /// Returns these settings with overrides applied. `given` returns the new value for a key, if
+    /// any.
     pub fn with(
         mut self,
         nodes: Option<u32>,
@@ -170,8 +171,8 @@ impl Settings {
         Layout::new(self.strategy, self.n, members)
     }
 
-    /// The smallest cluster in which all these settings have an effect: N nodes, and one fallback
-    /// if quorums are sloppy.
+    /// The size of the smallest cluster in which all these settings have an effect: N nodes, plus
+    /// one fallback if quorums are sloppy.
     pub fn least_nodes(&self) -> u8 {
         self.n.saturating_add(self.quorum.is_sloppy().into())
     }

@@ -31,13 +31,13 @@ impl Settings {
         format!("{lost}{replaced}{} {}", self.about_writes(), self.about_reads(nodes))
     }
 
-    /// The faults that an acknowledged write survives.
+    /// Returns a sentence that says which faults an acknowledged write survives.
     fn about_writes(&self) -> String {
         let is_durable = match self.durability {
             DurabilityMode::Durable => true,
             DurabilityMode::Buffered => false,
-            // Only one replica writes durably, and the put surely waits for that one only if it
-            // waits for all.
+            // Only one replica writes durably. A put is sure to wait for that replica only if W
+            // equals N.
             DurabilityMode::OneDurable => self.w == self.n,
         };
         let (one, many) = match is_durable {
@@ -51,7 +51,7 @@ impl Settings {
         }
     }
 
-    /// Which writes a read returns.
+    /// Returns a sentence that says which writes a read is guaranteed to return.
     fn about_reads(&self, nodes: u32) -> String {
         // Only a sloppy quorum reads from fallbacks, and only if the cluster has more than N nodes.
         let has_fallbacks = self.quorum == Quorum::Sloppy && nodes > self.n.into();

@@ -17,7 +17,8 @@ pub struct Setting {
     pub names: &'static [(&'static str, &'static str)],
     /// Returns the value; `None` if the setting does not apply.
     pub(super) get: fn(&Settings) -> Option<Given>,
-    /// Sets the value, if it is possible together with the settings above this one in the table.
+    /// Sets the value. Fails if the value conflicts with a setting that comes earlier in
+    /// `SETTINGS`.
     pub(super) set: fn(&mut Settings, &Choice<'_>) -> Result<(), Problem>,
 }
 
@@ -147,9 +148,9 @@ pub const SETTINGS: &[Setting] = &[
         get: |it| Some(switch(it.reap)),
         set: |it, to| {
             it.reap = to.is_on()?;
-            // After a tombstone was reaped, a late copy of it must not cover a new put. The fresh
-            // epoch of a dotted version prevents that, and so does a later stamp. A vector clock
-            // would begin at 1 again (bug B1).
+            // After a tombstone is reaped, a late copy of it must not override a new put. Dotted
+            // versions prevent that with a new epoch, and last-writer-wins with a later timestamp.
+            // A vector clock would restart at 1, so the tombstone would win (museum bug B1).
             if it.reap && !matches!(it.versioning, Versioning::Dotted | Versioning::LastWriterWins)
             {
                 let name = it.versioning.name();
@@ -237,8 +238,8 @@ const PLACEMENTS: &[(&str, &str)] = &[
 ];
 
 /// The keys of the table `[cluster]`: `nodes`, the settings, then `weights`, `zones` and the
-/// cluster's `name`. Three of the extra keys describe the nodes, as `[[nodes]]` does in the file of
-/// a single node.
+/// cluster's `name`. `nodes`, `weights` and `zones` describe the members; a single node's
+/// configuration file uses `[[nodes]]` for that.
 pub const CLUSTER_KEYS: &[&str] = &{
     let mut keys = ["nodes"; SETTINGS.len() + 4];
     let mut index = 0;
@@ -259,7 +260,7 @@ pub(super) const VERSIONINGS: &[(&str, &str)] = &[
 ];
 
 impl Setting {
-    /// The help text of one value. For a number it is the text of the setting.
+    /// Returns the help text of `value`. A number has none, so it gets the setting's help text.
     pub fn about(&self, value: &Given) -> &'static str {
         let is_it = |(name, _): &&(&str, &str)| matches!(value, Given::Text(text) if text == name);
         self.names.iter().find(is_it).map_or(self.about, |(_, about)| about)

@@ -18,8 +18,9 @@ pub struct Dotted {
 }
 
 impl Dotted {
-    /// Whether the siblings are sorted, and the vector contains the dot of each. Otherwise no
-    /// context could cover that sibling, and no put could ever replace it.
+    /// Whether the object is well-formed: the siblings are sorted, and `seen` contains each
+    /// sibling's dot. No context could cover a sibling that `seen` lacks, so no put could replace
+    /// it.
     pub(super) fn is_sound(&self) -> bool {
         let mut dots = self.siblings.iter().map(|(dot, _)| dot);
         dots.clone().is_sorted_by(|one, next| one < next)
@@ -56,8 +57,9 @@ impl Dotted {
         for (mine, theirs) in [(self, other), (other, self)] {
             for sibling @ &(dot, ref written) in &mine.siblings {
                 match theirs.sibling(dot) {
-                    // Two values under one dot violate `unique-dots`. Every replica must keep the
-                    // same one, or they never agree.
+                    // Two values with the same dot violate the property `unique-dots`. If it
+                    // happens anyway, every replica must keep the same value, or they never
+                    // converge.
                     Some(rival) if rival > written => {}
                     None if theirs.seen.contains(dot) => {}
                     _ => kept.push(sibling),

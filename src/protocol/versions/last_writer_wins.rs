@@ -25,8 +25,8 @@ impl Register {
         self.0.as_ref().map(|&(stamp, _)| stamp)
     }
 
-    /// The new stamp is higher than the one that the client has read and the one held here.
-    /// Otherwise a put could lose against the version that it replaces (bug H4).
+    /// Writes a version whose stamp is higher than both `read`, which the client has seen, and the
+    /// stored stamp. Otherwise a put could lose to the version that it replaces (museum bug H4).
     pub(super) fn put(
         &self,
         read: Option<WriteStamp>,

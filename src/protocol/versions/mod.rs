@@ -61,11 +61,11 @@ pub struct Written {
 /// always send the whole object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Object {
-    /// Under [`Versioning::Dotted`].
+    /// An object with dotted version vectors ([`Versioning::Dotted`]).
     Dotted(Dotted),
-    /// Under [`Versioning::VectorClock`].
+    /// An object with vector clocks ([`Versioning::VectorClock`]).
     Clocked(Clocked),
-    /// Under [`Versioning::LastWriterWins`].
+    /// An object with a single timestamped version ([`Versioning::LastWriterWins`]).
     Register(Register),
 }
 
@@ -89,12 +89,12 @@ pub struct NewVersion {
     pub dot: Dot,
     /// The coordinator's time, for last-writer-wins and for truncating vector clocks.
     pub stamp: Stamp,
-    /// The wrong decisions to make; none in production.
+    /// The known bugs to re-create deliberately; none in production.
     pub policy: Policy,
 }
 
 impl NewVersion {
-    /// The stamps of a new version under the safe policy.
+    /// Creates the stamps of a new version, with no known bug enabled.
     pub fn new(dot: Dot, stamp: Stamp) -> NewVersion {
         NewVersion { dot, stamp, policy: Policy::default() }
     }
@@ -194,8 +194,9 @@ impl Object {
         }
     }
 
-    /// Whether this copy holds the version with `dot`, or a version that has replaced it. Under
-    /// schemes without dots it finds only the version itself, by the request `by`.
+    /// Whether this copy holds the version with `dot`, or a version that has replaced it. Schemes
+    /// without dots look for the sibling written by the request `by`, so they miss a replaced
+    /// version.
     pub fn holds(&self, dot: Dot, by: RequestId) -> bool {
         match self {
             Object::Dotted(object) => object.seen.contains(dot),
@@ -242,8 +243,8 @@ impl Object {
         }
     }
 
-    /// Replaces the values of the siblings in their order, and returns the old ones. Tombstones
-    /// stay. If `values` are too few, the other siblings get empty ones.
+    /// Replaces the siblings' values with `values`, in order, and returns the old values.
+    /// Tombstones are skipped. If `values` is too short, the remaining siblings get empty values.
     pub fn replace_values(&mut self, values: Vec<Value>) -> Vec<Value> {
         let siblings: Vec<&mut Written> = match self {
             Object::Dotted(object) => object.siblings.iter_mut().map(|(_, it)| it).collect(),
@@ -272,7 +273,7 @@ impl Context {
         }
     }
 
-    /// The number of actors of which the context knows more than `copy`.
+    /// Counts the entries of this context that contain writes which `copy` has not seen.
     pub fn unknown_to(&self, copy: &Object) -> usize {
         match (self, copy) {
             (Context::Dotted(read), Object::Dotted(copy)) => read.lacking(&copy.seen),

@@ -3,7 +3,7 @@
 //!
 //! This scheme exists because the paper describes it. It is not safe: two puts with the same
 //! context through one coordinator get the clocks {S:2} and {S:3}, and the second silently replaces
-//! the first (bug A1).
+//! the first (museum bug A1).
 
 use super::{NewVersion, Stamp, Written};
 use crate::ids::NodeId;
@@ -49,9 +49,10 @@ impl VectorClock {
         }
     }
 
-    /// Drops the oldest pairs until `limit` are left. Of pairs with equal times, the smaller node
-    /// id goes first, so that all replicas drop the same one (bug A12). The pair of `newest` goes
-    /// last, even if its clock is behind: without it the new version would look like an old one.
+    /// Drops the oldest entries until `limit` are left. If times are equal, the smaller node id is
+    /// dropped first, so that all replicas drop the same entry (museum bug A12). The entry of the
+    /// coordinator `newest` is dropped last, even if its time is older. Without that entry, the new
+    /// version would look like an old one.
     fn truncate(&mut self, limit: usize, newest: NodeId, policy: Policy) {
         while self.0.len() > limit {
             let ages = self.0.iter().map(|(&node, &(_, at))| (node == newest, at, node));
@@ -78,8 +79,8 @@ impl Clocked {
         clock
     }
 
-    /// "Sx increases its sequence number" (§4.4): the new counter is one more than the highest that
-    /// the coordinator knows of itself, from the context or from its own copy.
+    /// Adds a new version (paper §4.4). The coordinator's counter in the new clock is one more than
+    /// its highest counter in `context` or in this copy.
     pub(super) fn put(
         &self,
         context: &VectorClock,

@@ -12,16 +12,17 @@ use serde::{Deserialize, Serialize};
 )]
 pub struct Incarnation(pub u64);
 
-/// An epoch of one incarnation of a node for one key. When the node may have forgotten a counter,
-/// it begins a new epoch, whose counters start at 1. The shell supplies epochs and never the same
-/// one twice.
+/// The part of an actor's identity that lets a node restart its counter for a key. When the node
+/// may have forgotten the counter, it begins a new epoch and counts from 1. The shell supplies the
+/// epochs, and never supplies the same one twice.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Epoch(pub u64);
 
-/// An actor: one incarnation of a node in one epoch. Its counter for a key starts at 1, and no
-/// number is given twice: otherwise one dot would name two writes (bugs A2 to A6).
+/// The identity that issues dots: a node, its incarnation and an epoch. An actor's counter for a
+/// key starts at 1 and never repeats. Otherwise one dot would name two writes (museum bugs A2 to
+/// A6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Actor {
     /// The coordinator.
@@ -44,15 +45,15 @@ pub struct Dot {
 /// A set of dots of one key: a version vector with exceptions (paper §4.4; Malkhi, Terry, "Concise
 /// Version Vectors in WinFS", 2005).
 ///
-/// An actor usually has one range that begins with its first event, as in a plain version vector.
-/// Gaps arise when a node makes a new version without holding its earlier ones, for instance a
-/// fallback that has released its hint. The new version must not claim the earlier events: replicas
-/// would take their values for replaced, and drop them (bug A16). A gap closes when copies with the
-/// missing events are merged.
+/// An actor usually has one range of counters that starts at 1, as in a plain version vector. A gap
+/// arises when a node creates a version without holding its earlier ones, for example a fallback
+/// that has handed off its hint. The new vector must not include the earlier dots. Replicas would
+/// otherwise treat those values as replaced, and drop them (museum bug A16). The gap closes when a
+/// copy with the missing dots is merged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionVector(
-    /// The first dot of each range and the counter of its last, sorted. Ranges of one actor neither
-    /// overlap nor touch, so equal sets have equal encodings.
+    /// Sorted ranges of dots, each as its first dot and its last counter. Ranges of one actor
+    /// neither overlap nor touch, so equal sets have equal encodings.
     Vec<(Dot, u64)>,
 );
 
@@ -87,7 +88,8 @@ impl VersionVector {
         });
     }
 
-    /// The end of the last range of the dot's actor that begins at the dot or before.
+    /// Finds the last range of `dot.actor` that starts at or before `dot`, and returns its last
+    /// counter.
     fn end_near(&self, dot: Dot) -> Option<u64> {
         let (near, end) = self.0[..self.0.partition_point(|(first, _)| *first <= dot)].last()?;
         (near.actor == dot.actor).then_some(*end)
@@ -107,7 +109,7 @@ impl VersionVector {
         self.end_near(first).is_some_and(|end| last <= end)
     }
 
-    /// The first dot of each range, and the counter of its last.
+    /// Returns the set as ranges of dots, each as its first dot and its last counter.
     #[doc(hidden)]
     pub fn ranges(&self) -> &[(Dot, u64)] {
         &self.0
@@ -123,8 +125,8 @@ impl VersionVector {
         self.0.iter().filter(|&&(first, last)| !other.contains_range(first, last)).count()
     }
 
-    /// Whether the ranges are as [`Self::add`] and [`Self::merge`] make them. Ranges from a broken
-    /// peer may overlap, or be out of order.
+    /// Whether the ranges are sorted, non-empty and separated by gaps, as [`Self::add`] and
+    /// [`Self::merge`] leave them. Ranges from a broken peer may overlap, or be out of order.
     pub(super) fn is_canonical(&self) -> bool {
         let is_range = |(first, last): &(Dot, u64)| 0 < first.counter && first.counter <= *last;
         let is_apart = |((first, last), (next, _)): (&(Dot, u64), &(Dot, u64))| {
