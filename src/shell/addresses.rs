@@ -1,14 +1,15 @@
-//! Which address belongs to which node, and whether a message really comes from the node that it
-//! names.
+//! Maps nodes to addresses, and checks that a message comes from the node that it names as its
+//! sender.
 //!
-//! A cluster without secrets has only this check (`wire/seal/mod.rs` has the other). A message
-//! counts as a member's if it comes from an address that a known layout gives this member. While a
-//! change moves a member to a new address, both addresses count, and messages to the member go to
-//! both.
+//! In a cluster without secrets, this is the only check of the sender (`wire/seal/mod.rs`
+//! authenticates with secrets). A message counts as a member's if a known layout lists its source
+//! address for that member. While a layout change moves a member to a new address, both addresses
+//! count, and messages to the member go to both.
 //!
-//! A member's host name may lead to another address than the layout has. Then both count. Messages
-//! go to the one at which the member was last heard, and until then to both: an operator may have
-//! moved it, and left the name behind.
+//! A member's host name may resolve to an address that differs from the one in the layout. Then
+//! both addresses count. Messages go to the address from which the member last sent. Until it has
+//! sent from either, they go to both, because an operator may have moved the member without
+//! updating its host name.
 //!
 //! A node that is no member may write from any address; the answer goes back there. The core
 //! ignores such messages, except that it sends the current layout to a node that was removed
@@ -26,18 +27,20 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
-/// Non-members whose last address is remembered. The oldest entry is dropped first.
+/// The maximum number of non-members whose last address is remembered. The oldest entry is dropped
+/// first.
 const MAX_STRANGERS: usize = 64;
 
 #[derive(Debug)]
 pub(crate) struct AddressBook {
     me: NodeId,
-    /// The founders, from the configuration.
+    /// The addresses of the cluster's founding members, from the configuration.
     seeds: BTreeMap<NodeId, SocketAddr>,
     /// The members of the current and of the next layout. A member has two addresses while it
     /// moves.
     members: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
-    /// The same as the layouts have them, without the addresses of host names.
+    /// The members' addresses as the layouts list them. Unlike `members`, this ignores the
+    /// addresses that host names resolve to.
     listed: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
     resolved: BTreeMap<NodeId, Resolved>,
     /// Non-members that sent a message, with their addresses, oldest first.
@@ -50,8 +53,8 @@ pub(crate) struct AddressBook {
 #[derive(Clone, Copy, Debug)]
 struct Resolved {
     address: SocketAddr,
-    /// Whether the node was last heard at this address; `None` if it was not heard since the name
-    /// leads here.
+    /// Whether the node's last message came from `address`. `None` if no message has come since the
+    /// host name began to resolve to `address`.
     is_used: Option<bool>,
 }
 
@@ -61,7 +64,7 @@ impl AddressBook {
         AddressBook { me, seeds, members, listed, resolved, strangers, digest: None }
     }
 
-    /// Replaces the members' addresses if `membership` is new. Returns whether it was.
+    /// Replaces the members' addresses if `membership` has changed. Returns true if it has.
     pub(crate) fn learn(&mut self, membership: &Membership) -> bool {
         if self.digest.replace(membership.digest()) == Some(membership.digest()) {
             return false;
@@ -69,7 +72,7 @@ impl AddressBook {
         self.listed = addresses(membership);
         for (node, known) in &mut self.listed {
             if known.is_empty() {
-                // The layout of a scenario has no addresses.
+                // A scenario's layout lists no addresses, so use the configured one.
                 known.extend(self.seeds.get(node));
             }
         }
@@ -78,7 +81,7 @@ impl AddressBook {
         true
     }
 
-    /// Takes the address of a node's host name. Returns whether it is new.
+    /// Records the address that a node's host name resolves to. Returns whether it is new.
     pub(crate) fn resolve(&mut self, node: NodeId, address: SocketAddr) -> bool {
         if self.resolved.get(&node).is_some_and(|known| known.address == address) {
             return false;
@@ -94,14 +97,16 @@ impl AddressBook {
         self.members.clone_from(&self.listed);
         for (node, mine) in &self.resolved {
             let Some(known) = self.members.get_mut(node) else { continue };
-            // Containers take over each other's addresses.
+            // Drop a listed address if a host name now resolves to it: one container may have taken
+            // over the address of another.
             known.retain(|listed| self.resolved.values().all(|other| other.address != *listed));
             known.insert(mine.address);
         }
     }
 
-    /// The members that were last heard at the address of their host name, unless the layouts have
-    /// just that address.
+    /// Returns the members that have moved, with their new addresses. A member has moved if its
+    /// last message came from the address of its host name. It is left out if the layouts already
+    /// list that address and no other.
     pub(crate) fn moved(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
         let used = self.resolved.iter().filter(|(_, it)| it.is_used == Some(true));
         used.map(|(node, it)| (*node, it.address)).filter(|(node, address)| {
@@ -129,7 +134,8 @@ impl AddressBook {
             all.to_mut().retain(|known| (*known == address) == is_used);
         }
         if all.is_empty() {
-            // A node that has left the cluster, or this node has not heard of any layout yet.
+            // `node` has left the cluster, or this node knows no layout yet. Use the configured
+            // address.
             all.to_mut().extend(self.seeds.get(&node));
         }
         for (_, address) in self.strangers.iter().filter(|(who, _)| *who == node) {
@@ -143,7 +149,7 @@ impl AddressBook {
         self.members.values().flatten().chain(self.seeds.values()).copied().collect()
     }
 
-    /// The same addresses, each with its node.
+    /// Returns the address of every member and founder, paired with the node's id.
     pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, NodeId)> {
         let members =
             self.members.iter().flat_map(|(node, all)| all.iter().map(move |at| (node, at)));
@@ -178,7 +184,7 @@ impl AddressBook {
     }
 }
 
-/// Each member's addresses in the current layout and, during a change, the next one.
+/// Returns each member's addresses in the current layout and, during a change, in the next layout.
 fn addresses(membership: &Membership) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
     let next = membership.change().map(|change| &change.layout);
     of_layouts([membership.current()].into_iter().chain(next))

@@ -8,15 +8,15 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::ops::{Deref, DerefMut};
 
-/// The settings of a cluster, plus the keys with which a scenario describes its nodes. So a table
-/// that was copied from a scenario is accepted here, if these keys match the nodes of the file. The
-/// settings can be accessed directly.
+/// The `[cluster]` table: the cluster's settings, plus the keys that a scenario uses to describe
+/// its nodes. So a table copied from a scenario is accepted, if those keys match the nodes listed
+/// in the file. The table dereferences to its settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterTable {
     #[serde(flatten)]
     pub settings: Settings,
-    /// Tells the cluster from others with the same nodes and settings. Then a node refuses their
-    /// data folders.
+    /// A name that distinguishes this cluster from others with the same nodes and settings. A node
+    /// refuses the data folder of a cluster with a different name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -6,8 +6,8 @@ use dynamo_protocol::door::{Ignored, Note};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The counters of a node, beside those of [`Refused`] and of injected faults. `tests/health.rs`
-/// names one that is missing.
+/// The names of a node's counters, except those of [`Refused`] and of injected faults.
+/// `tests/health.rs` reports any name that is missing here.
 const OF_A_NODE: &str = "\
     acknowledgements commits deferred dropped-copies exchanged fallback-puts fallback-reads flushes forwarded-puts \
     fresh-epoch ignored-bad-command ignored-bad-start ignored-disk-full ignored-duplicate ignored-foreign-object \
@@ -23,8 +23,8 @@ const OF_A_NODE: &str = "\
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 impl Counters {
-    /// Every counter of a node, at 0. Prometheus misses the first event of a series that does not
-    /// begin at 0.
+    /// Returns all of a node's counters, set to 0. Prometheus misses the first event of a series
+    /// that does not begin at 0.
     pub fn zeros() -> Counters {
         let refusals = Refused::ALL.iter().map(|why| why.name());
         Counters(OF_A_NODE.split(' ').chain(refusals).map(|name| (name, 0)).collect())
@@ -60,7 +60,7 @@ impl fmt::Display for Counters {
     }
 }
 
-/// The counter of each note of the core.
+/// Returns the name of the counter for a `Note`, an event that the protocol core reports.
 pub fn of_note(note: Note) -> &'static str {
     match note {
         Note::Siblings(_) => "siblings",

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::ops::Add;
 use std::time::Duration;
 
-/// The longest time between two offers of hints to a home that does not answer.
+/// The longest interval between two attempts to hand off hints to an owner that does not answer.
 pub const MAX_HANDOFF: Duration = Duration::from_secs(10);
 
 /// The base lengths of the core's delays, in milliseconds.
@@ -21,23 +21,22 @@ pub struct Lengths {
     /// 2.5 times as long. The default is less than half of a client's timeout, so that a sloppy
     /// quorum can ask fallbacks and still answer in time.
     pub request_timeout_ms: u64,
-    /// How long read repair waits for the replicas that the answer did not need.
+    /// How long read repair waits for the remaining replicas after the client has its answer.
     pub straggler_timeout_ms: u64,
-    /// How long until hints are offered to a home that answers. While it does not answer, the time
-    /// doubles, up to [`MAX_HANDOFF`].
+    /// The delay before hints are offered to their owner. While the owner does not answer, the
+    /// delay doubles, up to [`MAX_HANDOFF`].
     pub handoff_ms: u64,
     /// How often a suspected node is pinged.
     pub retry_ms: u64,
-    /// The average time between two comparisons of copies with the same node. Each time is drawn
-    /// between 50 % and 150 % of it.
+    /// The average interval between two anti-entropy exchanges with the same node. Each interval is
+    /// drawn at random between 50 % and 150 % of this value.
     pub exchange_ms: u64,
-    /// How long a node waits between the rounds that remove a tombstone. No message may live
-    /// longer.
+    /// How long a node waits between the rounds that remove a tombstone. No message may stay in
+    /// flight for longer than this.
     pub reap_ms: u64,
     /// How often a node gossips while the membership does not change (paper §4.8).
     pub gossip_ms: u64,
-    /// How long a node waits between two batches of the work that a change of the layout leaves
-    /// behind.
+    /// The pause between two batches of cleanup after a layout change.
     pub settle_ms: u64,
 }
 
@@ -53,7 +52,7 @@ impl Lengths {
         settle_ms: 5,
     };
 
-    /// All lengths with their names in files.
+    /// Returns each length with the name that it has in configuration files.
     pub fn named(&self) -> [(&'static str, u64); 8] {
         [
             ("request-timeout-ms", self.request_timeout_ms),
@@ -78,7 +77,8 @@ impl Default for Lengths {
 #[derive(Debug)]
 pub struct Delays {
     lengths: Lengths,
-    /// How often the handoff timer was set since the home last sent a message.
+    /// For each owner of hints: how many times the handoff timer was set since that owner last sent
+    /// a message.
     offers: BTreeMap<NodeId, u32>,
 }
 
@@ -96,12 +96,13 @@ impl Delays {
         chance: impl FnOnce() -> f64,
     ) -> Duration {
         match timer {
-            // The other node may have to ask fallbacks, and must still be able to answer in time.
+            // This put was forwarded. Its coordinator may have to ask fallbacks too, so wait long
+            // enough for its answer.
             Timer::Request(id) if node.is_forwarded(id) => {
                 ms(self.lengths.request_timeout_ms) * 5 / 2
             }
-            // Ask for the next page soon if one is lost: reads wait for a refilling node, and a
-            // page takes many datagrams.
+            // Retry soon if a page of the refill is lost. A page takes many datagrams, and reads
+            // wait for a refilling node.
             Timer::Exchange(_) if node.is_refilling() => ms(self.lengths.exchange_ms) / 8,
             _ => self.usual(timer, delay, chance()),
         }
@@ -130,7 +131,8 @@ impl Delays {
         }
     }
 
-    /// A message has come from `node`: offer its hints soon again.
+    /// Records that a message has arrived from `node`. Resets the handoff backoff, so that hints
+    /// for `node` are offered again soon.
     pub fn heard<T>(&mut self, node: NodeId, timers: &mut Timers<T>, now: T)
     where
         T: Copy + Ord + Add<Duration, Output = T>,

@@ -7,8 +7,8 @@
 //! begin, inputs, timers | send what rests on no write | commit | release | send the rest
 //! ```
 //!
-//! A datagram that leaves before its commit acknowledges a write that a crash can lose. Do not
-//! override the methods that fix this order.
+//! Sending a datagram before its commit would acknowledge a write that a crash can still lose. Do
+//! not override the methods that fix this order.
 
 use crate::node::{Now, Shell};
 use crate::wire::codec::Datagram;
@@ -19,7 +19,7 @@ use dynamo_protocol::store::Store;
 pub enum Commit {
     /// The writes are on disk.
     Done,
-    /// The driver calls [`Driver::release`] when the writes are on disk.
+    /// The writes are not on disk yet. The driver calls [`Driver::release`] when they are.
     Pending,
 }
 
@@ -48,8 +48,8 @@ pub trait Driver {
         true
     }
 
-    /// Runs a whole iteration. `receive` passes the inputs to the shell; then the timers fire that
-    /// are due.
+    /// Runs one iteration of the event loop. First `receive` passes the inputs to the shell, then
+    /// the due timers fire.
     fn iterate(
         &mut self,
         receive: impl FnOnce(&mut Self) -> Result<(), Self::Error>,
@@ -62,8 +62,8 @@ pub trait Driver {
         })
     }
 
-    /// Runs an iteration in which nothing happens by itself: for an operator's command, or the step
-    /// of a trace.
+    /// Runs one iteration of the event loop without firing timers. Used for an operator's command,
+    /// or for one step of a replayed trace.
     fn iterate_without_timers(
         &mut self,
         receive: impl FnOnce(&mut Self) -> Result<(), Self::Error>,
@@ -74,7 +74,7 @@ pub trait Driver {
         self.commit_and_send()
     }
 
-    /// Ends a batch: commits its writes, then sends the datagrams that rest on them.
+    /// Ends a batch: commits its writes, then sends the datagrams that depend on those writes.
     fn commit_and_send(&mut self) -> Result<(), Self::Error> {
         self.check()?;
         send_ready(self);
@@ -98,7 +98,7 @@ fn send_ready(driver: &mut (impl Driver + ?Sized)) {
     }
 }
 
-/// A driver whose clock stands still, and that collects the datagrams.
+/// A driver with a fixed time, which collects outgoing datagrams in `sent`.
 pub struct InMemory<'a, S, E> {
     pub shell: &'a mut Shell<S>,
     pub now: Now,

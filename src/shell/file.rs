@@ -10,12 +10,13 @@ use toml::de::{DeTable, DeValue};
 #[derive(Debug, thiserror::Error)]
 #[error("{place}: {problem}")]
 pub struct BadFile {
-    /// The file, and the line if the problem is in one.
+    /// The file name, with the line number if the problem is on a specific line.
     pub place: String,
     pub problem: String,
 }
 
-/// Parses the text of a file. `check` compares its `[cluster]` with the nodes that the file names.
+/// Parses the text of a TOML file. The callback `check` compares the `[cluster]` table with the
+/// nodes that the file lists.
 pub fn parse<T: DeserializeOwned>(
     file: &Path,
     text: &str,

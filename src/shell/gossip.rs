@@ -42,14 +42,14 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
         GossipClock { pace, slow, interval, next: first, candidates, is_stirred: false }
     }
 
-    /// The core wants to gossip with `peer`.
+    /// Adds `peer` to the candidates for gossip.
     pub fn add(&mut self, peer: NodeId) {
         if let Err(place) = self.candidates.binary_search(&peer) {
             self.candidates.insert(place, peer);
         }
     }
 
-    /// The core no longer wants to gossip with `peer`. Returns whether it did.
+    /// Removes `peer` from the gossip candidates. Returns whether it was a candidate.
     pub fn remove(&mut self, peer: NodeId) -> bool {
         let place = self.candidates.binary_search(&peer);
         place.map(|place| self.candidates.remove(place)).is_ok()
@@ -60,7 +60,7 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
         (!self.candidates.is_empty()).then_some(self.next)
     }
 
-    /// The membership has changed, so the next tick should come soon.
+    /// Records that the membership has changed. With the adaptive pace, the next tick comes early.
     pub fn stir(&mut self, now: T) {
         self.is_stirred = true;
         if self.pace == Pace::Adaptive {

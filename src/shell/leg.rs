@@ -1,5 +1,5 @@
-//! Sorts messages by the four legs of the WARS model (PBS), so that each leg can have a latency of
-//! its own.
+//! Classifies messages into the four legs of the WARS model from the paper on Probabilistically
+//! Bounded Staleness (PBS), so that each leg can have its own latency.
 
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 
@@ -8,11 +8,11 @@ use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 pub enum Leg {
     /// W: a write on its way to a replica.
     Write,
-    /// A: its acknowledgement.
+    /// A: a replica's acknowledgement of a write.
     Acknowledgement,
     /// R: a read on its way to a replica.
     Read,
-    /// S: its answer.
+    /// S: a replica's response to a read.
     Answer,
 }
 

@@ -15,7 +15,7 @@ const BOUNDS_US: [u64; 14] = [
 const OPERATIONS: [&str; 2] = ["get", "put"];
 const RESULTS: [&str; 3] = ["ok", "refused", "failed"];
 
-/// The requests of one operation that this node has answered.
+/// Counts and latencies of the answered requests of one kind, get or put.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Requests {
     results: [u64; RESULTS.len()],
@@ -39,12 +39,12 @@ impl Requests {
     }
 }
 
-/// A node at one moment.
+/// A snapshot of a node's metrics.
 #[derive(Clone, Debug)]
 pub struct Metrics {
     /// Why the node is not ready; `None` if it is.
     pub unready: Option<&'static str>,
-    /// Name, help text and value.
+    /// Each gauge as `(name, help text, value)`.
     pub(crate) gauges: Vec<(&'static str, &'static str, f64)>,
     pub(crate) requests: [Requests; OPERATIONS.len()],
     pub(crate) counters: Counters,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// A point in time. For the shell it is the time since its driver's start.
 pub trait Moment: Copy + Ord + Add<Duration, Output = Self> + Sub<Output = Duration> {
-    /// The time since `earlier`; zero if that is later.
+    /// Returns the time since `earlier`, or zero if `earlier` is after `self`.
     fn since(self, earlier: Self) -> Duration {
         if self > earlier { self - earlier } else { Duration::ZERO }
     }

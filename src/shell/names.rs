@@ -4,8 +4,8 @@ use dynamo_protocol::membership::Membership;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-/// `text` with each id that is a word of its own replaced by the member's name. The core quotes
-/// names in its sentences, so a node called "n1" is not taken for the id n1.
+/// Replaces each word of `text` that is a node id with that member's name. The core puts quotes
+/// around names in its messages, so the name "n1" is not mistaken for the id n1.
 pub(crate) fn named(text: &str, known: Option<&Arc<Membership>>) -> String {
     let name = |word: &str| {
         let id = word.trim_end_matches([',', ';']);
@@ -16,7 +16,7 @@ pub(crate) fn named(text: &str, known: Option<&Arc<Membership>>) -> String {
     words.collect::<Vec<String>>().join(" ")
 }
 
-/// The debug form of `what`, with names for ids.
+/// Formats `what` with `Debug`, and replaces node ids with names.
 pub(crate) fn debugged(what: &impl Debug, known: Option<&Arc<Membership>>) -> String {
     let members = known.into_iter().flat_map(|membership| membership.members());
     members.fold(format!("{what:?}"), |text, member| {

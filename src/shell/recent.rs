@@ -28,7 +28,8 @@ impl<T: Moment> RecentBytes<T> {
         self.current = self.current.saturating_add(bytes);
     }
 
-    /// The bytes of the last whole period, or of the present one if these are more.
+    /// Returns the byte count of the last complete period or of the current period, whichever is
+    /// larger.
     pub(crate) fn get(&self, now: T) -> usize {
         match self.periods_since(now) {
             0 => self.current.max(self.previous),

@@ -1,18 +1,17 @@
-//! Text files as people and programs save them: with a byte order mark, in UTF-16, and sometimes
-//! much too large.
+//! Reads text files. Handles byte order marks and UTF-16, and refuses files that are too large.
 
 use anyhow::{Context as _, Result, ensure};
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-/// The largest file of settings.
+/// The maximum size of a settings file.
 pub const MAX_BYTES: u64 = 1 << 20;
 
 /// The text of a file, without its byte order mark. Errors name the file.
 ///
 /// # Errors
-/// The file cannot be read, is larger than `most` bytes, or is no text.
+/// The file cannot be read, is larger than `most` bytes, or is not text.
 pub fn read(path: &Path, most: u64) -> Result<String> {
     let about = || format!("cannot read {}", path.display());
     let mut bytes = Vec::new();
@@ -23,10 +22,10 @@ pub fn read(path: &Path, most: u64) -> Result<String> {
     decode(bytes).with_context(about)
 }
 
-/// The text that these bytes are, in UTF-8 or UTF-16, without the byte order mark.
+/// Decodes `bytes` as UTF-8 or UTF-16, and drops the byte order mark.
 ///
 /// # Errors
-/// They are no text.
+/// The bytes are not valid text.
 pub fn decode(bytes: Vec<u8>) -> Result<String> {
     let wide = |unit: fn([u8; 2]) -> u16| {
         let units = bytes[2..].chunks(2).map(|two| unit([two[0], *two.get(1).unwrap_or(&0)]));

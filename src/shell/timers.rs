@@ -3,7 +3,8 @@
 use dynamo_protocol::door::Timer;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Running timers. `T` is a point in real or simulated time. A timer runs at most once at a time.
+/// The running timers. `T` is a point in real or simulated time. Each timer has at most one
+/// deadline.
 #[derive(Debug)]
 pub struct Timers<T> {
     deadlines: BTreeMap<Timer, T>,
@@ -24,7 +25,7 @@ impl<T: Copy + Ord> Timers<T> {
         self.queue.insert((deadline, timer));
     }
 
-    /// Stops `timer`, and returns whether it ran.
+    /// Stops `timer`. Returns whether it was running.
     pub fn cancel(&mut self, timer: Timer) -> bool {
         let deadline = self.deadlines.remove(&timer);
         deadline.is_some_and(|deadline| self.queue.remove(&(deadline, timer)))

@@ -1,7 +1,7 @@
 //! A store whose Merkle trees are in memory, so that a put does not write them.
 //!
-//! After a restart there are none. The store then says that its disk has no trees, and the core
-//! builds them anew from the objects, as it does when anti-entropy is switched on.
+//! The trees are lost at a restart. The store then reports that its disk has no trees, and the core
+//! rebuilds them from the objects, as it does when anti-entropy is switched on.
 
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::Key;
@@ -15,17 +15,19 @@ use std::ops::{Deref, DerefMut};
 pub struct WithTrees<S> {
     store: S,
     trees: Trees,
-    /// The first node of all trees, until it changes. Each search for hints that finds none ends
-    /// there, and a leaving node searches after each input.
+    /// A cache of the first tree record, cleared when that record may change. Every search for
+    /// hints that finds none ends at this record, and a node that leaves the cluster searches after
+    /// each input.
     first: OnceCell<Option<(RangeId, Path, TreeNode)>>,
-    /// Whether the core has built trees, or knows that there are none.
+    /// Whether the core knows that the trees were lost: it has begun to rebuild them, or has
+    /// rewritten the identity record.
     is_told: bool,
 }
 
 const FIRST: RecordKey = RecordKey::Tree { range: RangeId(0), path: Path::ROOT };
 
 impl<S> WithTrees<S> {
-    /// The trees over a store that has none.
+    /// Wraps `store`, starting with empty trees.
     pub fn new(store: S) -> WithTrees<S> {
         WithTrees { store, trees: Trees::default(), first: OnceCell::new(), is_told: false }
     }
@@ -34,7 +36,8 @@ impl<S> WithTrees<S> {
         self.first.get_or_init(|| self.trees.first()).clone().map(record)
     }
 
-    /// The trees, to change that of `range`.
+    /// Returns the trees for changing the tree of `range`. Clears the cached first record if the
+    /// change may affect it.
     fn change(&mut self, range: RangeId) -> &mut Trees {
         if !matches!(self.first.get(), Some(Some((first, ..))) if *first < range) {
             self.first.take();
@@ -115,7 +118,8 @@ impl<S: Store> Store for WithTrees<S> {
 }
 
 impl<S> WithTrees<S> {
-    /// A record as the core may see it: the trees that the last run had are gone.
+    /// Adjusts a record before the core sees it. After a restart the identity record must say that
+    /// there are no trees, because they were only in memory.
     fn told(&self, record: Record) -> Record {
         match record {
             Record::Identity { node, incarnation, versioning, indexes, buffered }
@@ -129,7 +133,7 @@ impl<S> WithTrees<S> {
     }
 }
 
-/// The store itself, for whoever commits it.
+/// Gives access to the inner store, so that the driver can commit it.
 impl<S> Deref for WithTrees<S> {
     type Target = S;
     fn deref(&self) -> &S {

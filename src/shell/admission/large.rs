@@ -1,12 +1,12 @@
 //! Admission by bytes, for requests that move more than one datagram.
 //!
-//! A node works on as many bytes as it has lately served in a quarter of the request timeout. More
-//! would only make all requests late together. Further requests wait in the order of their arrival,
-//! and are refused as busy after [`MAX_WAIT`]. A long put waits with its first pieces, so its value
-//! crosses the link only if the node will store it.
+//! A node admits only as many bytes at once as it has recently served in a quarter of the request
+//! timeout. Admitting more would make all requests late. Further requests wait in order of arrival,
+//! and are refused as busy after [`MAX_WAIT`]. While a large put waits, the client has sent only
+//! its first fragments. So the value crosses the link only if the node will store it.
 //!
-//! A request counts with the size of its key's object if that is larger than its value: replicas
-//! send whole objects.
+//! A request's size is that of its value or that of the key's stored object, whichever is larger,
+//! because replicas send whole objects.
 
 use super::key_hash;
 use crate::recent::RecentBytes;
@@ -17,35 +17,38 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The longest wait. It must be well below [`MAX_AGE`](crate::wire::transfers::MAX_AGE), when the
-/// client gives up its transfer.
+/// The longest time that a request waits for admission. It must be well below
+/// [`MAX_AGE`](crate::wire::transfers::MAX_AGE), after which the client gives up its transfer.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
-/// Interval between two looks at waiting requests while nothing else happens.
+/// The interval at which an otherwise idle node checks its waiting requests.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// This many requests are admitted whatever their size: one arrives while the other is replicated.
+/// This many requests are always admitted, whatever their size. One can then arrive while the other
+/// is being replicated.
 const MIN_REQUESTS: usize = 2;
 
-/// An idle node admits this many bytes for each millisecond of the request timeout. They need half
-/// of it at 10 Mbit/s.
+/// An idle node admits this many bytes for each millisecond of the request timeout. At 10 Mbit/s,
+/// transferring them takes half of the timeout.
 const IDLE_BYTES_PER_MS: usize = 256;
 
-/// The most bytes that are admitted, and the most bytes of values that wait.
+/// The limit on the total bytes of admitted requests. The same limit applies separately to the
+/// values of waiting requests.
 const MAX_BYTES: usize = 32 * 1024 * 1024;
 
 const MAX_WAITING: usize = 4096;
 
-/// Keys whose sizes are remembered. Beyond, all are forgotten, and learned again.
+/// The maximum number of keys whose object sizes are remembered. At the limit, all sizes are
+/// forgotten and then learned again.
 const MAX_SIZES: usize = 4096;
 
 /// A request that waits for admission.
 #[derive(Debug)]
 pub(crate) struct Queued {
     pub(crate) address: SocketAddr,
-    /// Without context and value if it has an `upload`.
+    /// The request. If `upload` is set, its context and value have not arrived yet.
     pub(crate) request: Request,
-    /// The name of the frame, if the rest of it is still with the client.
+    /// The id of the request's frame, if the client has not yet sent the rest of the frame.
     pub(crate) upload: Option<u64>,
     pub(crate) bytes: usize,
     pub(crate) since: Duration,
@@ -56,11 +59,11 @@ pub(crate) struct LargeRequests {
     timeout: Duration,
     waiting: VecDeque<Queued>,
     waiting_bytes: usize,
-    /// The bytes of each admitted request, and the time of its admission or arrival.
+    /// For each admitted request: its size in bytes, and when it was admitted or arrived in full.
     admitted: BTreeMap<RequestId, (usize, Duration)>,
     admitted_bytes: usize,
     served: RecentBytes,
-    /// The sizes of large objects, by the hashes of their keys.
+    /// The sizes of large objects, indexed by key hash.
     sizes: BTreeMap<u32, usize>,
 }
 
@@ -88,7 +91,7 @@ impl LargeRequests {
         }
     }
 
-    /// The bytes that the request will probably move to or from each replica.
+    /// Estimates how many bytes the request will move to or from each replica.
     pub(crate) fn bytes_of(&self, request: &Request) -> usize {
         let hash = (!self.sizes.is_empty()).then(|| key_hash(&request.key));
         let object = hash.and_then(|hash| self.sizes.get(&hash));
@@ -106,12 +109,13 @@ impl LargeRequests {
         self.sizes.insert(key_hash, bytes);
     }
 
-    /// A whole request has arrived. Returns whether it was admitted with its first pieces.
+    /// Records that all of a request has arrived. Returns true if the request was already admitted
+    /// when its first fragments arrived.
     pub(crate) fn has_arrived(&mut self, id: RequestId, now: Duration) -> bool {
         self.admitted.get_mut(&id).map(|(_, since)| *since = now).is_some()
     }
 
-    /// Lets a request wait. Returns it if too many wait.
+    /// Adds a request to the queue. If the queue is full, returns the request instead.
     pub(crate) fn push(&mut self, queued: Queued) -> Option<Queued> {
         let bytes = self.waiting_bytes + value_bytes(&queued.request);
         if self.waiting.len() >= MAX_WAITING || bytes > MAX_BYTES {
@@ -122,8 +126,9 @@ impl LargeRequests {
         None
     }
 
-    /// The next request whose wait is over, and whether it is admitted. A node that `closes` admits
-    /// none.
+    /// Removes the next request that need not wait any longer. Returns it with `true` if it is
+    /// admitted, or `false` if it is refused. If the node is shutting down (`closes`), all requests
+    /// are refused.
     pub(crate) fn pop(&mut self, now: Duration, closes: bool) -> Option<(Queued, bool)> {
         let &Queued { bytes, since, .. } = self.waiting.front()?;
         let is_admitted = !closes && self.has_room(bytes, now);
@@ -146,7 +151,8 @@ impl LargeRequests {
         let fits =
             |it: &Self| it.admitted.len() < MIN_REQUESTS || it.admitted_bytes + bytes <= limit;
         if !fits(self) {
-            // A slow or vanished client must not keep others out.
+            // Stop counting requests older than the timeout, so that a slow or vanished client
+            // cannot block other clients.
             self.admitted.retain(|_, (_, since)| now < *since + self.timeout);
             self.admitted_bytes = self.admitted.values().map(|(bytes, _)| bytes).sum();
         }
@@ -207,7 +213,7 @@ mod tests {
         Queued { address, request, upload: None, bytes, since: Duration::ZERO }
     }
 
-    /// The numbers of requests that are admitted and refused now.
+    /// Pops all requests whose wait is over. Returns the counts `(admitted, refused)`.
     fn drain(large: &mut LargeRequests, now: Duration) -> (usize, usize) {
         let all = Vec::from_iter(std::iter::from_fn(|| large.pop(now, false)));
         let admitted = all.iter().filter(|(_, is_admitted)| *is_admitted).count();

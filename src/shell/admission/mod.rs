@@ -2,16 +2,17 @@
 //!
 //! Ten times a second the node looks at the requests that it has answered, and adjusts two values:
 //!
-//! - the *allowance*: how many requests one address, or one key, may have under way. It halves
-//!   while most requests miss the target latency. So a greedy client or a hot key hears `Busy` at
-//!   once, and others are served.
-//! - the *pause* between two pieces of bulk work: pages of a refill, of a scan or of an import,
-//!   batches of hints or of what a change leaves behind, comparisons of Merkle trees. It doubles
-//!   while requests are slower than without such work. It has a bound, so that the work ends under
-//!   any load. The bound is higher for a change of the layout, because no copy is missing then.
+//! - the *allowance*: how many requests one address, or one key, may have in progress. It halves
+//!   while most requests miss the target latency. So requests from a greedy client or for a hot key
+//!   get `Busy` at once, and other requests are served.
+//! - the *pause* between two pieces of bulk work. A piece is a page of a refill, scan or import, a
+//!   batch of hints or of cleanup after a layout change, or a Merkle tree comparison. The pause
+//!   doubles while requests are slower than they are without bulk work. It has an upper bound, so
+//!   that the work finishes under any load. The bound is higher during a layout change, because no
+//!   copy is missing then.
 //!
-//! Both only refuse, delay and drop, which the model allows at any time. `large.rs` also limits the
-//! bytes under way.
+//! Both mechanisms only refuse, delay or drop work, which the checked model allows at any time.
+//! `large.rs` also limits the bytes in progress.
 
 pub(crate) mod large;
 
@@ -23,7 +24,7 @@ use std::time::Duration;
 
 const WINDOW: Duration = Duration::from_millis(100);
 
-/// With fewer answers in a window, the node counts as idle.
+/// The node counts as idle if it answers fewer requests than this in one `WINDOW`.
 const MIN_ANSWERS: u32 = 10;
 
 pub const MIN_ALLOWANCE: usize = 32;
@@ -32,15 +33,16 @@ pub const MAX_ALLOWANCE: usize = 1024;
 pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(1);
 pub const MAX_PAUSE: Duration = Duration::from_millis(16);
 
-/// During a change the pause may also be so many mean latencies long: on a slow machine a page
-/// takes longer, too.
+/// During a layout change, the pause in bulk work may grow to this many times the mean request
+/// latency. The bound scales with latency because a slow machine also needs longer for each page.
 const LATENCIES_A_PAUSE: u32 = 4;
 
-/// Eight requests for a page may wait, and an export gives up after 3 s by default.
+/// The longest pause in bulk work during a layout change. Up to eight page requests may be queued,
+/// each waiting for one pause, and an export gives up after 3 s by default.
 const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
-/// Keys are counted in so many groups, by their hashes. One key in 1,024 shares the fate of a hot
-/// one.
+/// Requests are counted per group of keys, and this is the number of groups. A key's hash selects
+/// its group, so one key in 1,024 is throttled together with a hot key.
 const KEY_GROUPS: u32 = 1024;
 
 /// A client's request that has no answer yet.
@@ -61,7 +63,8 @@ struct Window {
     began: Duration,
     answers: u32,
     slow: u32,
-    /// Each counts up to the target: a timeout says nothing about the load.
+    /// The sum of the answers' latencies. Each latency is capped at the target, because a timeout
+    /// says nothing about the load.
     latencies: Duration,
     has_bulk: bool,
 }
@@ -76,10 +79,10 @@ pub(crate) struct Admission {
     window: Window,
     /// The mean latency without bulk work, smoothed.
     usual: Option<Duration>,
-    /// Whether the node was not idle in the last window.
+    /// Whether the node answered at least `MIN_ANSWERS` requests in the last window.
     pub(crate) has_clients: bool,
-    /// Whether a change of the layout goes on, with all old owners up. Each put costs more then, so
-    /// that latency must not become the usual one.
+    /// Whether a layout change is in progress and all old owners are up. Puts are slower then, so
+    /// their latency must not be averaged into `usual`.
     pub(crate) is_changing: bool,
     pub(crate) allowance: usize,
     pub(crate) pause: Duration,
@@ -88,7 +91,8 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    /// The target latency is a twentieth of the timeout: by default the paper's 50 ms.
+    /// Sets the target latency to a twentieth of `request_timeout`. By default that gives the
+    /// paper's 50 ms.
     pub(crate) fn new(request_timeout: Duration) -> Admission {
         Admission {
             target: request_timeout / 20,
@@ -106,8 +110,8 @@ impl Admission {
         }
     }
 
-    /// Counts a request until it ends. Returns whether its address and its key are within the
-    /// allowance.
+    /// Counts a request as in progress until `end` is called. Returns whether both its address and
+    /// its key are within the allowance of concurrent requests.
     pub(crate) fn begin(
         &mut self,
         id: RequestId,
@@ -145,12 +149,12 @@ impl Admission {
         self.window.latencies += latency.min(self.target);
     }
 
-    /// Bulk work with a schedule of its own goes on.
+    /// Records that bulk work is running in this window, for work that keeps its own schedule.
     pub(crate) fn has_backlog(&mut self) {
         self.window.has_bulk = true;
     }
 
-    /// A piece of bulk work begins.
+    /// Records that a piece of bulk work starts now. The next piece must wait for the pause.
     pub(crate) fn bulk(&mut self, now: Duration) {
         (self.window.has_bulk, self.next_bulk) = (true, now + self.pause);
     }
@@ -168,8 +172,8 @@ impl Admission {
             true => MIN_ALLOWANCE.max(self.allowance / 2),
             false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
         };
-        // If the bulk work began before the clients did, nothing is known, and the clients go
-        // first.
+        // If bulk work began before the clients did, the usual latency is unknown. Then the clients
+        // count as disturbed, and get priority.
         let has_bulk = window.has_bulk || self.is_changing;
         let is_disturbed = has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
         let pause = match is_congested || is_disturbed {
@@ -189,7 +193,8 @@ mod tests {
     use super::*;
     use dynamo_protocol::ids::ClientId;
 
-    /// Four seconds in which requests take so long.
+    /// Simulates four seconds in which each request takes `latency_ms`. Returns the resulting
+    /// allowance and pause.
     fn serve(
         node: &mut Admission,
         answers: u32,

@@ -16,14 +16,14 @@ const MOST: f64 = 1e9;
 /// The smallest shape of a Pareto distribution. Below it, values exceed the range of `f64`.
 const LEAST_SHAPE: f64 = 0.1;
 
-/// The most measured values in one file.
+/// The maximum number of measured values in one file.
 const MAX_VALUES: usize = 10_000_000;
 
 /// A distribution of delays in milliseconds, as files write it.
 ///
-/// A normal delay that is negative counts as 0. The rate of an exponential delay is per
-/// millisecond; its mean is 1 / rate. Of a Pareto delay, P(X > x) = (scale / x)^shape for x >=
-/// scale. A mixture takes one of its parts by weight, and an empirical delay one of the measured
+/// A negative draw from a normal distribution counts as 0. The rate of an exponential delay is per
+/// millisecond, so its mean is 1 / rate. For a Pareto delay, P(X > x) = (scale / x)^shape for x >=
+/// scale. A mixture picks one of its parts by weight. An empirical delay picks one of the measured
 /// values, each with the same probability.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
@@ -41,7 +41,7 @@ pub enum Delay {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Part {
-    /// Relative to the weights of the other parts.
+    /// How often this part is picked, relative to the weights of the mixture's other parts.
     pub weight: f64,
     pub of: Delay,
 }
@@ -56,8 +56,8 @@ pub struct Measured {
 }
 
 impl Delay {
-    /// The distribution, ready for draws: with its measured values, and checked. Paths are relative
-    /// to `folder`.
+    /// Returns a copy that is ready for drawing: its measured values are loaded and its parameters
+    /// are checked. Paths are relative to `folder`.
     pub fn delay(&self, folder: &Path) -> Result<Delay> {
         let mut delay = self.clone();
         delay.load(folder)?;
@@ -125,8 +125,8 @@ impl Delay {
     /// Draws [`LANES`] delays by inversion, from uniform numbers in (0, 1].
     ///
     /// Each delay uses one number of 52 bits, so an exponential delay never exceeds 36 times its
-    /// mean. A mixture uses some of the bits to choose the part. That costs the rarest part of the
-    /// named distributions 6 bits of resolution.
+    /// mean. A mixture uses some of the bits to choose a part. In the built-in distributions, the
+    /// rarest part loses 6 bits of resolution this way.
     pub fn draw(&self, uniform: &[f64; LANES]) -> [f64; LANES] {
         self.draw_from(&Numbers::new(*uniform))
     }
@@ -188,8 +188,8 @@ pub(super) fn within(what: &str, value: f64, least: f64) -> Result<()> {
     Ok(())
 }
 
-/// Applies `change` to each lane. With `array::map` in its place, the compiler does not inline
-/// this, and a trial takes 1.5 times as long.
+/// Applies `change` to each element. Do not use `array::map` here: the compiler does not inline it,
+/// and a simulated trial takes 1.5 times as long.
 #[inline(always)]
 fn each(lanes: &[f64; LANES], change: impl Fn(f64) -> f64) -> [f64; LANES] {
     let mut lanes = *lanes;
@@ -216,8 +216,8 @@ impl Numbers {
     }
 }
 
-/// Draws from every part and keeps the delays of the chosen one. This is faster than a branch for
-/// each lane.
+/// Draws one delay per lane from a mixture. It draws from every part, and each lane keeps the value
+/// of its chosen part. This is faster than a branch for each lane.
 fn mixture(parts: &[Part], uniform: &[f64; LANES]) -> [f64; LANES] {
     let total: f64 = parts.iter().map(|part| part.weight).sum();
     let starts = parts.iter().scan(0.0, |end, part| {

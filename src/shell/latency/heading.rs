@@ -4,30 +4,31 @@ use super::number::{is_number, unit};
 use super::rows::{Row, rows};
 use anyhow::{Result, bail};
 
-/// The heading is among this many rows at the start.
+/// Only this many rows at the start of the file are searched for the heading.
 const FIRST_ROWS: usize = 200;
 
-/// Names that a column of delays may have, and others may not.
+/// A heading that contains one of these words identifies the column of delays.
 const NAMES: [&str; 5] = ["latency", "delay", "duration", "elapsed", "response time"];
 
-/// Words that stand for a failed measurement. They are not titles.
+/// Words that stand for a failed measurement. A line with such a word is a value, not a heading.
 const FAILURES: [&str; 7] = ["n/a", "na", "null", "none", "timeout", "error", "failed"];
 
 /// Where the delays of a table are.
 #[derive(Debug)]
 pub(super) struct Layout<'a> {
     pub(super) separator: Option<char>,
-    /// Empty if the file has none.
+    /// The cells of the heading row. Empty if the file has no heading.
     pub(super) heading: Vec<&'a str>,
     pub(super) column: usize,
-    /// The milliseconds of a bare number.
+    /// The unit of a number that is written without one, in milliseconds.
     pub(super) unit: f64,
-    /// The last line of titles, heading and units.
+    /// The last line before the data: the heading, or the row of units below it.
     pub(super) end: usize,
 }
 
 impl<'a> Layout<'a> {
-    /// Errors go on after the name of the file.
+    /// Finds the column of delays in `text`. Error messages are worded to be appended to the file
+    /// name.
     pub(super) fn of(text: &'a str, name: Option<&str>) -> Result<Layout<'a>> {
         let separator = separator(text);
         let first: Vec<Row<'a>> = rows(text, separator).take(FIRST_ROWS).collect();
@@ -70,7 +71,8 @@ fn has_number(row: &Row<'_>) -> bool {
     row.cells.iter().any(|cell| is_number(cell))
 }
 
-/// The first separator that splits at least half of the rows with numbers.
+/// Detects the column separator: the first of `;`, tab and `,` that splits at least half of the
+/// rows that contain numbers.
 fn separator(text: &str) -> Option<char> {
     let first = |separator| rows(text, separator).filter(|row| !row.is_comment).take(FIRST_ROWS);
     let splits = |separator: &char| {
@@ -78,7 +80,8 @@ fn separator(text: &str) -> Option<char> {
         let split = numeric.iter().filter(|row| row.cells.len() > 1).count();
         split > 0 && 2 * split >= numeric.len()
     };
-    // `2,5` alone on a line has a decimal comma, unless the line above names two columns.
+    // Read a line such as `2,5` as one number with a decimal comma, unless the line above names two
+    // columns.
     let lines: Vec<Row<'_>> = first(None).collect();
     let is_list = lines.iter().position(has_number).is_some_and(|place| {
         let above = place.checked_sub(1).and_then(|above| lines[above].cell(0).split_once(','));
@@ -87,14 +90,15 @@ fn separator(text: &str) -> Option<char> {
     [';', '\t', ','].into_iter().filter(|it| *it != ',' || !is_list).find(splits)
 }
 
-/// The heading of several columns: the widest row of words that names the column of delays. A title
-/// is narrower.
+/// Finds the heading of a table with several columns. Prefers the widest row without numbers that
+/// names the column of delays, because a title row is narrower.
 fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<&'r Row<'a>> {
     let start = first.iter().position(|row| !row.is_comment && has_number(row))?;
     let is_words = |row: &&Row<'_>| !row.is_comment && !has_number(row);
     let has_name = |row: &&Row<'_>| row.cells.iter().any(|cell| is_named(cell, name));
     let widest = |rows: &mut dyn Iterator<Item = &'r Row<'a>>| {
-        // Of equally wide rows, the last one above the numbers; or else the first one below them.
+        // Among equally wide rows, take the nearest one above the first numbers, or else the
+        // nearest one below them.
         let is_above = |row: &Row<'_>| row.line < first[start].line;
         let nearness = |row: &Row<'_>| usize::MAX - row.line.abs_diff(first[start].line);
         rows.max_by_key(|row| (row.filled(), is_above(row), nearness(row)))
@@ -105,8 +109,8 @@ fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<
         .or_else(|| first[..start].last().filter(is_as_wide))
 }
 
-/// The heading of a single column: the last line of words above the first number, or a comment that
-/// names delays.
+/// Finds the heading of a single column. It is the last line of words above the first number, or
+/// else a comment that mentions delays.
 fn heading_of_list<'r, 'a>(first: &'r [Row<'a>]) -> Option<&'r Row<'a>> {
     let is_value = |cell: &str| {
         is_number(cell)
@@ -123,7 +127,8 @@ fn heading_of_list<'r, 'a>(first: &'r [Row<'a>]) -> Option<&'r Row<'a>> {
         .or_else(|| above().find(|row| !row.is_comment || names_delays(row.cell(0))))
 }
 
-/// Whether a row above the heading looks like one of the table. `Samples,5` does not.
+/// Whether a row above the heading looks like a data row. A label with one value, such as
+/// `Samples,5`, does not.
 fn is_sample(row: &Row<'_>, heading: &Row<'_>, column: usize) -> bool {
     let is_detail = row.filled() == 2 && !is_number(row.cell(0));
     !row.is_comment && !is_detail && row.filled() >= heading.filled() && is_number(row.cell(column))
@@ -136,7 +141,8 @@ fn is_units(row: &Row<'_>, column: usize) -> bool {
     !has_number(row) && (unit(&name).is_some() || row.cells.iter().all(is_blank))
 }
 
-/// Whether a heading is this name; without a name, whether it has a usual one.
+/// Whether `heading` equals `name`, ignoring case. If `name` is `None`, whether `heading` contains
+/// one of the usual `NAMES`.
 fn is_named(heading: &str, name: Option<&str>) -> bool {
     let heading = heading.to_lowercase();
     match name {
@@ -145,7 +151,8 @@ fn is_named(heading: &str, name: Option<&str>) -> bool {
     }
 }
 
-/// The column of delays: the one that is named, the only one, or the only one with a usual name.
+/// Returns the index of the column called `name`. Without `name`, picks the only column, or the
+/// only column that has a usual name for delays.
 fn choose(heading: &[&str], name: Option<&str>) -> Result<usize> {
     let fits = |at: &usize| is_named(heading[*at], name) || (name.is_none() && heading.len() == 1);
     match (0..heading.len()).filter(fits).collect::<Vec<_>>()[..] {

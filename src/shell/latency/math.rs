@@ -1,9 +1,10 @@
-//! Logarithm, exponential function and normal quantile with the same bits on every machine.
+//! The logarithm, exponential function and normal quantile, with bit-identical results on every
+//! machine.
 //!
-//! The functions of different platforms differ in the last bit, and one bit can change a result of
-//! the simulator. These use only additions, multiplications, divisions, square roots and bit
-//! operations, which IEEE 754 defines exactly. They have no branches, so the compiler can vectorise
-//! loops over them.
+//! The math libraries of different platforms differ in the last bit, and one bit can change a
+//! result of the simulator. The functions here use only additions, multiplications, divisions,
+//! square roots and bit operations, which IEEE 754 defines exactly. They have no branches, so the
+//! compiler can vectorise loops over them.
 
 use std::f64::consts::LOG2_E;
 
@@ -62,7 +63,8 @@ const EXP: [f64; 12] = [
 /// e^`x` for `x` from -700 to 700, with a relative error below 1e-14.
 #[inline(always)] // As `ln`.
 pub fn exp(x: f64) -> f64 {
-    // Adding this number rounds a small number to an integer, which then stands in the lowest bits.
+    // Adding this constant rounds a small number to an integer, and leaves that integer in the
+    // lowest bits of the sum.
     let rounder = 6_755_399_441_055_744.0f64;
     let rounded = x * LOG2_E + rounder;
     let exponent = rounded - rounder;
@@ -135,7 +137,7 @@ mod tests {
     #[test]
     fn logarithm_and_exponential_are_those_of_the_platform() {
         for step in 0..200_000 {
-            // x from 2^-60 to 2^40, each with another mantissa.
+            // x ranges from 2^-60 to 2^40, with a different mantissa in each step.
             let x = (f64::from(step) * 0.000_5 - 60.0).exp2();
             let (ours, theirs) = (ln(x), x.ln());
             assert!((ours - theirs).abs() <= 2.3e-16 * theirs.abs().max(1e-3), "ln {x}: {ours}");

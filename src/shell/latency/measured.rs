@@ -1,4 +1,5 @@
-//! Measured delays, as programs and spreadsheets save them: one a line, or a column of a table.
+//! Reads measured delays from files that programs and spreadsheets save: one value per line, or one
+//! column of a table.
 
 use super::heading::Layout;
 use super::number::{Marks, Number};
@@ -11,7 +12,7 @@ use std::path::Path;
 /// The largest file of measured delays.
 const MAX_BYTES: u64 = 256 << 20;
 
-/// Labels of rows that summarise other rows, with spaces between them.
+/// Words that mark a summary row, such as a total. The list is separated by spaces.
 const SUMMARIES: &str = "total totals subtotal sum summe gesamt overall average avg mean median min minimum max \
                          maximum count stdev stddev p50 p75 p90 p95 p99 p99.9 p999";
 
@@ -34,13 +35,13 @@ struct Sample<'a> {
     line: usize,
     cell: &'a str,
     number: Option<Number>,
-    /// The word of its row that is among [`SUMMARIES`].
+    /// The summary word from [`SUMMARIES`] that appears in this cell's row, if any.
     label: Option<&'static str>,
-    /// Whether its row has fewer cells than the row of the sample before.
+    /// Whether this cell's row has fewer non-empty cells than the last unlabelled row before it.
     is_sparse: bool,
 }
 
-/// Errors go on after the name of the file.
+/// Parses the delays in `text`. Error messages are worded to be appended to the file name.
 fn parse(text: &str, column: Option<&str>) -> Result<Vec<f64>> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut samples = samples(&text, &Layout::of(&text, column)?)?;
@@ -90,7 +91,8 @@ fn samples<'a>(text: &'a str, layout: &Layout<'_>) -> Result<Vec<Sample<'a>>> {
     Ok(samples)
 }
 
-/// The word of a cell such as `Total`, `Grand total:` or `Mean: 2.5`. A host `max-1` has none.
+/// Returns the summary word in a cell such as `Total`, `Grand total:` or `Mean: 2.5`. A host name
+/// such as `max-1` does not match.
 fn label(cell: &str) -> Option<&'static str> {
     if !cell.starts_with(char::is_alphabetic) {
         return None;
@@ -99,12 +101,12 @@ fn label(cell: &str) -> Option<&'static str> {
     words.find_map(|word| SUMMARIES.split(' ').find(|label| label.eq_ignore_ascii_case(word)))
 }
 
-/// Drops totals and other summaries. A label alone does not make one: `count` may be the name of a
-/// request.
+/// Drops totals and other summary rows. A summary word alone does not make a row a summary: `count`
+/// may be the name of a request.
 fn drop_summaries(samples: &mut Vec<Sample<'_>>) {
     let body = samples.iter().rposition(|sample| sample.label.is_none()).map_or(0, |last| last + 1);
     let (mut names, mut place) = (BTreeSet::new(), 0);
-    // The sums of all samples, and of those since the last summary.
+    // `total` sums all samples so far. `subtotal` sums the samples since the last summary row.
     let (mut total, mut subtotal, mut count) = (0.0, 0.0, 0);
     let (mut least, mut most) = (f64::INFINITY, 0.0_f64);
     samples.retain(|sample| {

@@ -23,25 +23,27 @@ use std::path::Path;
 /// The names that [`Legs::named`] knows.
 pub const NAMES: [&str; 5] = ["lnkd-ssd", "lnkd-disk", "ymmr", "ymmr-code", "wan"];
 
-/// The delays of the four legs of WARS. They are independent of each other, and the same for all
-/// replicas.
+/// The delays of the four message legs in the WARS model: write, acknowledgement, read and
+/// response. The delays are independent of each other, and all replicas have the same
+/// distributions.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Legs {
-    /// A write on its way to a replica.
+    /// The delay of a write on its way to a replica.
     pub w: Delay,
-    /// Its acknowledgement, and all messages that belong to no put or get.
+    /// The delay of a write's acknowledgement, and of all messages that are not part of a put or
+    /// get.
     pub a: Delay,
-    /// A read on its way to a replica.
+    /// The delay of a read request on its way to a replica.
     pub r: Delay,
-    /// Its answer.
+    /// The delay of a replica's response to a read.
     pub s: Delay,
-    /// How many milliseconds more each leg takes for all replicas but one; which one is drawn for
-    /// the write and again for the read.
+    /// Extra milliseconds on each leg to a remote replica. All replicas but one are remote. The
+    /// near replica is drawn at random, separately for the write and for the read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote: Option<f64>,
-    /// Whether the coordinators are replicas themselves, so that their own legs take no time. The
-    /// write and the read have coordinators that are drawn independently.
+    /// Whether each coordinator is itself a replica, so that messages to itself take no time. The
+    /// coordinators of the write and of the read are drawn independently.
     #[serde(skip)]
     pub local: bool,
 }
@@ -152,7 +154,8 @@ pub fn read(path: &Path) -> Result<String> {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Latency {
-    /// A name as for `dynamo pbs`. Each leg of WARS has its own distribution.
+    /// The name of a distribution, as `dynamo pbs` accepts it. It gives each of the four WARS legs
+    /// its own delay.
     Legs(String),
     Each(Legs),
     /// The same distribution for all legs.

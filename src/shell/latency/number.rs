@@ -8,16 +8,16 @@ const UNITS: [(&[&str], f64); 4] = [
     (&["s", "sec", "secs", "second", "seconds"], 1e3),
 ];
 
-/// Marks that only ever stand between thousands.
+/// Characters that can only be thousands separators, never decimal marks.
 const SPACES: [char; 5] = [' ', '\u{a0}', '\u{202f}', '\'', '’'];
 
-/// The milliseconds of a unit.
+/// Returns the length of the unit `name` in milliseconds.
 pub(super) fn unit(name: &str) -> Option<f64> {
     UNITS.iter().find(|(names, _)| names.contains(&name)).map(|(_, unit)| *unit)
 }
 
-/// The milliseconds that a cell means with a decimal point, and with a decimal comma. `1,250` has
-/// both readings.
+/// The two possible values of a cell, in milliseconds: read with a decimal point, and read with a
+/// decimal comma. For example, `1,250` has both readings.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Number {
     pub(super) with_point: Option<f64>,
@@ -25,7 +25,7 @@ pub(super) struct Number {
 }
 
 impl Number {
-    /// `None` if the cell is not a delay. A bare number has the `usual` unit.
+    /// Parses a cell; `None` if it is not a delay. A number without a unit gets the unit `usual`.
     pub(super) fn of(cell: &str, usual: f64) -> Option<Number> {
         let digits = cell.trim_end_matches(char::is_alphabetic);
         let unit = match &cell[digits.len()..] {
@@ -45,7 +45,8 @@ pub(super) fn is_number(cell: &str) -> bool {
     Number::of(cell, 1.0).is_some()
 }
 
-/// The value of digits with these marks. A mark between thousands must have three digits after it.
+/// Parses `digits` with the given decimal mark and thousands separator. Each thousands separator
+/// must be followed by three digits.
 fn value(digits: &str, decimal: char, thousands: char) -> Option<f64> {
     let is_mark = |c| c == thousands || SPACES.contains(&c);
     let (whole, fraction) = digits.split_once(decimal).unwrap_or((digits, ""));
@@ -61,7 +62,8 @@ fn value(digits: &str, decimal: char, thousands: char) -> Option<f64> {
     format!("{}{point}{fraction}", whole.replace(is_mark, "")).parse().ok()
 }
 
-/// The marks that the clear numbers of a column use. They decide what `1,250` and `1.250` mean.
+/// The decimal marks and thousands separators seen in a column's unambiguous numbers. They decide
+/// what `1,250` and `1.250` mean in that column.
 #[derive(Debug, Default)]
 pub(super) struct Marks {
     decimal_point: bool,

@@ -7,9 +7,9 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 /// become vector instructions.
 pub const LANES: usize = 128;
 
-/// The random numbers of one block of one seed. Each pair starts from a different state. The
-/// algorithm is xoshiro256++ 1.0 (Blackman and Vigna), which will not change, unlike that of
-/// `StdRng`, and is ten times as fast.
+/// Returns the random generator for the pair `(seed, block)`. Each pair starts from a different
+/// state. The algorithm is xoshiro256++ 1.0 (Blackman and Vigna). Unlike the algorithm of `StdRng`,
+/// it will never change, and it is ten times as fast.
 pub fn stream(seed: u64, block: u64) -> Xoshiro256PlusPlus {
     let words = [seed, block, 0x9e37_79b9_7f4a_7c15, 0xd1b5_4a32_d192_ed03];
     let mut state = [0; 32];

@@ -4,9 +4,9 @@
 #[derive(Clone, Debug)]
 pub(super) struct Row<'a> {
     pub(super) line: usize,
-    /// Without spaces and quotes around them.
+    /// The cells, without surrounding spaces and quotes.
     pub(super) cells: Vec<&'a str>,
-    /// Whether the line is a comment. Its first cell lacks the comment sign.
+    /// Whether the line is a comment. If so, the comment sign is stripped from the first cell.
     pub(super) is_comment: bool,
 }
 
@@ -44,7 +44,7 @@ pub(super) fn rows(text: &str, separator: Option<char>) -> impl Iterator<Item = 
 /// The text after the comment sign, if the first line is a comment, a code fence or Excel's
 /// `sep=;`.
 fn comment(text: &str) -> Option<&str> {
-    /// Cells that begin with `#`: the errors of spreadsheets.
+    /// Spreadsheet error values such as `#N/A`. They begin with `#` but are not comments.
     const ERRORS: [&str; 7] = ["N/A", "DIV/0!", "VALUE!", "REF!", "NAME?", "NUM!", "NULL!"];
     let text = text.trim_start_matches([' ', '"']);
     let is_cell = |rest: &str| {
@@ -57,7 +57,8 @@ fn comment(text: &str) -> Option<&str> {
     }
 }
 
-/// The cells of the first row, and its length in bytes. A quote counts only at the start of a cell.
+/// Splits the first row of `text` into cells. Also returns the row's length in bytes. A quote is
+/// special only at the start of a cell.
 fn cells(text: &str, separator: Option<char>) -> (Vec<&str>, usize) {
     let (mut cells, mut start) = (Vec::new(), 0);
     loop {

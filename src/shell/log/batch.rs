@@ -13,11 +13,11 @@
 pub(super) const HEAD_BYTES: usize = 44;
 const MAGIC: [u8; 4] = *b"dlog";
 pub(super) const ENTRY_BYTES: usize = 6;
-/// The length of the content of a removed record.
+/// A special content length, which means that the entry removes its record.
 pub(super) const REMOVED: u32 = u32::MAX;
 
-/// A generation of the log: a random number for the store, and how many generations the store has
-/// begun.
+/// Identifies a generation of the log. The high bits are a random id of the store. The low 16 bits
+/// count the generations that the store has begun.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Generation(pub u64);
 
@@ -28,7 +28,7 @@ impl Generation {
         Generation(random >> Generation::COUNT_BITS << Generation::COUNT_BITS)
     }
 
-    /// The next generation after this one and `other`.
+    /// Returns the generation that follows the later of `self` and `other`.
     #[must_use]
     pub fn after(self, other: Generation) -> Generation {
         Generation(self.max(other).0.wrapping_add(1))
@@ -47,18 +47,18 @@ impl Generation {
 /// The position of a batch in the history of a store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Commit {
-    /// The generation that the batch belongs to. A store begins a new one when it continues after
-    /// it went back in time.
+    /// The generation that the batch belongs to. A store begins a new generation when it continues
+    /// after losing commits, for example from a restored backup.
     pub life: Generation,
-    /// One more than in the batch before.
+    /// The batch's sequence number, one higher than that of the previous batch.
     pub number: u64,
-    /// The latest commit that was on disk when this one was written.
+    /// The number of the latest commit that was already synced when this batch was written.
     pub durable: u64,
 }
 
 pub(super) struct Batch<'a> {
     pub(super) commit: Commit,
-    /// The number of the first file that was needed.
+    /// The number of the oldest file that the log still needed when this batch was written.
     pub(super) oldest: u64,
     pub(super) entries: &'a [u8],
 }
@@ -79,16 +79,18 @@ impl<'a> Batch<'a> {
         Some(Batch { commit, oldest, entries: &rest[..length] })
     }
 
-    /// The next batch, and the number of damaged bytes before it.
+    /// Returns the next intact batch in `bytes`, and the number of damaged bytes before it.
     pub(super) fn next(bytes: &'a [u8], life: Generation) -> Option<(usize, Batch<'a>)> {
         Batch::parse(bytes).map(|batch| (0, batch)).or_else(|| Batch::find(bytes, life))
     }
 
-    /// The next batch after damage, and the number of bytes before it. A client's value that looks
-    /// like a batch is none: nobody else knows the number of a store.
+    /// Scans damaged bytes for the next intact batch of this store, and returns it with its offset.
+    /// A client's value cannot be mistaken for a batch, because clients do not know the store's
+    /// random id.
     fn find(bytes: &'a [u8], life: Generation) -> Option<(usize, Batch<'a>)> {
         let heads = bytes.windows(HEAD_BYTES).enumerate();
-        // The checksum comes last: a value can be full of what looks like long batches.
+        // Compare the magic and the store id first, and compute the checksum last. A client's value
+        // could contain many fake headers of long batches, each costly to checksum.
         let mut ours = heads.filter(|(_, head)| {
             head[..4] == MAGIC && Generation(u64_at(head, 12)).is_of_store(life)
         });
@@ -100,12 +102,13 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// The length of the batch that begins with these bytes, as its head says.
+/// Returns a batch's total length, as its header states it. `None` if `head` is not a header.
 pub(super) fn length_of(head: &[u8]) -> Option<usize> {
     (head.len() == HEAD_BYTES && head[..4] == MAGIC).then(|| HEAD_BYTES + u32_at(head, 4) as usize)
 }
 
-/// Completes a batch, for whose head there is room at its beginning.
+/// Fills in the batch's header, including the checksum. The first `HEAD_BYTES` of `batch` must be
+/// reserved for the header.
 pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     let length = (batch.len() - HEAD_BYTES) as u32;
     batch[..4].copy_from_slice(&MAGIC);
@@ -116,8 +119,8 @@ pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     batch[8..12].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// A batch without records that has `length` bytes, at least [`HEAD_BYTES`]. Its padding looks like
-/// an entry that is longer than any batch, at which [`entries`] stops.
+/// Builds a batch without records that is `length` bytes long, at least [`HEAD_BYTES`]. The padding
+/// looks like an entry that is too long for any batch, so [`entries`] stops there.
 pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
     let mut batch = vec![0; length];
     let endless = [0, 0, 0, 0, 0, 0xff];
@@ -126,7 +129,7 @@ pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
     batch
 }
 
-/// An entry: where it begins among the entries, its name, and its content unless it removes the
+/// An entry of a batch: `(offset, name, content)`. The content is `None` if the entry removes the
 /// record.
 pub(super) type Entry<'a> = (usize, &'a [u8], Option<&'a [u8]>);
 

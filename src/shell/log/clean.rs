@@ -1,8 +1,8 @@
-//! Gives back the room of outdated records: copies what still counts in the oldest file to the end
-//! of the log, a little with each commit, and then removes the file.
+//! Log compaction. Each commit copies a few live records from the oldest file to the end of the
+//! log. When no live records remain in that file, it is removed.
 //!
-//! It is always the oldest, so a record that says that another one is removed has nothing left to
-//! hide, and need not be copied.
+//! Compaction always takes the oldest file. So removal entries need not be copied: no older file
+//! can hold the record that they remove.
 
 use super::batch::{self, Batch, ENTRY_BYTES, HEAD_BYTES};
 use super::files::Files;
@@ -10,29 +10,29 @@ use super::index::Name;
 use super::{Log, Place};
 use std::io;
 
-/// Outdated bytes that do not matter, however few records there are.
+/// Commits start compacting only when outdated bytes exceed live bytes by this much.
 const SLACK_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 
-/// The least that a commit looks through, in bytes.
+/// The minimum number of bytes of old files that a commit scans during compaction.
 const LEAST_STEP: usize = if cfg!(test) { 1 << 10 } else { 64 << 10 };
 
-/// The bytes that one step of [`Log::compact`] looks through. It leaves this many free, and ignores
-/// fewer outdated ones.
+/// The number of bytes that one step of [`Log::compact`] scans. A step also leaves this much disk
+/// space free, and does nothing if fewer bytes are outdated.
 const STEP_BYTES: u64 = if cfg!(test) { 1 << 12 } else { 1 << 20 };
 
-/// [`Log::compact`] copies at most this many live bytes to free one.
+/// [`Log::compact`] copies at most this many live bytes for each byte that it frees.
 const WORTHWHILE: u64 = 32;
 
 #[derive(Debug, Default)]
 pub(super) struct Cleaner {
     /// Where the next batch of the oldest file begins.
     at: u64,
-    /// Files from which nothing is needed once the last commit is on disk.
+    /// Fully compacted files. They can be removed once the last commit is on disk.
     done: Vec<u64>,
 }
 
 impl<F: Files> Log<F> {
-    /// The number of the first file that is needed.
+    /// Returns the number of the oldest file that the log still needs.
     pub(super) fn oldest(&self) -> u64 {
         self.sealed.first_key_value().map_or(self.current, |(number, _)| *number)
     }
@@ -53,9 +53,10 @@ impl<F: Files> Log<F> {
         Ok(())
     }
 
-    /// Does one step of compaction as a durable commit of its own, for a node that takes no writes
-    /// because its disk is full. Returns false, and writes nothing, if too little is outdated or
-    /// the live records of the oldest file do not fit into `free_bytes`.
+    /// Runs one step of compaction as a separate durable commit. A node needs this when its disk is
+    /// full, because it then accepts no writes that would drive compaction. Returns false and
+    /// writes nothing if too little is outdated, or if the oldest file's live records do not fit
+    /// into `free_bytes`.
     ///
     /// # Errors
     /// As [`Log::commit`].
@@ -74,7 +75,7 @@ impl<F: Files> Log<F> {
         while left > 0 && self.oldest() == oldest {
             left = left.saturating_sub(self.clean_batch()?);
         }
-        // An empty batch counts too: it says which files are needed.
+        // Append the batch even if it is empty: its header records the oldest file still needed.
         self.append(true).map(|()| true)
     }
 
@@ -85,9 +86,10 @@ impl<F: Files> Log<F> {
         let head = self.files.read(file, at, (HEAD_BYTES as u64).min(rest) as usize)?;
         let length = batch::length_of(&head).filter(|length| *length as u64 <= rest);
         let bytes = self.files.read(file, at, length.unwrap_or(0))?;
-        // Nothing is left of a file in which the start has found no intact batch.
+        // `rest` is 0 if recovery found no intact batch in this file. Then there is nothing to
+        // copy.
         if rest > 0 {
-            // The next start keeps what can be read.
+            // Fail on a damaged batch. After a restart, recovery keeps everything that is readable.
             let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the log is damaged");
             let batch = Batch::parse(&bytes).ok_or_else(damaged)?;
             self.copy(file, at + HEAD_BYTES as u64, batch.entries);
@@ -101,7 +103,8 @@ impl<F: Files> Log<F> {
         Ok(bytes.len())
     }
 
-    /// Copies the entries that still count. They begin at `begins` in `file`.
+    /// Copies the live entries among `entries` into the pending batch. `begins` is the offset of
+    /// `entries` in `file`.
     fn copy(&mut self, file: u64, begins: u64, entries: &[u8]) {
         for (at, name, content) in batch::entries(entries) {
             let (key, Some(content)) = (Name::new(name), content) else { continue };

@@ -1,9 +1,9 @@
-//! The files under a log, real or simulated.
+//! The file interface that a log uses, with a real or a simulated disk behind it.
 
 use std::collections::BTreeMap;
 use std::io::Result;
 
-/// What a disk reads as one.
+/// The size of a disk page, the unit in which a read succeeds or fails.
 const PAGE_BYTES: usize = 4096;
 
 /// Numbered files. A log writes at the end of the last one only.
@@ -11,14 +11,14 @@ pub trait Files {
     /// All files with their lengths.
     fn list(&self) -> Result<BTreeMap<u64, u64>>;
 
-    /// Begins a file. It is there after a crash.
+    /// Creates a file durably, so that it still exists after a crash.
     fn create(&mut self, number: u64) -> Result<()>;
 
     /// Reads exactly `length` bytes.
     fn read(&self, number: u64, at: u64, length: usize) -> Result<Vec<u8>>;
 
-    /// Reads the first `length` bytes. Returns false if some pages cannot be read; they are zeros
-    /// then.
+    /// Reads the first `length` bytes of a file, and fills unreadable pages with zeros. The
+    /// returned flag is false if any page was unreadable.
     fn read_what_is_readable(&self, number: u64, length: usize) -> (Vec<u8>, bool) {
         if let Ok(bytes) = self.read(number, 0, length) {
             return (bytes, true);
@@ -30,8 +30,8 @@ pub trait Files {
         ((0..length).step_by(PAGE_BYTES).flat_map(page).collect(), false)
     }
 
-    /// Writes bytes that a crash may undo, page by page, until [`Files::sync`]. What is between
-    /// them and the former end reads as zeros.
+    /// Writes `bytes` at offset `at`. Until [`Files::sync`], a crash may undo any of the written
+    /// pages. If `at` is past the end of the file, the gap reads as zeros.
     fn write(&mut self, number: u64, at: u64, bytes: &[u8]) -> Result<()>;
 
     fn sync(&mut self, number: u64) -> Result<()>;

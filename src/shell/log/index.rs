@@ -1,4 +1,4 @@
-//! Where each record of a log lies, in the order of the records' names.
+//! The in-memory index of a log: maps each record's name to its position, sorted by name.
 
 use super::Place;
 use super::records::{OBJECT_TAG, decode_key, spell};
@@ -10,18 +10,18 @@ use std::ops::Bound::{Excluded, Unbounded};
 #[derive(Debug, Default)]
 pub(super) struct Index {
     places: BTreeMap<Name, Place>,
-    /// The bytes that the log needs for all these records.
+    /// The total size of all indexed records in the log, in bytes.
     pub(super) live: u64,
     /// How many of the records are objects.
     pub(super) objects: u64,
-    /// The same for each file that has records.
+    /// The live bytes in each file that has live records.
     live_by_file: BTreeMap<u32, u64>,
 }
 
 const HEAD_BYTES: usize = 24;
 
-/// The bytes of a record's name, and sorted like them. Most comparisons end in `head`, without
-/// following a pointer.
+/// A record's name, which sorts like its bytes. The first bytes are stored inline in `head`, so
+/// most comparisons need not follow a pointer.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Name {
     /// The first bytes as big-endian numbers, filled up with zeros.
@@ -86,7 +86,7 @@ impl Index {
         self.live_by_file.get(&(file as u32)).copied().unwrap_or(0)
     }
 
-    /// Returns whether there was such a record.
+    /// Removes a record from the index. Returns whether it existed.
     pub(super) fn remove(&mut self, name: &Name) -> bool {
         let Some(old) = self.places.remove(name) else { return false };
         self.release(old);

@@ -5,9 +5,9 @@
 //! one log, so a durable commit makes all earlier ones durable too. A crash of the process loses no
 //! commit; a crash of the machine loses those since the last sync.
 //!
-//! When more than half of the log is outdated, each commit also copies some records of the oldest
-//! file, until that can go (`clean.rs`). So there is no thread, and no commit waits long. A node
-//! without room calls [`Log::compact`] for the same work.
+//! When more than half of the log is outdated, each commit also copies some live records out of the
+//! oldest file, until that file can be removed (`clean.rs`). So compaction needs no thread, and no
+//! commit waits long. A node with a full disk calls [`Log::compact`] to do the same work.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -44,14 +44,15 @@ use std::collections::BTreeMap;
 use std::io;
 use std::mem::discriminant;
 
-/// The length at which the next file begins. Small in tests, so that they reach it.
+/// The log starts a new file when the current one reaches this length. It is small in tests, so
+/// that they reach it.
 const FILE_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 
-/// The latest bytes of the log that are kept in memory, for records that are read soon after they
-/// were written.
+/// How many of the log's latest bytes are cached in memory. The cache serves records that are read
+/// soon after they were written.
 const RECENT_BYTES: usize = if cfg!(test) { 1 << 14 } else { 4 << 20 };
 
-/// The least bytes of a commit while a log takes over from another store.
+/// `Log::take_over` commits each time that it has copied more than this many bytes.
 const COPIED_TOGETHER: usize = 1 << 20;
 
 /// Where a record lies: its file, the beginning of its name, and the lengths of name and content.
@@ -64,13 +65,13 @@ struct Place {
 }
 
 impl Place {
-    /// The bytes that the log needs for the record.
+    /// Returns the record's size in the log, including its entry header.
     fn bytes(self) -> u64 {
         (ENTRY_BYTES + usize::from(self.name)) as u64 + u64::from(self.content)
     }
 }
 
-/// The records of which there is one.
+/// The kinds of record that exist at most once in a store.
 static SINGLES: [RecordKey; 6] = {
     use RecordKey::{Founding, Identity, Membership, Refill, Sessions, Staged};
     [Identity, Sessions, Refill, Membership, Staged, Founding]
@@ -91,22 +92,22 @@ pub enum Failure {
 pub struct Log<F> {
     files: F,
     index: Index,
-    /// The contents of [`SINGLES`]. They are read with each request.
+    /// A cache of the records named in [`SINGLES`], because every request reads them.
     singles: BTreeMap<RecordKey, Record>,
     /// The lengths of the files before the last one.
     sealed: BTreeMap<u64, u64>,
-    /// The last file, and where the next batch begins in it.
+    /// The number of the last file. The next batch is written to it at offset `end`.
     current: u64,
     end: u64,
-    /// The next batch: room for its head, then what was written since the last commit.
+    /// The pending batch: space for its header, then the entries written since the last commit.
     batch: Vec<u8>,
-    /// The bytes before `end`.
+    /// A cache of the bytes just before `end` in the current file.
     recent: Vec<u8>,
     last: Commit,
     /// Whether a crash of the machine could still undo a commit.
     is_buffered: bool,
     cleaner: Cleaner,
-    /// The damage that the start has found.
+    /// The damage that `Log::open` found.
     gaps: patch::Gaps,
 }
 
@@ -124,7 +125,8 @@ impl<F: Files> Log<F> {
         self.last.life = life;
     }
 
-    /// Takes over from another store: copies its records, and goes on after its commit `number`.
+    /// Fills this log from another store: copies all `records`, and continues the commit numbers
+    /// after `number`, the other store's last commit.
     ///
     /// # Errors
     /// The first error of `records`, or of the disk.
@@ -154,7 +156,7 @@ impl<F: Files> Log<F> {
         self.index.live
     }
 
-    /// The bytes of the next commit.
+    /// Returns the size of the entries that wait for the next commit.
     pub fn waiting_bytes(&self) -> usize {
         self.batch.len() - HEAD_BYTES
     }
@@ -169,8 +171,8 @@ impl<F: Files> Log<F> {
     /// The first record after `name`, or the first of all.
     pub fn next(&self, name: Option<&RecordKey>) -> Result<Option<(RecordKey, Record)>, Failure> {
         let Some((name, place)) = self.index.after(name).next() else { return Ok(None) };
-        // A search for hints that finds none ends at the membership. Decoding that takes as long as
-        // a hundred puts.
+        // Use the cached record if there is one. A search for hints that finds none ends at the
+        // membership record, and decoding that record takes as long as a hundred puts.
         let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
         Ok(Some((name, record)))
     }
@@ -179,7 +181,7 @@ impl<F: Files> Log<F> {
         self.index.after(Some(name)).map(|(name, _)| name)
     }
 
-    /// Writes a record. The next commit makes it last.
+    /// Adds a record to the pending batch. The next commit writes it to disk.
     pub fn put(&mut self, name: RecordKey, record: &Record) {
         if is_single(&name) {
             self.singles.insert(name.clone(), record.clone());

@@ -1,8 +1,8 @@
-//! Closes the gaps of a damaged log in place, for a disk without room for a copy.
+//! Repairs a damaged log in place, for when the disk has no room for a copy of the log.
 //!
-//! Each lost commit becomes an empty batch with its number, written over the damaged bytes. No
-//! intact batch is moved or changed, so it is safe to interrupt the work: the next start finds the
-//! rest of the gap.
+//! Each lost commit is replaced by an empty batch with the same number, written over the damaged
+//! bytes. No intact batch is moved or changed. So it is safe to interrupt the repair: the next
+//! start finds the rest of the gap.
 
 use super::batch::{self, Commit, HEAD_BYTES};
 use super::files::Files;
@@ -16,25 +16,26 @@ pub(super) struct Gaps {
     pub(super) has_unreadable_page: bool,
 }
 
-/// Lost commits before an intact batch.
+/// A run of lost commits that is followed by an intact batch.
 #[derive(Debug)]
 pub(super) struct Gap {
     pub(super) file: u64,
-    /// The damaged bytes before the intact batch in its file. If they begin at 0, the gap may reach
-    /// into earlier files.
+    /// The range of damaged bytes in `file`, just before the intact batch. If it begins at 0, the
+    /// gap may extend into earlier files.
     pub(super) bytes: Range<usize>,
     /// The number of the last commit before the gap.
     pub(super) before: Option<u64>,
-    /// The head of the intact batch.
+    /// The commit of the intact batch that follows the gap.
     pub(super) next: Commit,
     pub(super) oldest: u64,
 }
 
-/// Bytes to write, with their file and position.
+/// One write that repairs a gap: `(file, offset, bytes)`.
 type Patch = (u64, u64, Vec<u8>);
 
 impl Gap {
-    /// Empty batches with these numbers, `length` bytes together.
+    /// Builds one empty batch for each commit in `numbers`. The last one is padded so that the
+    /// total size is `length`.
     fn fillers(&self, numbers: Range<u64>, length: usize) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(length);
         for number in numbers.clone() {
@@ -47,12 +48,13 @@ impl Gap {
 }
 
 impl<F: Files> Log<F> {
-    /// Closes the gaps that [`Log::open`] has found. Open the log again afterwards. Returns false,
-    /// and changes nothing, if only a copy helps: a page cannot be read, or the batches are out of
-    /// order.
+    /// Closes the gaps that [`Log::open`] has found. Open the log again afterwards. Returns false
+    /// and changes nothing if a page is unreadable or the batches are out of order. Such a log must
+    /// be copied instead.
     ///
-    /// The patched log no longer shows that commits are lost. The caller must first record that on
-    /// disk, or the node would count for reads without writes that it has acknowledged.
+    /// The patched log no longer shows that commits were lost, so the caller must first record the
+    /// loss on disk. Otherwise the node would count towards read quorums although it lacks writes
+    /// that it has acknowledged.
     ///
     /// # Errors
     /// The disk has failed.
@@ -69,15 +71,16 @@ impl<F: Files> Log<F> {
             self.files.remove(*file)?;
         }
         self.sealed.retain(|_, length| *length > 0);
-        // This batch says which files are needed, in case the first ones are lost.
+        // Append an empty batch whose header names the oldest needed file, in case the log's first
+        // files were lost.
         self.append(true).map(|()| true)
     }
 
     fn patches(&self, gap: &Gap) -> Option<Vec<Patch>> {
         let (end, room) = (gap.next.number, (gap.bytes.len() / HEAD_BYTES) as u64);
         let first = gap.before.map_or(end.checked_sub(1), |before| before.checked_add(1))?;
-        // Commits from `middle` on go where the damaged bytes are, the others to the end of the
-        // file before.
+        // Empty batches for the commits from `middle` on overwrite the damaged bytes. Those for
+        // earlier commits are appended to the previous file.
         let middle = end - end.checked_sub(first)?.min(room);
         let mut patches = Vec::new();
         if first < middle {

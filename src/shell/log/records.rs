@@ -93,7 +93,8 @@ pub fn decode_key(bytes: &[u8]) -> Option<RecordKey> {
     }
 }
 
-/// Appends the content of the record whose name begins at `name` in `to`, with the checksum first.
+/// Appends a record's checksum and content to `to`. The record's name must already be at the end of
+/// `to`, starting at offset `name`.
 pub fn append_record(name: usize, record: &Record, to: &mut Vec<u8>) {
     let at = to.len();
     to.extend([0; CHECKSUM_BYTES]);
@@ -106,7 +107,8 @@ pub fn append_record(name: usize, record: &Record, to: &mut Vec<u8>) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unread {
     Damaged,
-    /// Its checksum is right, so another version of this program has written it.
+    /// The record's checksum is correct but it cannot be decoded, so a different version of this
+    /// program wrote it.
     OtherVersion,
 }
 

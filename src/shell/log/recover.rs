@@ -1,10 +1,11 @@
-//! Reads a log after a start.
+//! Recovery: reads the log when a node starts.
 //!
-//! Whatever a crash tears was not synced, and so is at the end of the last file: it is cut off, and
-//! no answer depended on it. Everything else that is missing was on disk once. Then the store is
-//! *older* than what the node has answered for, and the node has to deal with that; the intact
-//! batches after the damage still count. A log with a gap is never continued as it is, or the next
-//! gap could hide behind it: it is copied ([`Log::take_over`]) or patched ([`Log::patch`]).
+//! A crash can tear only unsynced data, which is at the end of the last file. Recovery cuts that
+//! data off, because no answer depended on it. Any other missing batch was once on disk, and is
+//! called a *gap*. The store is then *older* than what the node has acknowledged, and the node must
+//! handle that. Intact batches after a gap are still used. A log with a gap is never continued
+//! unchanged, because the old gap could hide a new one. It is first copied ([`Log::take_over`]) or
+//! patched ([`Log::patch`]).
 
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
 use super::clean::Cleaner;
@@ -16,20 +17,20 @@ use super::{Failure, Log, Place, SINGLES};
 use std::collections::BTreeMap;
 use std::io;
 
-/// A log that was read.
+/// The result of [`Log::open`]: the log, and what recovery found in it.
 pub struct Opened<F> {
     pub log: Log<F>,
     /// The last commit that was found; `None` if the log is new.
     pub last: Option<Commit>,
     /// Whether a batch is missing that was on disk once.
     pub has_gap: bool,
-    /// Whether there are records that only another version can know.
+    /// Whether the log has records that this version of the program cannot decode.
     pub is_foreign: bool,
 }
 
 impl<F: Files> Log<F> {
-    /// Reads all files, or begins the first one. `life` and `number` are those of the last commit
-    /// that the node has answered for, if it is known.
+    /// Reads all files of the log, or creates the first file if there is none. `answered` is the
+    /// generation and number of the last commit that the node has acknowledged, if known.
     pub fn open(files: F, answered: Option<(Generation, u64)>) -> io::Result<Opened<F>> {
         let found = files.list()?;
         let mut log = Log {
@@ -55,13 +56,13 @@ impl<F: Files> Log<F> {
             log.gaps.has_unreadable_page |= !is_whole;
             let durable = match Some(number) == last_file {
                 true => durable_in(&bytes, answered),
-                // A file is synced before the next one begins.
+                // All of an earlier file was durable: a file is synced before the next one begins.
                 false => u64::MAX,
             };
             log.current = number;
             log.end = log.load(&bytes, durable, &mut survey);
             if Some(number) != last_file {
-                // A file never ends without a batch.
+                // Every finished file had at least one batch, so a file without any is damaged.
                 survey.has_skipped |= log.end == 0;
                 log.sealed.insert(number, log.end);
             } else if bytes[log.end as usize..].iter().any(|byte| *byte != 0) {
@@ -79,7 +80,7 @@ impl<F: Files> Log<F> {
             let Some(place) = log.index.get(&Name::of(name)) else { continue };
             match log.read(place) {
                 Ok(record) => _ = log.singles.insert(name.clone(), record),
-                // Its batch is intact, so it is of another version.
+                // The record's batch is intact, so a different program version wrote it.
                 Err(Failure::Unread(_)) => survey.is_foreign = true,
                 Err(Failure::Io(error)) => return Err(error),
             }
@@ -88,8 +89,8 @@ impl<F: Files> Log<F> {
         Ok(Opened { log, last, has_gap, is_foreign })
     }
 
-    /// Takes the batches of a file, and returns where the last one ends. Commits up to `durable`
-    /// were on disk.
+    /// Indexes the batches of one file, and returns the offset at which the last one ends. Commits
+    /// up to number `durable` are known to have been synced.
     fn load(&mut self, bytes: &[u8], durable: u64, survey: &mut Survey) -> u64 {
         let (mut at, mut end) = (0, 0);
         while let Some((skipped, batch)) = Batch::next(&bytes[at..], survey.life) {
@@ -109,7 +110,8 @@ impl<F: Files> Log<F> {
         end as u64
     }
 
-    /// Takes the entries of a batch. Returns false if it knows one of them not.
+    /// Applies a batch's entries to the index. Returns false if an entry has an unknown kind of
+    /// name.
     fn apply(&mut self, begins: usize, entries: &[u8]) -> bool {
         let mut are_known = true;
         for (at, name, content) in batch::entries(entries) {
@@ -130,22 +132,24 @@ impl<F: Files> Log<F> {
     }
 }
 
-/// What is known of the batches that were read.
+/// What recovery has learned from the batches that it has read so far.
 #[derive(Default)]
 struct Survey {
     last: Option<Commit>,
     /// The first file that the last commit needs.
     oldest: u64,
-    /// A generation of this store.
+    /// Any generation of this store. It contains the store's id, which identifies batches after
+    /// damage.
     life: Generation,
     has_gap: bool,
-    /// Whether a whole file was no use.
+    /// Whether some file contained no intact batch at all.
     has_skipped: bool,
     is_foreign: bool,
 }
 
 impl Survey {
-    /// Whether a batch counts: not after one that was not on disk yet.
+    /// Decides whether to keep `batch`. Returns false if it follows a lost commit that was never
+    /// synced: that is the torn end of the log. Losing a synced commit sets `has_gap` instead.
     fn takes(&mut self, batch: &Batch<'_>, is_after_damage: bool, durable: u64) -> bool {
         let commit = batch.commit;
         match self.last {
@@ -161,7 +165,8 @@ impl Survey {
     }
 }
 
-/// The highest commit that was on disk, by what the last file and the node know.
+/// Returns the highest commit number known to have been synced. The evidence is `answered`, and the
+/// batch headers in `bytes`, the last file.
 fn durable_in(bytes: &[u8], answered: Option<(Generation, u64)>) -> u64 {
     let (mut life, mut durable) = answered.unwrap_or_default();
     let mut at = 0;

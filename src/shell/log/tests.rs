@@ -16,7 +16,7 @@ use std::rc::Rc;
 const PAGE_BYTES: usize = 4096;
 const GENERATION: Generation = Generation(7 << 16);
 
-/// What was synced of a file, and what was written.
+/// A simulated file: its content at the last sync, and its current content.
 #[derive(Clone, Debug, Default)]
 struct File {
     synced: Vec<u8>,
@@ -126,7 +126,7 @@ fn name(random: &mut Xoshiro256PlusPlus) -> RecordKey {
     }
 }
 
-/// A record of up to some pages.
+/// Returns a random record, up to a few pages long.
 fn record(random: &mut Xoshiro256PlusPlus) -> Record {
     let steps = random.next_u64() % 600;
     match random.next_u64().is_multiple_of(4) {
@@ -135,7 +135,7 @@ fn record(random: &mut Xoshiro256PlusPlus) -> Record {
     }
 }
 
-/// A history: the log, and the records after each commit. The first ones are nothing.
+/// A log under test, with the expected records after each commit. `states[0]` is the empty log.
 struct History {
     disk: Disk,
     log: Log<Disk>,
@@ -154,7 +154,7 @@ impl History {
 
     fn commit(&mut self, random: &mut Xoshiro256PlusPlus) {
         let mut now = self.states.last().unwrap().clone();
-        // An empty batch is no commit.
+        // Always write one record, because the log skips a commit without changes.
         self.log.put(RecordKey::Identity, &Record::Session(self.states.len() as u64));
         now.insert(RecordKey::Identity, Record::Session(self.states.len() as u64));
         for _ in 0..random.next_u64() % 5 {
@@ -240,8 +240,8 @@ fn damage_is_noticed_or_harms_nothing() {
             noticed += usize::from(is_older);
             let left: Records = opened.log.readable().collect();
             assert!(is_older || left == *history.states.last().unwrap(), "{seed}");
-            // The node has dealt with it, and begins a new generation. From then on it must notice
-            // the next damage.
+            // Recover from the damage as a node does, and begin a new generation. The log must then
+            // detect the next damage too.
             let life = answered.life.after(answered.life);
             history.log = opened.log;
             if opened.has_gap {
@@ -303,7 +303,8 @@ fn outdated_records_give_their_room_back() {
         let found = opened.last.unwrap().number as usize;
         assert!(!opened.has_gap && found >= history.log.last().durable as usize);
         assert_eq!(all(&opened.log).unwrap(), history.states[found], "{seed}");
-        // A file is missing. Only the oldest one may not have been needed any more.
+        // Remove one file. Recovery must notice, unless it was the oldest file and no longer
+        // needed.
         let before = all(&opened.log).unwrap();
         history.log = opened.log;
         let files = history.disk.list().unwrap();
@@ -380,7 +381,7 @@ fn a_patched_log_has_what_a_copy_would_have_and_shows_the_next_damage() {
             assert_eq!(all(&again.log).unwrap(), left, "{seed}");
             history.log = again.log;
             history.states.push(left);
-            // The cleaner reads the patches.
+            // Commit more, so that compaction has to read the patched batches.
             (0..seed % 3 * 30).for_each(|_| history.commit(random));
         }
     }

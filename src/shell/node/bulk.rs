@@ -17,19 +17,21 @@ impl Shell {
         if !span.values {
             copies.objects.values_mut().for_each(|object| _ = object.replace_values(Vec::new()));
         }
-        // Copies that a node gains by a change are still with their old owners.
+        // Only a refill of all data counts as lacking. Copies that this node gains in a layout
+        // change can still be read from their old owners.
         let refill = self.node.store().get(&RecordKey::Refill);
         let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
-        // Otherwise a power cut may have left a write on one node only.
+        // `holders` is the number of nodes sure to hold an acknowledged write. It is W only with
+        // durable commits. Otherwise a power cut may have left a write on just one node.
         let (settings, versioning) = (self.config.settings(), self.config.versioning());
-        // While W changes, a write of the old layout may still be on its old W nodes only.
+        // While W changes, use the old layout's W: an earlier write may be on only that many nodes.
         let changed = self.node.membership().and_then(|known| known.current().replication());
         let w = changed.map_or(settings.w, |it| it.w);
         let holders = if settings.durability == DurabilityMode::Durable { w } else { 1 };
         Page { node: self.node.id(), view: self.node.view(), lacks, holders, versioning, copies }
     }
 
-    /// The node's own copies, or its hints for `home`.
+    /// Returns one page of this node's own copies or, if `home` is set, of its hints for that node.
     fn copies(&self, home: Option<NodeId>, span: &Span) -> Copies {
         let key = (&span.from).max(&span.prefix).clone();
         let first = match home {
@@ -62,9 +64,10 @@ impl Shell {
         Copies { objects, next: next.or(all.next) }
     }
 
-    /// Whether the merge is larger than a put may make it, and than both its parts. Imports could
-    /// otherwise grow an object until no message carries it. An object that a cluster has held
-    /// stays welcome.
+    /// Whether merging `object` into the stored copy would exceed the size limits of a put. Without
+    /// this check, imports could grow an object until no message can carry it. A result no larger
+    /// than one of the two inputs is allowed, so any object that a cluster has held can be
+    /// imported.
     fn outgrows_limits(&self, key: &Key, object: &Object) -> bool {
         let name = RecordKey::Object(key.clone());
         let Some(Record::Object(copy)) = self.node.store().get(&name) else { return false };
@@ -76,8 +79,8 @@ impl Shell {
             || exceeds(|it| it.siblings().count(), MAX_SIBLINGS)
     }
 
-    /// Merges objects durably. Not while data moves: a new owner may have copied their keys
-    /// already.
+    /// Merges imported objects durably. Refuses during a layout change, because a new owner may
+    /// already have copied these keys and would miss the import.
     pub(super) fn import(&mut self, view: View, objects: Vec<(Key, Object)>) -> Result<(), String> {
         if view != self.node.view() || view.phase != Phase::Settled {
             return Err(

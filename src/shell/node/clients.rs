@@ -37,7 +37,8 @@ impl Shell {
         self.end_waits();
     }
 
-    /// Lets the long puts of this turn wait for admission, and admits what has room now.
+    /// Queues the large puts that began to arrive in this event-loop iteration. Then admits the
+    /// queued requests for which there is room.
     pub(super) fn admit_large(&mut self) {
         let uploads = self.endpoint.uploads.replace(Vec::new()).unwrap_or_default();
         for Upload { from: address, message, head: request, bytes } in uploads {
@@ -68,8 +69,8 @@ impl Shell {
         }
     }
 
-    /// Passes a request to the core, which refuses it unless the node `has_room`. If the same
-    /// request arrives again while it is pending, the answer still goes to the first address.
+    /// Passes a request to the core. If `has_room` is false, the core refuses it as busy. If the
+    /// same request arrives again while it is pending, the answer still goes to the first address.
     fn serve(&mut self, address: SocketAddr, request: Request, has_room: bool) {
         let id = request.id;
         let is_put = request.operation != Operation::Get;
@@ -95,7 +96,7 @@ impl Shell {
         }
     }
 
-    /// Learns the sizes of objects from the messages of requests.
+    /// Records the size of the object in a `Replicate` message, for admission control.
     pub(super) fn watch_size(&mut self, message: &Message) {
         if let Message::SameLayout(SameLayout::Replicate { key, object, .. }) = message {
             self.admission.large.learn_size(key_hash(key), object.value_bytes());
@@ -123,7 +124,7 @@ impl Shell {
         }
     }
 
-    /// The answers of this turn leave now: measures how long they took.
+    /// Records the latencies of the answers that this event-loop iteration is about to send.
     pub(super) fn measure_answers(&mut self) {
         for Waiting { is_put, since, .. } in self.answered.drain(..) {
             let latency = self.now.at.saturating_sub(since);
@@ -132,9 +133,10 @@ impl Shell {
         }
     }
 
-    /// Refuses a put if its session begins more than [`MAX_SESSION_LEAD_MS`] in the future. A node
-    /// keeps the sessions with the highest ids, so such sessions would displace those of all other
-    /// clients for good. The answer tells the client which session ids are accepted.
+    /// Refuses a put if its session's start time is more than [`MAX_SESSION_LEAD_MS`] in the
+    /// future. Session ids grow with time, and a node keeps the sessions with the highest ids. So
+    /// such sessions would permanently displace those of all other clients. The answer tells the
+    /// client which session ids are accepted.
     pub(super) fn refuses_session(&mut self, address: SocketAddr, id: RequestId) -> bool {
         let now_ms = self.now.clock_us / 1000;
         let is_refused = session_started_ms(id.client) > now_ms + MAX_SESSION_LEAD_MS;
@@ -147,9 +149,9 @@ impl Shell {
         is_refused
     }
 
-    /// Corrects the core's record of forgotten sessions if the clock was ahead when it was written.
-    /// Such a record names sessions that cannot have begun yet. Without the correction this node
-    /// would refuse all puts until its clock reaches that time.
+    /// Repairs the core's record of forgotten sessions after the clock was set back. The core
+    /// refuses puts from sessions up to the last one that it forgot. If the clock was ahead, that
+    /// session's start is in the future, and this node would refuse all puts until then.
     pub(super) fn correct_forgotten_sessions(&mut self) {
         let now_ms = self.now.clock_us / 1000;
         if self.node.forgotten_sessions() > Some(last_session_of(now_ms + MAX_SESSION_LEAD_MS)) {

@@ -1,5 +1,4 @@
-//! Orders of operators (`dynamo admin`): whether a node can carry one out, and the answers already
-//! given.
+//! Checks and executes operator commands (`dynamo admin`), and remembers their answers.
 
 use super::Shell;
 use crate::names::{debugged, named};
@@ -13,7 +12,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// Answers that are remembered. The oldest is dropped first.
+/// The maximum number of remembered answers. The oldest is dropped first.
 const MAX_ANSWERS: usize = 256;
 
 /// The latest answers, by the nonce of their command. The network or the client may repeat a
@@ -35,8 +34,8 @@ impl Answers {
 }
 
 impl Shell {
-    /// Carries out an operator's command, unless it is a repetition. The answer leaves after the
-    /// commit.
+    /// Executes an operator's command, or repeats the earlier answer if `nonce` is known. The
+    /// answer is sent after the commit.
     pub(super) fn command(&mut self, address: SocketAddr, nonce: u64, command: Command) {
         let result = self.answers.to(nonce).unwrap_or_else(|| {
             let result = check(&self.node, &command);
@@ -55,8 +54,8 @@ impl Shell {
     }
 }
 
-/// Whether `node` can carry out `command`: the core accepts it, and each member of the planned
-/// layout has an address of its own that can be reached.
+/// Checks that `node` can execute `command`. The core must accept the command, and each member of
+/// the planned layout must have a valid, unique address.
 fn check(node: &Node, command: &Command) -> Result<(), String> {
     node.check_command(command).map_err(|error| refusal(&error, node.membership()))?;
     let (Command::Stage(step), Some(membership)) = (command, node.membership()) else {

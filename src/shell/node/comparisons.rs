@@ -1,8 +1,9 @@
-//! Paces anti-entropy while the node has clients, or receives large objects (`inflow.rs`).
+//! Paces anti-entropy comparisons while the node serves clients or receives large objects
+//! (`inflow.rs`).
 //!
-//! Each compared subtree can lead to four more, so a replica that lacks much would be sent
-//! thousands of keys at once. Subtrees carry no objects, and the next exchange finds what was
-//! dropped.
+//! Comparing one Merkle subtree can lead to four more comparisons. Without pacing, a replica that
+//! lacks much data would be sent thousands of keys at once. It is safe to drop a subtree message:
+//! it carries no objects, and the next exchange finds the same differences.
 
 use super::Shell;
 use super::inflow::Partners;
@@ -13,26 +14,29 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Subtrees that wait. Beyond, the one nearest to a root is dropped.
+/// The maximum number of queued subtree comparisons. At the limit, the one nearest to a root is
+/// dropped.
 const MAX_WAITING: usize = 1024;
 
-/// Subtrees between two pauses: about as many keys as a page of a refill has.
+/// The number of subtrees compared between two pauses. They cover about as many keys as one page of
+/// a refill.
 const BATCH: usize = 8;
 
-/// Interval between two looks at comparisons that wait for another member's objects.
+/// How often to recheck comparisons that are blocked while another member sends objects.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// After this time a comparison no longer waits for another member's objects, which may never end.
+/// The longest time that a comparison stays blocked while another member sends objects. That member
+/// might never stop sending.
 const MAX_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Comparisons {
-    /// By depth and arrival. The last is served first: only leaves lead to repairs, and old
-    /// subtrees are outdated.
+    /// Queued comparisons, keyed by `(depth, arrival number)`. The deepest and newest is served
+    /// first, because only leaves lead to repairs and old subtree hashes are outdated.
     waiting: BTreeMap<(usize, u64), (SocketAddr, Frame)>,
     arrivals: u64,
     due: Duration,
-    /// Since when comparisons wait for another member's objects.
+    /// Since when the queued comparisons have been blocked by another member's transfer of objects.
     blocked: Option<Duration>,
 }
 
@@ -44,7 +48,7 @@ fn bound_message(frame: &Frame) -> Option<&SameLayout> {
 }
 
 impl Comparisons {
-    /// Takes the deepest comparison with one of these members.
+    /// Removes and returns the deepest queued comparison whose sender is among `partners`.
     fn take(&mut self, partners: Partners) -> Option<(SocketAddr, Frame)> {
         let mut waiting = self.waiting.iter().rev();
         let place = *waiting.find(|(_, (from, _))| partners.include(*from))?.0;
@@ -65,8 +69,9 @@ impl Comparisons {
 }
 
 impl Shell {
-    /// Handles, keeps or drops a member's comparison, or its question for an object. Returns any
-    /// other frame.
+    /// Paces a member's anti-entropy frame: a tree comparison, or a request for an object. Returns
+    /// `None` if the frame was handled, queued or dropped here. Otherwise returns the frame for
+    /// normal handling.
     pub(super) fn pace_comparison(&mut self, from: SocketAddr, frame: Frame) -> Option<Frame> {
         match bound_message(&frame).filter(|_| self.trusts(from)) {
             Some(SameLayout::Subtree { path, .. })
@@ -91,8 +96,8 @@ impl Shell {
         None
     }
 
-    /// Compares roots or a subtree, unless the link has no room for the objects that the core would
-    /// read and send.
+    /// Passes a comparison of Merkle roots or subtrees to the core. Drops it if the link is
+    /// saturated, because the core would read objects that cannot be sent.
     fn compare(&mut self, from: SocketAddr, frame: Frame) {
         if !self.endpoint.is_saturated(from, self.now.at) {
             self.expect_objects(from);

@@ -1,12 +1,13 @@
-//! The failure detector (paper §4.8.3): finds members that do not answer, without a request of a
-//! client.
+//! The failure detector (paper §4.8.3). It finds unresponsive members without waiting for a client
+//! request to time out.
 //!
-//! Every message of a member is a heartbeat. A member that was silent for one round is pinged, and
-//! after [`MISSED_PINGS`] unanswered pings it is a suspect. A round is a quarter of
-//! `request-timeout-ms`, so a dead node is suspected after 1.25 to 1.5 times that timeout. The
-//! detector counts pings and not time: a pause of this node makes no other node a suspect.
+//! Every message from a member counts as a heartbeat. A member that was silent for one round is
+//! pinged, and after [`MISSED_PINGS`] unanswered pings it becomes a suspect. A round is a quarter
+//! of `request-timeout-ms`, so a dead node is suspected after 1.25 to 1.5 times that timeout. The
+//! detector counts pings instead of elapsed time, so a pause of this node does not make it suspect
+//! others.
 //!
-//! Suspicion stays local. `peers.rs` pings a suspect until it is back.
+//! Suspicions are not shared with other nodes. `peers.rs` pings a suspect until it answers.
 
 use super::Shell;
 use crate::wire::codec::Frame;
@@ -25,11 +26,11 @@ pub(super) struct Detector {
     round: Duration,
     /// The end of the present round.
     pub(super) deadline: Duration,
-    /// The nonce of its pings.
+    /// The nonce in the detector's pings, which the answering pongs repeat.
     pub(super) nonce: u64,
-    /// For each member, the rounds that have ended since it was heard.
+    /// For each member, the number of full rounds since its last message.
     silent: BTreeMap<NodeId, u32>,
-    /// The members that the log has called silent.
+    /// The members that have been logged as not answering, so that each is logged only once.
     reported: BTreeSet<NodeId>,
 }
 
@@ -47,12 +48,13 @@ impl Detector {
 }
 
 impl Shell {
-    /// A message or a pong of a member has arrived.
+    /// Records that a message or pong has arrived from `node`.
     pub(super) fn heard(&mut self, node: NodeId) {
         self.detector.silent.remove(&node);
     }
 
-    /// Ends a round, if it is time.
+    /// If the current heartbeat round is over, pings the silent members, and suspects those that
+    /// have missed too many pings.
     pub(super) fn detect(&mut self) {
         if self.began < self.detector.deadline {
             return;
@@ -86,7 +88,8 @@ impl Shell {
         if !is_suspect {
             self.step(Input::Suspect(node));
         }
-        // The clients of these puts need not wait any longer to hear "maybe applied".
+        // Time out the puts that were forwarded to this node now, so that their clients get "maybe
+        // applied" without further waiting.
         for id in Vec::from_iter(self.node.forwarded_to(node)) {
             self.timers.bring_forward(Timer::Request(id), self.now.at);
         }

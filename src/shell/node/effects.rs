@@ -9,22 +9,22 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 
-/// The events that the shell or its driver acts on. Counters are only for people, and a driver may
-/// reset them.
+/// Events that the shell or its driver acts on. They are kept apart from the counters, which are
+/// only for display and which a driver may reset.
 #[derive(Debug, Default)]
 pub(super) struct Observed {
     old_disk: bool,
     reaped: u64,
     pub(super) imported: u64,
-    /// A message came from another cluster.
+    /// Whether a message from a different cluster has arrived.
     other_cluster: bool,
-    /// A message named a member that has another address.
+    /// Whether a message has claimed to be from a member but came from the wrong address.
     pub(super) wrong_address: bool,
 }
 
 impl Shell {
-    /// Whether the driver must stop before it commits or sends: the disk is old and `reap = "on"`,
-    /// so deleted values could come back.
+    /// Whether the driver must stop before it commits or sends. This is so if the disk is an old
+    /// backup and `reap = "on"`, because deleted values could then come back.
     #[doc(hidden)]
     pub fn must_stop(&self) -> bool {
         self.observed.old_disk && self.config.settings().reap
@@ -39,8 +39,9 @@ impl Shell {
     pub(super) fn perform(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
-                // The core answers each message of an earlier stage with the whole membership, some
-                // kilobytes. One a turn is enough.
+                // Send each membership to each node at most once per event-loop iteration. It takes
+                // some kilobytes, and the core sends it in reply to every message with an outdated
+                // layout.
                 Effect::Send { to, message: Message::AnyLayout(AnyLayout::News(news)), .. }
                     if !self.told.insert((to, news.digest())) => {}
                 Effect::Send { to, view, message } => {
@@ -62,7 +63,7 @@ impl Shell {
     pub(super) fn set_timer(&mut self, timer: Timer, delay: Delay) {
         let random = &mut self.random;
         let mut length = self.delays.of(&self.node, timer, delay, || chance(random));
-        // After a change of the layout each node reads all its records.
+        // Cleanup after a layout change reads all records, so pace it as bulk work.
         if delay == Delay::Settle && self.node.is_settling() {
             self.admission.has_backlog();
             length += self.admission.pause;

@@ -1,5 +1,5 @@
-//! Answers status requests (`dynamo status`) without delaying clients: each turn counts or reads a
-//! limited number of records.
+//! Answers status requests (`dynamo status`) without delaying clients. Each event-loop iteration
+//! counts or reads only a limited number of records.
 
 use super::Shell;
 use crate::metrics::Metrics;
@@ -16,24 +16,25 @@ use dynamo_protocol::store::{Record, RecordKey, records_from};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// Hints counted in one turn. This takes about a millisecond.
+/// The number of hints counted in one event-loop iteration. This takes about a millisecond.
 const HINTS_A_TURN: usize = 4096;
 
 const OBJECTS_A_TURN: usize = 256;
 
-/// Requests for the layout alone that a turn answers. They read no records, and after a change all
-/// partition-aware clients ask at once. One whose request is dropped waits half a second.
+/// How many layout-only status requests one event-loop iteration answers. The limit is high because
+/// these requests read no records, and all partition-aware clients ask at once after a layout
+/// change. A client whose request is dropped waits half a second.
 const LAYOUTS_A_TURN: usize = 256;
 
-/// The status requests that a turn has begun to answer.
+/// Counts the status requests started in the current event-loop iteration.
 #[derive(Debug, Default)]
 pub(super) struct Examined {
     layouts: usize,
     others: usize,
 }
 
-/// The status requests that take more than one turn. One that reads all objects can take minutes,
-/// so it does not keep out the others.
+/// Status requests that are in progress across event-loop iterations. A request that reads all
+/// objects can take minutes, so it has its own slot, `deep`, and does not block the others.
 #[derive(Debug, Default)]
 pub(super) struct Examinations {
     deep: Option<Examination>,
@@ -55,15 +56,15 @@ struct Examination {
     address: SocketAddr,
     nonce: u64,
     digests: Digests,
-    /// Hints counted so far, by home.
+    /// The hints counted so far, for each node that they are meant for.
     hints: BTreeMap<NodeId, u64>,
-    /// The name to continue counting after; `None` when all hints are counted.
+    /// Counting of hints resumes after this record name. `None` when all hints are counted.
     after: Option<RecordKey>,
     objects: Objects,
 }
 
 impl Shell {
-    /// The figures that need no counting of records.
+    /// Returns the node's metrics. None of them requires counting records.
     pub fn metrics(&self) -> Metrics {
         let (node, flag) = (&self.node, f64::from);
         let unready = self.unready();
@@ -95,8 +96,8 @@ impl Shell {
         Metrics { unready, gauges, requests: self.requests, counters: self.counters().clone() }
     }
 
-    /// Begins to answer a status request. Drops it if another one of its kind is in progress, or if
-    /// this turn has begun too many: the client asks again.
+    /// Starts to answer a status request. Drops the request if another of its kind is in progress,
+    /// or if this event-loop iteration has started too many. The client then asks again.
     pub(super) fn examine(&mut self, address: SocketAddr, nonce: u64, digests: Digests) {
         let running = self.examinations.slot(digests).as_ref();
         // A client repeats its request while it waits.
@@ -195,8 +196,8 @@ impl Shell {
         }
     }
 
-    /// A hash of each range that the node owns. Ranges without objects have one too. Otherwise a
-    /// node that lacks a whole range would not seem to differ from the others.
+    /// Returns a hash for each range that the node owns, including empty ranges. Without those, a
+    /// node that lacks a whole range would not appear to differ from the other owners.
     fn hashes(&self, asked: &Examination) -> BTreeMap<RangeId, Hash> {
         let node = &self.node;
         let found: Vec<(RangeId, Hash)> = match asked.digests {
@@ -227,8 +228,8 @@ struct Objects {
 }
 
 impl Objects {
-    /// Reads more objects, and returns whether they were the last. Skips copies that the node no
-    /// longer owns: it will give them up.
+    /// Hashes the next batch of objects. Returns true when all objects are done. Skips keys that
+    /// the node no longer owns, because it will drop those copies.
     fn look(&mut self, node: &Node) -> bool {
         let first = RecordKey::Object(std::mem::take(&mut self.next));
         let mut seen = 0;

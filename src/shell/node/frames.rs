@@ -1,5 +1,5 @@
-//! Passes each frame to the part that handles it. Bulk work waits for the pause that
-//! [`crate::admission`] asks for.
+//! Dispatches each received frame to its handler. A frame that asks for bulk work first waits for
+//! the pause set by [`crate::admission`].
 
 use super::Shell;
 use crate::wire::codec::Frame;
@@ -7,17 +7,19 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use std::net::SocketAddr;
 
-/// Frames that wait. Beyond, the oldest is served at once.
+/// The maximum number of deferred bulk frames. Above it, the oldest is served at once.
 const MAX_DEFERRED: usize = 8;
 
-/// Whether the frame asks for bulk work. No object of a peer may wait here: a reaper's question
-/// must not overtake it.
+/// Whether the frame asks for bulk work, and may therefore be deferred. Never defer a frame that
+/// carries a peer's object: a query of the tombstone-removal protocol must not overtake that
+/// object.
 fn is_bulk(frame: &Frame) -> bool {
     match frame {
         Frame::Peer { message, .. } => {
             matches!(message, Message::SameLayout(SameLayout::RefillAsk { .. }))
         }
-        // Mostly there are no hints, and each page of them is followed by one of objects.
+        // A scan of hints is not paced. There are usually no hints, and a paced page of objects
+        // follows each page of hints.
         Frame::Scan { scan, .. } => !scan.hints,
         Frame::Import { .. } | Frame::AskWhole { .. } => true,
         _ => false,
@@ -30,7 +32,8 @@ impl Shell {
         if !is_bulk(&frame) {
             return self.frame(from, frame);
         }
-        // A node repeats a question that waits long. Each copy would take the turn of a page.
+        // Drop duplicates. A node repeats a request that waits long, and each duplicate would use
+        // up the time slot of one page.
         if self.deferred.iter().any(|(at, waiting)| (at, waiting) == (&from, &frame)) {
             return;
         }
@@ -79,7 +82,7 @@ impl Shell {
                 let message = SameLayout::RefillAsk { refill, after }.into();
                 self.serve_whole(address, Frame::Peer { from, view, message });
             }
-            // The node is not there yet: it does not know whether its disk is old.
+            // Ignore these frames while the node still checks whether its disk is an old backup.
             Frame::Ping { .. }
             | Frame::Examine { .. }
             | Frame::Command { .. }

@@ -1,11 +1,12 @@
 //! A node's view of the cluster's health: whether it reaches a quorum, and whether its copies equal
-//! those of the other owners. The protocol uses none of it.
+//! those of the other owners. This is only reported; the protocol does not use it.
 //!
-//! In anti-entropy, a node gets the roots of each neighbour with a lower id. So the node with the
-//! higher id checks a pair, and only all nodes together speak for the cluster. An equal root
-//! *confirms* a range: both nodes held the same at that moment. Under load some roots differ in
-//! each exchange, so a range stays confirmed until it has differed [`MAX_DIFFERENCES`] times in a
-//! row, or one of the two may have missed writes: by a start, a stall or a suspicion.
+//! In anti-entropy, a node receives the Merkle roots of each neighbour with a lower id. So in each
+//! pair only the node with the higher id compares, and the cluster's health needs the results of
+//! all nodes. An equal root *confirms* a range: both nodes held the same data at that moment. Under
+//! load some roots differ in every exchange, so a range stays confirmed until it has differed
+//! [`MAX_DIFFERENCES`] times in a row. The confirmation also ends when either node may have missed
+//! writes, after a restart, a stall or a suspicion.
 
 use super::Shell;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -18,17 +19,20 @@ use dynamo_protocol::store::{RecordKey, first_from};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// About half a minute with the default `exchange-ms`.
+/// A range stops being confirmed when its Merkle roots differ in this many exchanges in a row. That
+/// takes about half a minute with the default `exchange-ms`.
 const MAX_DIFFERENCES: u8 = 16;
 
-/// A node that is this late for a deadline was stopped, or its disk hung.
+/// A node that misses a deadline by more than this has stalled: its process was paused, or its disk
+/// hung.
 const STALL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Confirmations {
-    /// The view that numbers the ranges.
+    /// The view that the range ids in `ranges` refer to.
     view: View,
-    /// For each confirmed range of a neighbour, how often the roots have differed since.
+    /// The ranges whose Merkle root was seen to equal a neighbour's. The value counts the exchanges
+    /// in which the roots have differed since then.
     ranges: BTreeMap<(NodeId, RangeId), u8>,
 }
 
@@ -44,23 +48,25 @@ impl Confirmations {
         }
     }
 
-    /// `neighbour` may have missed writes.
+    /// Marks all ranges shared with `neighbour` as unconfirmed, because it may have missed writes.
     pub(super) fn take_back(&mut self, neighbour: NodeId) {
         self.ranges.retain(|(peer, _), _| *peer != neighbour);
     }
 }
 
 impl Shell {
-    /// Takes all confirmations back if the turn that begins `at` this time follows a stall.
+    /// Marks all ranges as unconfirmed if this node has stalled, because it may have missed writes.
+    /// `at` is the start of the new event-loop iteration.
     pub(super) fn notice_stall(&mut self, at: Duration) {
         if at > self.began + STALL && self.next_deadline().is_some_and(|due| at > due + STALL) {
             self.confirmations.ranges.clear();
         }
     }
 
-    /// Compares the roots in a message of anti-entropy with this node's.
+    /// If `message` carries a peer's Merkle roots, compares them with this node's, and records
+    /// which ranges are equal.
     pub(super) fn confirm(&mut self, peer: NodeId, view: View, message: &Message) {
-        // A node asks for its mark after each start.
+        // A peer sends `AskMark` after each restart, so it may have missed writes.
         if matches!(message, Message::AnyLayout(AnyLayout::AskMark { .. })) {
             self.confirmations.take_back(peer);
         }
@@ -87,7 +93,8 @@ impl Shell {
         self.config.settings().anti_entropy && !self.node.is_sweeping()
     }
 
-    /// The ranges of this node that are not confirmed, once for each other owner with a lower id.
+    /// Counts the pairs of a range and a co-owner for which equal Merkle roots are not confirmed.
+    /// Only co-owners with a lower id than this node count.
     pub(super) fn unconfirmed_ranges(&self) -> usize {
         let me = self.node.id();
         let owners = own_lists(self.node.ring(), me).flat_map(PreferenceList::primaries);
@@ -114,15 +121,16 @@ impl Shell {
             (self.node.is_verifying(), "starting"),
             (!self.node.is_member(), "no member"),
             (self.is_cut_off(), "cut off"),
-            // If N, R or W change, all members fetch at once. A load balancer must not drop them
-            // all.
+            // A node that only fetches newly gained copies stays ready. When N, R or W change, all
+            // members fetch at once, and a load balancer must not drop them all.
             (self.node.is_refilling() && !self.node.only_gains(), "refilling"),
             (self.node.store().is_full(), "disk full"),
         ];
         reasons.into_iter().find(|(is, _)| *is).map(|(_, why)| why)
     }
 
-    /// Whether this node knows of nothing that keeps the cluster from being whole.
+    /// Whether the cluster is fully healthy as far as this node knows. The node must be ready, with
+    /// no suspects, layout change, hints, index rebuild or unconfirmed ranges.
     pub(super) fn is_whole(&self) -> bool {
         let is_changing = self.node.membership().is_some_and(|known| known.change().is_some());
         self.unready().is_none()
@@ -137,8 +145,9 @@ fn own_lists(ring: &Ring, me: NodeId) -> impl Iterator<Item = PreferenceList<'_>
     ring.ranges().map(|(_, list)| list).filter(move |list| list.contains_primary(me))
 }
 
-/// Whether `me` reaches too few nodes for R or W in every range that it owns. If one range without
-/// a quorum were enough, two dead nodes could make a load balancer drop all the others.
+/// Whether none of the ranges that `me` owns has enough reachable nodes for both R and W. One range
+/// without a quorum does not count as cut off. Otherwise two dead nodes could make a load balancer
+/// drop all the healthy ones.
 fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<NodeId>) -> bool {
     let reached = |nodes: &[NodeId]| nodes.iter().filter(|node| !suspects.contains(node)).count();
     let most = match settings.quorum {

@@ -1,4 +1,4 @@
-//! Members whose host names lead to new addresses. The driver resolves the names.
+//! Follows members whose host names resolve to new addresses. The driver resolves the names.
 
 use super::Shell;
 use crate::addresses::AddressBook;
@@ -7,7 +7,8 @@ use dynamo_protocol::ids::NodeId;
 use std::net::SocketAddr;
 
 impl Shell {
-    /// Takes the address of a node's host name. Ownership and the layout stay as they are.
+    /// Records the address that a node's host name resolves to. Key ownership and the layout do not
+    /// change.
     pub fn relocate(&mut self, node: NodeId, address: SocketAddr) {
         if !self.book.resolve(node, address) {
             return;

@@ -1,10 +1,10 @@
-//! Keeps the link to a replica that catches up full, and free of duplicates.
+//! Keeps the link to a recovering replica busy, and avoids sending the same object twice.
 //!
-//! Every other owner holds what the replica lacks. If the replica compared trees with two of them
-//! at once, both would send the same objects. So while large objects come from one member, the
-//! *source*, comparisons with other members wait. When the source has sent all that it had queued,
-//! the next exchange begins at once. Both ends watch for that, because only the node with the lower
-//! id begins exchanges.
+//! Every other owner holds the objects that the replica lacks. If the replica compared trees with
+//! two owners at once, both would send the same objects. So while one member, the *source*, sends
+//! large objects, comparisons with other members wait. When the source has sent everything that it
+//! had queued, the next exchange begins at once. Both nodes watch for that moment, because only the
+//! node with the lower id can begin an exchange.
 //!
 //! Small objects never make a comparison wait. All this only delays messages and fires timers
 //! early, as the model allows.
@@ -19,32 +19,33 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// A source stays one for this time after its last comparison, object or piece.
+/// A member remains the source of objects for this long after its last comparison, object or
+/// fragment.
 const LINGER: Duration = Duration::from_millis(300);
 
-/// Pieces count for this time after the last comparison or object. Later ones probably belong to
-/// puts.
+/// Fragments from the source count as repair traffic for this long after its last comparison or
+/// complete object. Later fragments probably belong to puts.
 const MAX_PIECES_ONLY: Duration = Duration::from_secs(4);
 
-/// After a large object, comparisons take turns for this time even before their first piece has
-/// come.
+/// For this long after receiving a large object, the node expects more. It then compares with one
+/// member at a time, even before that member has sent a fragment.
 const REMEMBERED: Duration = Duration::from_secs(10);
 
-/// A source that sends no piece for this time has emptied its queue.
+/// A source that sends no fragment for this long is assumed to have emptied its queue.
 const DRAINED: Duration = Duration::from_millis(5);
 
-/// For this time after a large put no exchange begins early: it would mostly find the puts that are
-/// under way.
+/// For this long after a large put, no anti-entropy exchange starts early. The exchange would
+/// mostly find puts that are still being replicated.
 const AFTER_PUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Inflow {
-    /// When a large object of a put last came or left.
+    /// When this node last sent or received a large object as part of a put.
     last_put: Option<Duration>,
     source: Option<Source>,
-    /// When the last large object of background work came.
+    /// When this node last received a large object from a repair, handoff or refill.
     last_object: Option<Duration>,
-    /// The member that has sent repairs, and when to look whether it has sent all.
+    /// The member that is sending repairs, its address, and when to check whether it has finished.
     next_exchange: Option<(NodeId, SocketAddr, Duration)>,
     /// The members for which this node has queued large repairs.
     repaired: BTreeMap<NodeId, SocketAddr>,
@@ -55,8 +56,8 @@ struct Source {
     address: SocketAddr,
     /// The time of its last comparison or object.
     active: Duration,
-    /// Whether it sends hints or pages. Then a comparison with the source itself would find them
-    /// too.
+    /// Whether the source sends hints or refill pages. If so, even comparisons with the source
+    /// wait, because they would find the same objects again.
     sends_batches: bool,
 }
 
@@ -95,18 +96,21 @@ impl Shell {
         }
     }
 
-    /// The node compares trees with this member, so objects may follow.
+    /// Makes the member at `address` the current source of objects, because a tree comparison with
+    /// it may cause it to send some.
     pub(super) fn expect_objects(&mut self, address: SocketAddr) {
         self.inflow.source = Some(Source { address, active: self.now.at, sends_batches: false });
     }
 
-    /// Looks at a member's message before the core handles it.
+    /// Tracks which member is sending large objects. Called for each member's message before the
+    /// core handles it.
     pub(super) fn watch_inflow(&mut self, from: NodeId, address: SocketAddr, message: &Message) {
         self.watch_puts(message);
         if large_background(message).is_none() {
             return;
         }
-        // A full disk drops the objects, so the next exchange would bring them again.
+        // With a full disk, treat repairs like batches and start no early exchange. The node drops
+        // the objects, so the exchange would only fetch them again.
         let (now, sends_batches) =
             (self.now.at, !is_repair(message) || self.node.store().is_full());
         if sends_batches || self.partners().include(address) {
@@ -118,12 +122,13 @@ impl Shell {
         }
     }
 
-    /// Looks at a message that the core sends.
+    /// Tracks the members to which this node sends large repairs. Called for each message that the
+    /// core sends.
     pub(super) fn watch_outflow(&mut self, to: NodeId, message: &Message) {
         self.watch_puts(message);
         if is_repair(message) && large_background(message).is_some() && self.is_quiet() {
-            // A node of an earlier release with a full disk would drop the objects, and ask for
-            // them again at once.
+            // Skip nodes of earlier releases, recognised by not reading outlines. With a full disk,
+            // such a node would drop the objects and ask for them again at once.
             let address =
                 self.book.of(to).first().copied().filter(|it| self.endpoint.reads_outlines(*it));
             self.inflow.repaired.extend(address.map(|address| (to, address)));
@@ -143,8 +148,8 @@ impl Shell {
             && self.inflow.last_put.is_none_or(|at| at + AFTER_PUT <= self.now.at)
     }
 
-    /// Begins the next exchange with each member that has sent all its repairs, or has received
-    /// all.
+    /// Starts the next anti-entropy exchange early with each member whose transfer of repairs, in
+    /// either direction, has finished.
     pub(super) fn exchange_again(&mut self) {
         let now = self.now.at;
         self.inflow.repaired.retain(|member, address| {
@@ -156,7 +161,8 @@ impl Shell {
         });
         let due = self.inflow.next_exchange.take_if(|(_, _, due)| *due <= now);
         let Some((member, address, _)) = due else { return };
-        // Otherwise the end of the next object sets the time again.
+        // Start the exchange only if no object is still arriving. If one is, its completion
+        // schedules this check again.
         if self.endpoint.last_piece_from(address).is_none_or(|at| at + LINGER < now) {
             self.timers.bring_forward(Timer::Exchange(member), now);
         }

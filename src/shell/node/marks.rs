@@ -1,44 +1,47 @@
-//! When the marks of the disk rise, and what the node says if another node finds the disk old.
+//! Decides when to increment the disk's rollback counters (*marks*), and logs a warning if a peer
+//! finds that the disk is an old backup.
 
 use super::Shell;
 use dynamo_protocol::door::Input;
 use std::time::Duration;
 
-/// How often the marks of a disk rise that changes all the time, for each member of the cluster:
-/// all of them may have to write them down. The first change after a pause raises them at once, so
-/// a backup is recognised unless it was made within this time before the node ended.
+/// While the disk keeps changing, its rollback counters are incremented at this interval times the
+/// number of members. The interval scales because every member may have to store the new value. The
+/// first change after a quiet period increments the counters at once. So a restored backup is
+/// detected, unless it was made within one interval before the node stopped.
 const MARK_EVERY: Duration = Duration::from_millis(50);
 
-/// How often the marks of a disk rise that does not change. A neighbour may have missed one.
+/// The interval between increments of the rollback counters while the disk does not change. They
+/// are repeated because a neighbour may have missed the last value.
 const REPEAT_EVERY: Duration = Duration::from_secs(60);
 
-/// When the marks of the disk rise.
+/// The schedule for incrementing the disk's rollback counters.
 #[derive(Debug)]
 pub(super) struct Marks {
-    /// The next time if the disk changes before that.
+    /// The time of the next increment if the disk has changed.
     if_changed: Duration,
-    /// The next time if the disk does not change.
+    /// The time of the next increment if the disk has not changed.
     repeat: Duration,
-    /// Whether the disk has changed since the last time.
+    /// Whether the disk has changed since the last increment.
     pub(super) is_behind: bool,
 }
 
 impl Marks {
-    /// Marks that have risen now, in a cluster with so many members.
+    /// Returns the schedule after an increment at `now`, for a cluster of `members` nodes.
     pub(super) fn new(now: Duration, members: usize) -> Marks {
         let if_changed = now + MARK_EVERY * members as u32;
         Marks { if_changed, repeat: now + REPEAT_EVERY, is_behind: false }
     }
 
-    /// When the node has to wake up for them.
+    /// Returns when the rollback counters must be incremented next.
     pub(super) fn deadline(&self) -> Duration {
         if self.is_behind { self.if_changed } else { self.repeat }
     }
 }
 
 impl Shell {
-    /// Raises the marks of the disk if it is time. Comes before the commit, so that a mark is on
-    /// disk with the changes that it stands for.
+    /// Increments the disk's rollback counters if they are due. Call this before the commit, so
+    /// that a counter reaches the disk together with the changes that it covers.
     pub(super) fn mark(&mut self) {
         let now = self.now.at;
         if !self.node.is_verifying() && (now >= self.marks.deadline() || self.closes.is_some()) {
@@ -48,10 +51,10 @@ impl Shell {
         }
     }
 
-    /// Another node knows that the disk is old. With `reap = "on"` the node ends instead, and says
-    /// so then.
+    /// Handles a peer's report that this node's disk is an old backup, and logs a warning. With
+    /// `reap = "on"` there is no warning here, because the node stops with an error instead.
     pub(super) fn tell_old_disk(&mut self) {
-        // The core has dropped their requests, as in a crash.
+        // The core has dropped all pending client requests, as in a crash, so stop counting them.
         self.admission.end_all();
         if !self.config.settings().reap {
             tracing::warn!(

@@ -1,19 +1,19 @@
-//! A whole node without I/O: the core with everything around it that needs a clock, random numbers,
-//! addresses or a wire format. Its driver owns the socket, the clock and the disk; the node that
-//! ships and the simulated one differ in nothing else.
+//! A whole node without I/O: the protocol core, plus all logic that needs time, random numbers,
+//! addresses or the wire format. A driver owns the socket, the clock and the disk. Real and
+//! simulated nodes differ only in their driver.
 //!
-//! A driver repeats one *turn*:
+//! A driver repeats these steps. One such iteration of the event loop is called a *turn*:
 //!
-//! 1. [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has arrived.
-//!    Only answers to puts are handled at once. They write nothing, so the driver may do step 3
-//!    now, and their clients need not wait for the disk;
-//! 2. [`Shell::handle_next`] for the other frames, and for any that the driver receives meanwhile.
-//!    Then [`Shell::tick`] does what is due;
-//! 3. the driver sends each of [`Shell::next_datagram`], commits the store as one batch, calls
-//!    [`Shell::release`], and sends again.
+//! 1. Call [`Shell::begin`] with the time, then [`Shell::receive`] for each datagram that has
+//!    arrived. Only answers to puts are handled at once. They write nothing, so the driver may do
+//!    step 3 now, and their clients need not wait for the disk.
+//! 2. Call [`Shell::handle_next`] for the other frames, including any that arrive meanwhile. Then
+//!    call [`Shell::tick`], which does the work that is due.
+//! 3. Send each datagram from [`Shell::next_datagram`], commit the store as one batch, call
+//!    [`Shell::release`], and send again.
 //!
-//! So the shell alone decides what may leave before the commit: nothing that rests on a write. If
-//! the commit fails, the driver ends.
+//! So only the shell decides what may be sent before the commit, and it holds back everything that
+//! depends on a write. If the commit fails, the driver stops.
 
 mod bulk;
 mod clients;
@@ -67,13 +67,13 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the reap timer waits if datagrams wait to be received.
+/// How long the reap timer is postponed while the socket still has unread datagrams.
 const READ_FIRST: Duration = Duration::from_millis(1);
 
-/// How long a node that stops still answers at most.
+/// The longest time that a node keeps answering after it is told to stop.
 const CLOSING: Duration = Duration::from_secs(2);
 
-/// What the clocks of a driver show.
+/// The current time, as read from the driver's two clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {
     /// The time since the driver's start. It never goes back.
@@ -91,21 +91,23 @@ pub struct About {
     pub founders: BTreeMap<NodeId, SocketAddr>,
     pub lengths: Lengths,
     pub pace: Pace,
-    /// How much may wait to be sent: [`QUEUE_BYTES`](crate::wire::endpoint::QUEUE_BYTES) unless it
-    /// is simulated.
+    /// The limit on bytes queued for sending. Real nodes use
+    /// [`QUEUE_BYTES`](crate::wire::endpoint::QUEUE_BYTES); a simulation may use less.
     pub queue_bytes: usize,
 }
 
-/// Like a [`Node`], it has its methods over any store.
+/// A whole node without I/O. As with [`Node`], most methods are defined on `Shell<dyn Store>`, so
+/// they work with any store.
 #[derive(Debug)]
 pub struct Shell<S: ?Sized = dyn Store> {
     me: Member,
     config: Arc<Config>,
     endpoint: Endpoint,
-    /// Frames of this turn that are not handled yet.
+    /// Frames that were received in this event-loop iteration and are not handled yet.
     inbox: VecDeque<(SocketAddr, Frame)>,
     book: AddressBook,
-    /// Frames that ask for bulk work, and wait for its pause to end.
+    /// Frames that ask for bulk work. They wait here until the pause between pieces of bulk work is
+    /// over.
     deferred: VecDeque<(SocketAddr, Frame)>,
     comparisons: Comparisons,
     inflow: Inflow,
@@ -114,23 +116,23 @@ pub struct Shell<S: ?Sized = dyn Store> {
     admission: Admission,
     /// Requests whose answers wait for the commit.
     answered: Vec<Waiting>,
-    /// The gets and the puts that were answered.
+    /// Metrics of answered requests: gets at index 0, puts at index 1.
     requests: [Requests; 2],
     timers: Timers<Duration>,
     delays: Delays,
     gossip: GossipClock<Duration>,
-    /// The time of the present turn.
+    /// The time of the current event-loop iteration.
     now: Now,
-    /// When the turn began. Only timers that were due by then fire in it: what has arrived since is
-    /// not read yet.
+    /// When the current event-loop iteration began. Only timers due by then fire in this iteration,
+    /// because datagrams that arrived later have not been read yet.
     began: Duration,
     /// The latest time given to the core, in microseconds since 1970. It never goes back.
     latest_us: u64,
     random: Xoshiro256PlusPlus,
-    /// What to give the core next instead of time and a fresh epoch: the choice of a trace that is
-    /// replayed.
+    /// If set, the core gets this timestamp and epoch instead of the clock's time and a random
+    /// epoch. Trace replay uses it.
     pub ambient: Option<Ambient>,
-    /// Whether the driver makes faults on purpose, for status requests.
+    /// Whether the driver injects faults. Reported in status answers.
     pub is_faulty: bool,
     /// The random number of the node's store, for status requests. See
     /// [`STORE_ID`](crate::wire::status::STORE_ID).
@@ -140,15 +142,16 @@ pub struct Shell<S: ?Sized = dyn Store> {
     confirmations: Confirmations,
     /// Hints offered to their homes and not yet released.
     offers: Offers,
-    /// The memberships that this turn sends, and to which nodes.
+    /// The memberships already sent in this event-loop iteration, as `(receiver, digest)`.
     told: BTreeSet<(NodeId, LayoutHash)>,
     /// Suspects that were pinged, with the nonce of the ping.
     retries: BTreeMap<NodeId, u64>,
     detector: Detector,
     answers: Answers,
-    /// When the marks rise, by which other nodes recognise old backups of this disk.
+    /// The schedule of the rollback counters, which let other nodes detect an old backup of this
+    /// disk.
     marks: Marks,
-    /// Until when the node ends what it has begun, after it was told to stop.
+    /// Set when the node is told to stop: the deadline for finishing its pending requests.
     closes: Option<Duration>,
     /// How many inputs the core has handled.
     inputs: u64,
@@ -157,7 +160,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
 }
 
 impl<S: Store> Shell<S> {
-    /// The shell around a core that has been started. No two processes may share the state of
+    /// Wraps a core that has already been started. No two processes may share the state of
     /// `random`.
     pub fn new(
         about: About,
@@ -257,7 +260,8 @@ impl<S: Store> DerefMut for Shell<S> {
 }
 
 impl Shell {
-    /// Seals every datagram from now on, and refuses others. See [`Seal::new`] for the seed.
+    /// Turns on encryption: from now on every outgoing datagram is encrypted and authenticated
+    /// (*sealed*), and unsealed datagrams are refused. See [`Seal::new`] for the seed.
     pub fn seal(&mut self, secrets: Secrets, seed: [u8; 32]) {
         let mut seal = Seal::new(secrets, self.node.id().0, seed);
         seal.members = Some(self.book.places());
@@ -286,7 +290,7 @@ impl Shell {
         self.endpoint.trusts(address)
     }
 
-    /// Begins a turn.
+    /// Begins an iteration of the event loop.
     pub fn begin(&mut self, now: Now) {
         self.notice_stall(now.at);
         (self.now, self.began) = (now, now.at);
@@ -303,15 +307,15 @@ impl Shell {
         }
     }
 
-    /// Handles the oldest frame that waits; `false` if there is none. The order matters: a reaper's
-    /// question must not overtake an object.
+    /// Handles the oldest frame in the inbox. Returns false if the inbox is empty. The order
+    /// matters: a query of the tombstone-removal protocol must not overtake an object.
     pub fn handle_next(&mut self) -> bool {
         self.inbox.pop_front().map(|(from, frame)| self.admit(from, frame)).is_some()
     }
 
-    /// Does what is due. Comes after all datagrams of the turn, so that an answer that has arrived
-    /// counts although its timeout has passed. `is_drained` says that no datagram is left to be
-    /// received.
+    /// Fires due timers and does periodic work. Call this after receiving the iteration's
+    /// datagrams, so that an answer that has arrived counts even if its timeout has passed.
+    /// `is_drained` says that no datagram is left to be received.
     pub fn tick(&mut self, is_drained: bool) {
         while self.handle_next() {}
         let is_changing = self.node.view().phase != Phase::Settled || self.node.is_settling();
@@ -329,7 +333,8 @@ impl Shell {
         self.mark();
     }
 
-    /// The turn is committed: lets its frames leave. `at` is the time after the commit.
+    /// Allows the queued frames to be sent. Call this once the iteration's writes are committed.
+    /// `at` is the time after the commit.
     pub fn release(&mut self, at: Duration) {
         self.now.at = at;
         self.told.clear();
@@ -342,7 +347,7 @@ impl Shell {
         self.endpoint.next(self.now.at)
     }
 
-    /// When the next turn must begin, although nothing arrives.
+    /// Returns when the next event-loop iteration must begin, even if no datagram arrives.
     pub fn next_deadline(&self) -> Option<Duration> {
         if !self.examinations.is_empty() {
             return Some(self.now.at);
@@ -361,12 +366,13 @@ impl Shell {
         timers.into_iter().chain(others).chain([large]).flatten().min()
     }
 
-    /// The node ends what it has begun, and begins no more.
+    /// Starts a graceful shutdown: the node finishes pending requests, and refuses new ones.
     pub fn close(&mut self) {
         self.closes.get_or_insert(self.now.at + CLOSING);
     }
 
-    /// Whether a node that closes has answered all its clients. `is_drained`: see [`Shell::tick`].
+    /// Whether a graceful shutdown is complete: all clients are answered, or the deadline has
+    /// passed. For `is_drained`, see [`Shell::tick`].
     pub fn has_closed(&self, is_drained: bool) -> bool {
         // Puts that other nodes have forwarded count too.
         let is_idle = || self.node.pending().all(|id| self.node.is_answered(id));
@@ -374,7 +380,8 @@ impl Shell {
         self.closes.is_some_and(|end| is_done() || self.now.at >= end)
     }
 
-    /// Stops a timer that fires now, by the choice of a trace. Returns false if it is not set.
+    /// Cancels `timer`, because a replayed trace is about to fire it explicitly. Returns false if
+    /// the timer is not set.
     pub fn stop_timer(&mut self, timer: Timer) -> bool {
         match timer {
             Timer::Gossip(peer) => self.gossip.remove(peer),
@@ -386,8 +393,8 @@ impl Shell {
         while let Some(timer) = self.timers.pop_due(self.began) {
             match timer {
                 Timer::Retry(node) => self.ask_suspect(node),
-                // The reap protocol needs every message that was sent before the timer was set to
-                // be handled before it fires. So read the socket first (`reap.rs` in the core).
+                // Tombstone removal requires that messages sent before this timer was set are
+                // handled before it fires. So read the socket first (`reap.rs` in the core).
                 Timer::Reap if !is_drained => self.timers.set(timer, self.now.at + READ_FIRST),
                 _ => self.step(Input::Timer(timer)),
             }
@@ -423,7 +430,7 @@ impl Shell {
         }
     }
 
-    /// Time and a fresh epoch for the core.
+    /// Returns the current timestamp and a fresh random epoch, which the core needs as input.
     fn ambient(&mut self) -> Ambient {
         if let Some(chosen) = self.ambient {
             return chosen;
@@ -432,11 +439,12 @@ impl Shell {
         Ambient { stamp: Stamp(self.latest_us), epoch: Epoch(self.random.next_u64()) }
     }
 
-    /// Lets the core handle an input that no datagram brings.
+    /// Passes one input to the core, and carries out the resulting effects.
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
         let effects = self.node.handle(input);
-        // A large turn is committed in parts, and each commit clears the news.
+        // Check for changes after every input. A large iteration is committed in parts, and each
+        // commit resets `has_news`.
         self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
         let done = self.offers.follow(&effects.0);

@@ -1,11 +1,11 @@
-//! Lets a large object of a refill cross the link once, although the core fetches it from every
-//! other owner.
+//! Avoids transferring a large object more than once during a refill, in which the core fetches the
+//! same object from every other owner.
 //!
-//! In place of a page with one large object, a node sends an [`Outline`]: the page with the
-//! object's hash. If the receiver holds an object with this hash, it puts the page together, and
-//! its core gets exactly what the sender's core has sent. Otherwise the receiver repeats its
-//! question as [`Frame::AskWhole`], which the model knows as a lost page and a duplicate question.
-//! An outline waits while another member is asked for the same object.
+//! Instead of a page with one large object, a node sends an [`Outline`], which has only the
+//! object's hash. If the receiver already holds an object with this hash, it rebuilds the page, so
+//! its core gets exactly what the sender's core sent. Otherwise the receiver repeats its request as
+//! [`Frame::AskWhole`]. To the model, that is just a lost page and a duplicated request. An outline
+//! waits while the same object is being fetched from another member.
 
 use super::Shell;
 use crate::wire::codec::{Frame, Outline};
@@ -19,15 +19,15 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Larger objects have a page each.
+/// Only objects above this size are sent as outlines. Each of them fills a refill page alone.
 const MIN_OBJECT_BYTES: usize = MAX_PAGE_BYTES / 2;
 
-/// An outline can cost a round trip. It is sent only for an object that takes longer at this rate,
-/// 10 Mbit/s.
+/// The assumed link speed, 10 Mbit/s. An outline can cost an extra round trip, so it is used only
+/// if sending the object at this speed would take longer than a round trip.
 const BYTES_PER_MS: u128 = 1_250;
 
-/// How long other outlines wait for a member that was asked for their object. Each of its own
-/// outlines renews this time.
+/// How long an outline waits while its object is being fetched from another member. The wait
+/// restarts when that member sends an outline again.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -40,7 +40,8 @@ pub(super) struct Outlines {
 }
 
 impl Shell {
-    /// The frame for a message of the core.
+    /// Wraps a message of the core in a frame. A refill page with one large object becomes an
+    /// `Outline` if that is likely to save time.
     pub(super) fn frame_for(&self, to: NodeId, view: View, message: Message) -> Frame {
         let from = self.node.id();
         if let Message::SameLayout(SameLayout::RefillPage { refill, after, objects, next, lost }) =
@@ -100,8 +101,8 @@ impl Shell {
         self.send_to(address, &Frame::AskWhole { from: self.node.id(), view, refill, after });
     }
 
-    /// The core has handled a page of this member, which may have brought the object of waiting
-    /// outlines.
+    /// Retries the waiting outlines after the core has handled a refill page from `member`. That
+    /// page may have brought the object that they wait for.
     pub(super) fn retry_outlines(&mut self, member: NodeId) {
         if self.outlines.asked.remove(&member).is_some() {
             for (address, outline) in std::mem::take(&mut self.outlines.waiting).into_values() {

@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 impl Shell {
-    /// A message names a member that has another address. Warns the first time: the member may be
-    /// there, and all that it says is lost.
+    /// Drops a message that claims to be from a member but comes from the wrong address. Logs a
+    /// warning the first time, because the member may really be at that address, and then all its
+    /// messages are lost.
     pub(super) fn refuse_address(&mut self, from: NodeId, address: SocketAddr) {
         let is_first = !std::mem::replace(&mut self.observed.wrong_address, true);
         self.endpoint.counters.count("refused-spoofed");
@@ -27,8 +28,9 @@ impl Shell {
         }
     }
 
-    /// Pings a suspect before the core uses it again, and sets the timer for the next ping. Without
-    /// the ping, each retry would let requests run into a timeout while the node is still down.
+    /// Pings a suspected node, and sets the timer for the next ping. The core uses the node again
+    /// only after it answers. Without the ping, each retry would make client requests time out
+    /// while the node is still down.
     pub(super) fn ask_suspect(&mut self, node: NodeId) {
         let nonce = self.random.next_u64();
         self.retries.insert(node, nonce);
@@ -42,8 +44,8 @@ impl Shell {
             return self.endpoint.counters.count("refused-unexpected");
         }
         self.heard(node);
-        // A heartbeat ends no suspicion: the suspect may answer pings, and be too slow or too full
-        // for requests.
+        // Only the answer to a retry ping ends a suspicion. A suspect may answer heartbeats and
+        // still be too slow or too full to serve requests.
         if nonce != self.detector.nonce {
             self.retries.remove(&node);
             self.timers.cancel(Timer::Retry(node));
@@ -52,7 +54,8 @@ impl Shell {
     }
 }
 
-/// Hints of the latest batch that are not released yet, by home.
+/// For each owner of hints (*home*), the number of hints in the latest handoff batch that it has
+/// not confirmed yet.
 ///
 /// The core offers a home one batch of hints at each tick of its handoff timer. The node brings the
 /// timer forward as soon as the home has merged a whole batch. So the timer's normal length only
@@ -86,7 +89,7 @@ impl Offers {
                 _ => {}
             }
         }
-        // A new batch repeats the hints of the previous one that were not released.
+        // Overwrite the count: a new batch repeats the previous batch's unconfirmed hints.
         self.0.extend(offered);
         done
     }

@@ -11,14 +11,14 @@
 //! |       |         | the rest   | (little-endian)|       |       |
 //! ```
 //!
-//! A frame that takes one datagram can share it with others that go the same way: [`decode_all`]
-//! reads them. Only a receiver that understands this is sent such datagrams: bit 63 of the message
-//! id ([`SHARES`]) says that its sender does.
+//! Small frames for the same receiver can share one datagram, which [`decode_all`] reads. Shared
+//! datagrams go only to receivers that support them. A sender announces its support by setting bit
+//! 63 of its message ids ([`SHARES`]).
 //!
 //! A datagram with `count` 0 is an [`Acknowledgement`] for the frame `message id`: `index` is the
 //! first missing piece, and the bits after the header stand for the pieces after it.
 //!
-//! The checksum finds damage, not forgeries. Those are the job of [`super::seal`].
+//! The checksum detects damage only. [`super::seal`] protects against forgery.
 
 use super::scan::{Page, Scan};
 use super::status::{Digests, Status};
@@ -56,14 +56,15 @@ pub const MAX_CLIENT_FRAME_BYTES: usize = 2 * 1024 * 1024;
 /// How many pieces after the first missing one an acknowledgement can name.
 pub const ACKNOWLEDGED_AHEAD: u16 = 256;
 
-/// The bit of a frame's name that says that its sender reads datagrams with several frames.
+/// A sender sets this bit in its message ids to announce that it can read datagrams with several
+/// frames.
 pub const SHARES: u64 = 1 << 63;
 
-/// The bit of a frame's name that says that its sender reads [`Frame::Outline`].
+/// A sender sets this bit in its message ids to announce that it can read [`Frame::Outline`].
 pub(super) const OUTLINES: u64 = 1 << 62;
 
-/// The most frames in one datagram. It limits how much more than a forged datagram the answers to
-/// it can be.
+/// The maximum number of frames in one datagram. This limits traffic amplification: one forged
+/// datagram can trigger only this many answers.
 const MAX_SHARED: usize = 16;
 
 /// The `index` of an acknowledgement that refuses the whole frame.
@@ -75,11 +76,12 @@ const MAGIC: [u8; 3] = *b"dyn";
 
 /// A message between nodes, clients and operators.
 ///
-/// A node checks that the datagram comes from the address of the member `from`. A `view` names the
-/// layouts that the sender acts on; a partition-aware client compares them with its own. An answer
-/// has the `nonce` of its request, and a node carries out a command once, however often the same
-/// nonce arrives. `clock_ms` is the node's clock, in milliseconds since 1970: clients derive the
-/// ids of their sessions from it.
+/// - `from`: the sending member. A node checks that the datagram came from that member's address.
+/// - `view`: the layouts that the sender uses. A partition-aware client compares them with its own.
+/// - `nonce`: pairs an answer with its request. A node executes a command only once, however often
+///   the same nonce arrives.
+/// - `clock_ms`: the node's clock, in milliseconds since 1970. Clients derive their session ids
+///   from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Frame {
     Request(Request),
@@ -125,15 +127,17 @@ pub enum Frame {
         nonce: u64,
         page: Page,
     },
-    /// Objects that their owner in `view` is to merge. The answer is [`Frame::Obeyed`].
+    /// Asks a node to merge objects that it owns in `view`. The answer is [`Frame::Obeyed`].
     Import {
         nonce: u64,
         view: View,
         objects: Vec<(Key, Object)>,
     },
-    /// Only for a receiver that has set bit 62 of its message ids.
+    /// A refill page with a hash in place of its object. Sent only to a receiver that has announced
+    /// support by setting bit 62 of its message ids.
     Outline(Box<Outline>),
-    /// A `RefillAsk` whose answer must not be an outline.
+    /// Asks for a refill page like `RefillAsk`, but requires the whole object instead of an
+    /// outline.
     AskWhole {
         from: NodeId,
         view: View,
@@ -142,7 +146,7 @@ pub enum Frame {
     },
 }
 
-/// A `RefillPage` with the hash of its only object in place of the object.
+/// A `RefillPage` message whose single object is replaced by the object's hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outline {
     pub(crate) from: NodeId,
@@ -156,7 +160,8 @@ pub struct Outline {
 }
 
 impl Frame {
-    /// Whether a replica, or the coordinator of a forwarded put, says that it is stored.
+    /// Whether this frame reports that a put is stored. It comes from a replica, or from the
+    /// coordinator of a forwarded put.
     pub(crate) fn answers_a_put(&self) -> bool {
         let Frame::Peer { message: Message::AnyLayout(message), .. } = self else { return false };
         matches!(
@@ -174,11 +179,12 @@ impl Frame {
     }
 }
 
-/// A datagram that may leave.
+/// A datagram that is ready to be sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Datagram {
     pub to: SocketAddr,
-    /// The leg of its frames, for networks that delay each leg differently.
+    /// The WARS leg of the datagram's frames: write, acknowledgement, read or response. A simulated
+    /// network can delay each leg differently.
     pub leg: Leg,
     pub bytes: Vec<u8>,
 }
@@ -188,12 +194,13 @@ named! {
     pub enum Refused: "reason" {
         /// The datagram is shorter than a header.
         Truncated = "refused-truncated",
-        /// It is longer than [`MAX_DATAGRAM_BYTES`], or part of a frame that is too large.
+        /// The datagram is longer than [`MAX_DATAGRAM_BYTES`], or part of a frame that is too
+        /// large.
         Oversized = "refused-oversized",
-        /// It is not of this protocol.
+        /// The datagram belongs to a different protocol.
         Foreign = "refused-foreign",
         Version = "refused-version",
-        /// Its checksum is wrong.
+        /// The datagram's checksum is wrong.
         Damaged = "refused-damaged",
         /// Index, count and length contradict each other or earlier pieces.
         BadFragment = "refused-bad-fragment",
@@ -203,29 +210,29 @@ named! {
         TooManyFragments = "refused-too-many-fragments",
         /// Too many bytes wait to be sent.
         QueueFull = "queue-full",
-        /// The acknowledgement is for no frame under way.
+        /// The acknowledgement does not match any frame that is being sent.
         UnknownTransfer = "refused-unknown-transfer",
         /// The bytes are not exactly one frame.
         Malformed = "refused-malformed",
-        /// The receiver has secrets, and the datagram is not sealed.
+        /// The receiver requires encryption, and the datagram is not encrypted.
         Unsealed = "refused-unsealed",
-        /// It is sealed with a secret that the receiver does not have.
+        /// The datagram is encrypted with a secret that the receiver does not have.
         OtherSecret = "refused-other-secret",
-        /// Its tag is wrong.
+        /// The datagram's authentication tag is wrong.
         Forged = "refused-forged",
         Replayed = "refused-replayed",
-        /// The receiver has sealed it itself.
+        /// The datagram was sent by the receiver itself, and has been reflected back to it.
         Reflected = "refused-reflected",
-        /// It was sealed for another address, or for an earlier process.
+        /// The datagram was encrypted for a different address, or for an earlier process.
         OldChannel = "refused-old-channel",
-        /// Its secret or its sender does not fit its address or its frames.
+        /// The sender's secret or id is not allowed at this address, or not for these frames.
         Forbidden = "refused-forbidden",
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// The name of the frame. Its sender never uses it again.
+    /// The id of the frame. The sender never reuses an id.
     pub message: u64,
     /// The number of this piece, from 0.
     pub index: u16,
@@ -288,12 +295,12 @@ impl Header {
     }
 }
 
-/// An encoded frame, with room for the first header before it.
+/// An encoded frame, preceded by free space for the first datagram's header.
 #[derive(Clone, Debug)]
 pub struct Packed {
     bytes: Vec<u8>,
     leg: Leg,
-    /// The number of frames.
+    /// The number of frames in `bytes`. Small frames can share one datagram.
     frames: usize,
 }
 
@@ -335,7 +342,7 @@ impl Packed {
         self.bytes().div_ceil(MAX_PIECE_BYTES).max(1) as u16
     }
 
-    /// The datagram with piece `index` of the frame, under the name `message`.
+    /// Builds the datagram that carries piece `index` of the frame. `message` is the frame's id.
     pub fn datagram(&self, message: u64, index: u16) -> Vec<u8> {
         let start = usize::from(index) * MAX_PIECE_BYTES;
         let end = (start + MAX_DATAGRAM_BYTES).min(self.bytes.len());
@@ -344,14 +351,14 @@ impl Packed {
         datagram
     }
 
-    /// The datagram of a frame that takes only one.
+    /// Converts a frame that fits into one datagram into that datagram.
     pub fn into_datagram(mut self, message: u64) -> Vec<u8> {
         Header { message, index: 0, count: self.count() }.write(&mut self.bytes);
         self.bytes
     }
 }
 
-/// All datagrams of a frame, under the name `message`.
+/// Encodes a frame as one or more datagrams. `message` is the frame's id.
 pub fn encode(frame: &Frame, message: u64) -> Result<Vec<Vec<u8>>, Refused> {
     let packed = pack(frame)?;
     Ok((0..packed.count()).map(|index| packed.datagram(message, index)).collect())
@@ -360,7 +367,7 @@ pub fn encode(frame: &Frame, message: u64) -> Result<Vec<Vec<u8>>, Refused> {
 /// Tells the sender of a frame which pieces have arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Acknowledgement<'a> {
-    /// The name of the frame.
+    /// The id of the acknowledged frame.
     pub message: u64,
     /// All pieces before this one have arrived.
     pub before: u16,
@@ -403,12 +410,12 @@ pub fn decode(bytes: &[u8]) -> Result<Frame, Refused> {
     }
 }
 
-/// The frames of a datagram that holds whole ones.
+/// Decodes a datagram payload that holds one or more complete frames.
 pub fn decode_all(mut piece: &[u8]) -> Result<Vec<Frame>, Refused> {
     let mut frames = Vec::new();
     loop {
         let (frame, rest) = postcard::take_from_bytes(piece).map_err(|_| Refused::Malformed)?;
-        // The frames of a datagram mostly have one length.
+        // Estimate the number of frames from the first one: they usually have equal lengths.
         if frames.is_empty() {
             frames.reserve_exact(MAX_SHARED.min(piece.len() / (piece.len() - rest.len())));
         }

@@ -2,12 +2,12 @@
 //! them.
 //!
 //! [`super::transfers`] is the sending half. A frame that gets no new piece within
-//! [`Limits::max_age`] is dropped. The names of complete frames are remembered for twice that time:
-//! if the last acknowledgement was lost, the sender repeats pieces, and the frame must not be
+//! [`Limits::max_age`] is dropped. The ids of complete frames are remembered for twice that time.
+//! If the last acknowledgement was lost, the sender repeats pieces, and the frame must not be
 //! delivered twice.
 //!
-//! Number and bytes of incomplete frames are limited, and their number for each sender too, so that
-//! forged pieces cannot fill the memory.
+//! The number and total size of incomplete frames are limited, and so is their number per sender.
+//! So forged pieces cannot fill the memory.
 
 use super::codec::{
     ACKNOWLEDGED_AHEAD, Acknowledgement, HEADER_BYTES, Header, MAX_PIECE_BYTES, Refused,
@@ -19,22 +19,22 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The most complete frames whose names are remembered.
+/// The maximum number of completed frames whose ids are remembered.
 const MAX_COMPLETE: usize = 4096;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     pub max_frame_bytes: usize,
-    /// Incomplete frames of all senders.
+    /// The maximum number of incomplete frames from all senders together.
     pub max_frames: usize,
-    /// Incomplete frames of one sender.
+    /// The maximum number of incomplete frames from one sender.
     pub max_frames_of_one: usize,
     pub max_bytes: usize,
     /// How long a frame may stay without a new piece.
     pub max_age: Duration,
 }
 
-/// The sender and name of a frame.
+/// Identifies a frame: its sender's address and its id.
 type Name = (SocketAddr, u64);
 
 #[derive(Debug)]
@@ -42,12 +42,13 @@ pub struct Fragments<T = Duration> {
     limits: Limits,
     frames: BTreeMap<Name, Incomplete<T>>,
     bytes: usize,
-    /// Recently completed frames, with their number of pieces, and refused ones, with the index of
-    /// a refusal.
+    /// Recently completed or refused frames. The value is the index to acknowledge: the number of
+    /// pieces, or the special index that means refusal.
     complete: BTreeMap<Name, u16>,
-    /// The same frames in the order of their completion.
+    /// The frames in `complete` with their completion times, oldest first.
     completed: VecDeque<(T, Name)>,
-    /// Frames with pieces to acknowledge, and the bytes of the datagrams that brought them.
+    /// Frames with pieces that are not acknowledged yet. The value is the bytes received, which
+    /// limits the size of the acknowledgement.
     unacknowledged: BTreeMap<Name, usize>,
 }
 
@@ -57,7 +58,8 @@ struct Incomplete<T> {
     /// When the last new piece came.
     progressed: T,
     count: u16,
-    /// Whether the sender is to wait: no piece is acknowledged, and only the first ones are kept.
+    /// Whether the transfer is paused. Then no piece is acknowledged, so the sender waits, and only
+    /// the first `SHORT_PIECES` pieces are kept.
     is_paused: bool,
     pieces: BTreeMap<u16, Vec<u8>>,
     /// The first missing piece.
@@ -157,14 +159,14 @@ impl<T: Moment> Fragments<T> {
         true
     }
 
-    /// Whether [`Fragments::acknowledge`] has something to say.
+    /// Whether [`Fragments::acknowledge`] would return any datagram.
     pub fn owes_acknowledgements(&self) -> bool {
         !self.unacknowledged.is_empty()
     }
 
-    /// One acknowledgement for each frame that got pieces since the last call, or a refusal if the
-    /// frame is too large. None is larger than the datagrams that it answers. So an attacker who
-    /// forges a victim's address cannot use this node to flood the victim.
+    /// Returns one acknowledgement for each frame that got pieces since the last call, or a refusal
+    /// if the frame is too large. No answer is larger than the datagrams that caused it. So an
+    /// attacker who forges a victim's address cannot use this node to flood the victim.
     pub fn acknowledge(&mut self) -> Vec<(SocketAddr, Vec<u8>)> {
         let unacknowledged = std::mem::take(&mut self.unacknowledged).into_iter();
         let datagram = |(name, max_bytes): (Name, usize)| {
@@ -262,7 +264,8 @@ impl<T> Incomplete<T> {
         Ok(())
     }
 
-    /// A bit for each piece after the first missing one: see [`Acknowledgement::ahead`].
+    /// Returns a bitmap of the pieces received after the first missing one. See
+    /// [`Acknowledgement::ahead`].
     fn ahead(&self) -> Vec<u8> {
         let first = self.missing.saturating_add(1);
         let mut bits = Vec::new();

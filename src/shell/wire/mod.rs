@@ -31,8 +31,9 @@ use dynamo_protocol::membership::Membership;
 /// at which the session began, in milliseconds since 1970.
 pub const SESSION_RANDOM_BITS: u32 = 22;
 
-/// How far a client's clock may be ahead of a node's, in milliseconds. A node refuses sessions that
-/// seem to begin later, and never forgets sessions of a later time while its own clock is right.
+/// How far a client's clock may be ahead of a node's, in milliseconds. A node refuses a session
+/// whose start time is further in the future. So while the node's clock is right, no session that
+/// it has forgotten can have a later start time.
 pub const MAX_SESSION_LEAD_MS: u64 = 15_000;
 
 /// When a client session began, by the client's clock, in milliseconds since 1970.

@@ -1,10 +1,10 @@
 //! The transfers to one receiver: which piece leaves next, which pieces are lost, and when a
 //! transfer ends.
 //!
-//! Frames wait in three lanes: short ones, long ones, and those of background work. A lane opens
-//! its next transfer only when its open ones have no piece to send. Open transfers share the window
-//! and take turns, piece by piece. So no lane waits for another, and a narrow link finishes one
-//! frame after the other instead of all of them late.
+//! Frames wait in three queues, called lanes: short frames, long frames, and background work. A
+//! lane starts its next transfer only when its started transfers have no piece to send. Started
+//! transfers share the congestion window, and send their pieces round-robin. So no lane blocks
+//! another, and a slow link finishes frames one by one instead of finishing all of them late.
 
 use super::codec::{ACKNOWLEDGED_AHEAD, Acknowledgement, MAX_PIECE_BYTES, Packed, Refused};
 use super::traffic::{Fingerprint, SHORT_PIECES, Traffic};
@@ -20,14 +20,15 @@ use std::time::Duration;
 /// A piece counts as lost when a piece sent this many transmissions later has arrived.
 const OVERTAKEN: u64 = 3;
 
-/// How long the window of a receiver is remembered after its last transfer.
+/// How long a receiver's congestion window is remembered after its last transfer.
 const REMEMBERED: Duration = Duration::from_secs(5);
 
-/// How long a delivered frame of background work is not sent again. The receiver needs this time to
-/// commit and answer.
+/// After a frame of background work is delivered, identical frames are dropped for this long. The
+/// receiver needs this time to commit and answer.
 const NOT_REPEATED: Duration = Duration::from_millis(500);
 
-/// Background work may queue what the link has carried in this time.
+/// Background work may queue as many bytes as the link has recently carried in a period of this
+/// length.
 const BACKGROUND_QUEUE: Duration = Duration::from_secs(1);
 
 /// Bytes that background work may queue for an idle link.
@@ -44,25 +45,28 @@ const LANES: [Lane; 3] = [Lane::Short, Lane::Long, Lane::Background];
 
 #[derive(Debug)]
 pub(super) struct Receiver<T> {
-    /// By name. Names grow, so the first transfer is the oldest.
+    /// All transfers, by frame id. Ids increase, so the first transfer is the oldest.
     pub(super) transfers: BTreeMap<u64, Transfer<T>>,
     /// For each lane, the transfers that have sent nothing yet.
     waiting: [BTreeSet<u64>; 3],
-    /// The other transfers, with the time of their last progress.
+    /// The transfers that have started sending, each with the time of its last progress.
     open: BTreeMap<u64, T>,
     pub(super) bytes: usize,
     pub(super) background_bytes: usize,
-    /// The frames of background work that are queued, and when the others were delivered.
+    /// Fingerprints of background frames, used to drop duplicates. The value is the time of
+    /// delivery, or `None` while the frame is queued.
     fingerprints: BTreeMap<Fingerprint, Option<T>>,
     delivered: VecDeque<(T, Fingerprint)>,
     carried: RecentBytes<T>,
-    /// Pieces that are neither acknowledged nor lost, by the number of their transmission.
+    /// Pieces in flight: sent, but neither acknowledged nor declared lost. The key is the sequence
+    /// number of the transmission.
     flights: BTreeMap<u64, Flight<T>>,
     next_flight: u64,
     /// The last transmission that was acknowledged.
     last_arrived: u64,
     pub(super) window: Window,
-    /// The transmissions before this number were in flight while the window was full.
+    /// Transmissions with a lower number were in flight while the congestion window was full. Only
+    /// their acknowledgements may grow the window.
     filled: u64,
     /// The transfer that sent the last piece.
     served: u64,
@@ -80,7 +84,7 @@ pub(super) struct Transfer<T> {
     queued: T,
     /// When the first piece may leave; `None` until the frame is released.
     pub(super) begins: Option<T>,
-    /// The end of its lifetime.
+    /// When the transfer is given up, even if it still makes progress.
     ends: T,
     /// The first piece that was never sent.
     next: u16,
@@ -157,8 +161,8 @@ impl<T: Moment> Receiver<T> {
         self.background_bytes >= self.carried.get(now).max(MIN_BACKGROUND_BYTES)
     }
 
-    /// How long the oldest frame has waited that `frame` would queue behind, outside of background
-    /// work.
+    /// Returns how long the oldest waiting frame in `frame`'s lane has been queued. `frame` is
+    /// treated as foreground traffic.
     pub(super) fn delay_of(&self, frame: &Packed, now: T) -> Duration {
         let first = self.waiting[Lane::of(frame, Traffic::Foreground) as usize].first();
         let first = first.and_then(|message| self.transfers.get(message));
@@ -183,7 +187,8 @@ impl<T: Moment> Receiver<T> {
         open.filter(|(_, transfer)| transfer.has_piece())
     }
 
-    /// The first waiting transfer of each lane that may open one.
+    /// Returns the transfers that may start now: the first waiting one in each lane whose started
+    /// transfers have nothing to send.
     fn next_in_lanes(&self) -> impl Iterator<Item = (u64, &Transfer<T>)> {
         LANES.into_iter().filter(|_| self.open.len() < MAX_OPEN).filter_map(|lane| {
             let message = *self.waiting[lane as usize].first()?;
@@ -192,7 +197,7 @@ impl<T: Moment> Receiver<T> {
         })
     }
 
-    /// The next piece to send. Transfers take turns.
+    /// Returns the next piece to send, choosing among the transfers round-robin.
     pub(super) fn next(&mut self, now: T, tally: &mut Counters) -> Option<(Leg, Vec<u8>)> {
         if self.flights.len() >= self.window.pieces() {
             return None;
@@ -256,8 +261,8 @@ impl<T: Moment> Receiver<T> {
         Ok(())
     }
 
-    /// Removes the acknowledged pieces from `flights`, and those that are lost because later ones
-    /// have arrived. Returns the number of the acknowledged ones.
+    /// Removes the acknowledged pieces from `flights`. Also declares a piece lost if enough later
+    /// pieces have arrived. Returns the number of acknowledged pieces.
     fn land(&mut self, acknowledgement: &Acknowledgement, now: T) -> usize {
         let has_come = |flight: &Flight<T>| {
             flight.message == acknowledgement.message && acknowledgement.names(flight.index)
@@ -284,8 +289,8 @@ impl<T: Moment> Receiver<T> {
         landed.len()
     }
 
-    /// When the pieces in flight count as lost. Progress restarts the timeout: on a narrow link
-    /// pieces wait in a queue.
+    /// Returns when the pieces in flight will count as lost. Any progress restarts the timeout,
+    /// because on a slow link pieces wait in a queue.
     fn overdue(&self) -> Option<T> {
         let oldest = self.flights.values().next()?;
         Some(oldest.sent.max(self.progressed) + self.window.timeout())
@@ -300,8 +305,9 @@ impl<T: Moment> Receiver<T> {
         }
     }
 
-    /// The transfer that ends next unless there is progress, and when. An open transfer needs
-    /// progress of its own, because a receiver that has restarted has forgotten the first pieces.
+    /// Returns the time and id of the transfer that will be given up first if nothing progresses.
+    /// Each started transfer must make its own progress, because a restarted receiver has lost its
+    /// first pieces and can never complete it.
     fn next_end(&self) -> Option<(T, u64)> {
         let (&message, oldest) = self.transfers.first_key_value()?;
         let ends = oldest.ends.min(oldest.queued.max(self.progressed) + MAX_AGE);

@@ -1,5 +1,5 @@
-//! Pages of a node's copies, in the order of their keys. A client merges those of all nodes
-//! (`client/bulk.rs` of the node).
+//! The messages of a scan, which reads a node's copies page by page in key order. The client merges
+//! the pages of all nodes (`src/client/bulk.rs`).
 
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::View;
@@ -7,11 +7,11 @@ use dynamo_protocol::versions::{Object, Versioning};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The most objects in a page, and in a frame of an import. Either takes a node about a
-/// millisecond.
+/// The maximum number of objects in a scan page or an import frame. A node needs about a
+/// millisecond for either.
 pub const MAX_OBJECTS: usize = 256;
 
-/// Bytes of values beyond which a page takes no further object.
+/// A page ends once its values total this many bytes.
 pub const MAX_BYTES: usize = 128 * 1024;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,9 +25,9 @@ pub struct Scan {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     pub prefix: Key,
-    /// The smallest key.
+    /// The smallest key that is still to be read.
     pub from: Key,
-    /// Objects that each node is to send, up to [`MAX_OBJECTS`].
+    /// The number of objects to request from each node, at most [`MAX_OBJECTS`].
     pub count: usize,
     /// If false, every value is sent empty.
     pub values: bool,
@@ -44,7 +44,7 @@ impl Span {
 pub struct Page {
     pub node: NodeId,
     pub view: View,
-    /// Whether the node may lack writes that it has answered for, because it refills.
+    /// Whether the node is refilling, and so may lack writes that it has acknowledged.
     pub lacks: bool,
     /// How many nodes certainly hold an acknowledged write.
     pub holders: u8,
@@ -52,7 +52,7 @@ pub struct Page {
     pub copies: Copies,
 }
 
-/// All copies of a span before `next`.
+/// One page of a scan: all objects of the scanned span whose keys are smaller than `next`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Copies {
     pub objects: BTreeMap<Key, Object>,
@@ -61,7 +61,7 @@ pub struct Copies {
 }
 
 impl Copies {
-    /// The first of `sorted` that fit a page.
+    /// Takes objects from the start of `sorted` until the page is full.
     pub fn first(sorted: &mut dyn Iterator<Item = (Key, Object)>, count: usize) -> Copies {
         let (mut objects, mut bytes) = (BTreeMap::new(), 0);
         for (key, object) in sorted {
@@ -74,7 +74,8 @@ impl Copies {
         Copies { objects, next: None }
     }
 
-    /// Merges other copies of the same span, as far as both reach.
+    /// Merges another page of the same span into this one. The result ends where the shorter page
+    /// ends.
     pub fn merge(&mut self, other: Copies) {
         for (key, object) in other.objects {
             match self.objects.get_mut(&key) {

@@ -7,9 +7,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 impl Endpoint {
-    /// Sets how long a transfer to a member may take, and how long the frames of requests may wait
-    /// for the link. If the node `reaps` tombstones, a transfer gets half of `reap-ms`; the other
-    /// half is left to the network.
+    /// Sets how long a transfer to a member may take, and how long request frames may wait for the
+    /// link. If the node removes tombstones (`reaps`), no message may outlive `reap-ms`. A transfer
+    /// then gets half of that time, and the other half is left for the network.
     pub(crate) fn limit_delays(&mut self, lengths: &Lengths, reaps: bool) {
         self.max_delay = Duration::from_millis(lengths.request_timeout_ms);
         if reaps {
@@ -18,7 +18,8 @@ impl Endpoint {
         }
     }
 
-    /// Whether a large repair for this member would be dropped.
+    /// Whether the queue of background work to `member` is full, so that a large repair would be
+    /// dropped.
     pub(crate) fn is_saturated(&self, member: SocketAddr, now: Duration) -> bool {
         self.to_peers.receiver(member).is_some_and(|receiver| receiver.is_saturated(now))
     }
@@ -28,12 +29,13 @@ impl Endpoint {
         self.to_peers.receiver(member).is_some_and(|receiver| receiver.background_bytes > 0)
     }
 
-    /// When the last piece of a frame came that this member is still sending.
+    /// Returns when the latest piece of an incomplete frame arrived from `member`.
     pub(crate) fn last_piece_from(&self, member: SocketAddr) -> Option<Duration> {
         self.from_peers.last_progress(member)
     }
 
-    /// The shortest round trip of a piece to this member, if it was sent large frames lately.
+    /// Returns the shortest measured round trip to `member`. `None` unless large frames were sent
+    /// to it recently.
     pub(crate) fn least_round_trip(&self, member: SocketAddr) -> Option<Duration> {
         self.to_peers.receiver(member)?.window.least_round_trip
     }
@@ -46,7 +48,8 @@ impl Endpoint {
         self.from_clients.resume((from, message));
     }
 
-    /// Returns false if the frame is complete or forgotten.
+    /// Refuses a large put that is still arriving. Returns false if its frame is already complete
+    /// or has been dropped.
     pub(crate) fn refuse_upload(&mut self, from: SocketAddr, message: u64, now: Duration) -> bool {
         self.from_clients.refuse((from, message), now)
     }

@@ -1,9 +1,10 @@
 //! One end of the wire: turns frames into datagrams and back. A node and a client have one each;
 //! their drivers carry the datagrams.
 //!
-//! Frames that take one datagram are sent once, and share it with others of the same leg to the
-//! same receiver. A larger frame becomes a transfer, which repeats lost pieces. Members and clients
-//! have separate queues and limits, so that clients cannot crowd out the traffic between members.
+//! A frame that fits into one datagram is sent once, without retransmission. It shares the datagram
+//! with other frames that have the same receiver and `Leg`. A larger frame becomes a transfer,
+//! which retransmits lost pieces. Members and clients have separate queues and limits, so that
+//! clients cannot crowd out the traffic between members.
 
 mod links;
 
@@ -33,7 +34,7 @@ const PEER_LIMITS: Limits = Limits {
     max_age: transfers::MAX_AGE,
 };
 
-/// Limits of incomplete frames from all other addresses.
+/// Limits on incomplete frames from clients and all other non-members.
 const CLIENT_LIMITS: Limits = Limits {
     max_frame_bytes: codec::MAX_CLIENT_FRAME_BYTES,
     max_frames: 1024,
@@ -42,17 +43,18 @@ const CLIENT_LIMITS: Limits = Limits {
     max_age: transfers::MAX_AGE,
 };
 
-/// Bytes of large frames that may wait to be sent to members. For clients there is half as much.
+/// The limit on bytes of large frames that are queued for members. The limit for clients is half of
+/// this.
 pub const QUEUE_BYTES: usize = 128 * 1024 * 1024;
 
-/// What may wait to be sent to one receiver, and when requests are refused because too much waits.
+/// The size limits of the send queues, and the level at which client requests are refused as busy.
 #[derive(Clone, Copy, Debug)]
 struct Rooms {
     peers: Room,
     clients: Room,
-    /// With more bytes for members, clients' puts are refused. It is more than may wait for one, so
-    /// one member that does not answer cannot cause it. With more bytes for clients, their gets are
-    /// refused.
+    /// Puts are refused while more than this many bytes are queued for members. Gets are refused
+    /// while more than this many are queued for clients. The value exceeds the limit for a single
+    /// member, so one unresponsive member cannot cause refusals.
     busy: usize,
 }
 
@@ -66,13 +68,14 @@ impl Rooms {
     }
 }
 
-/// Addresses that are known to read shared datagrams. Beyond, all are forgotten, and learned again.
+/// The maximum number of addresses remembered as able to read shared datagrams. At the limit, all
+/// are forgotten and then learned again.
 const MAX_SHARING: usize = 4096;
 
-/// Addresses that may import at the same time. The oldest is dropped first.
+/// The maximum number of addresses that may import at the same time. The oldest is dropped first.
 const MAX_IMPORTERS: usize = 16;
 
-/// All times are since the driver's start.
+/// Turns frames into datagrams and back. All times are measured from the driver's start.
 #[derive(Debug)]
 pub struct Endpoint {
     /// The addresses of members. They may send large frames. `None` trusts everybody, as a client
@@ -80,36 +83,38 @@ pub struct Endpoint {
     pub trusted: Option<BTreeSet<SocketAddr>>,
     /// Addresses that have imported lately. They may send whole objects, as members do.
     importers: VecDeque<SocketAddr>,
-    /// With it, nothing unsealed comes in or goes out.
+    /// The encryption state. If set, all datagrams in both directions must be encrypted.
     pub seal: Option<Box<Seal>>,
     pub counters: Counters,
     from_peers: Fragments<Duration>,
     from_clients: Fragments<Duration>,
-    /// Long puts that were paused since a node has last taken them. `None` pauses none.
+    /// Large puts that were paused after their first pieces, and that the node has not yet
+    /// collected for admission control. If `None`, no put is paused.
     pub(crate) uploads: Option<Vec<Upload>>,
     to_peers: Transfers<Duration>,
     to_clients: Transfers<Duration>,
-    /// The name of the next frame. Names only grow.
+    /// The id of the next frame. Ids only increase.
     next_message: u64,
-    /// Frames of one datagram that wait for the commit.
+    /// Small frames, of at most one datagram each, that wait for the commit.
     queued: Vec<(SocketAddr, Packed)>,
-    /// The last datagram queued for each receiver and leg, if the receiver reads shared ones.
+    /// For each receiver and leg, the index in `queued` of the datagram that further frames may
+    /// join. Only receivers that read shared datagrams have an entry.
     open: BTreeMap<(SocketAddr, Leg), usize>,
     /// Receivers that read shared datagrams, and whether they read outlines too.
     sharing: BTreeMap<SocketAddr, bool>,
-    /// What may leave now.
+    /// Datagrams that may be sent now.
     ready: VecDeque<Datagram>,
     next_expiry: Duration,
     rooms: Rooms,
-    /// A frame of a request is not queued behind one that has waited longer: it would come too
-    /// late.
+    /// If the oldest queued frame has waited longer than this, new frames of requests are dropped
+    /// instead of queued. They would arrive too late.
     max_delay: Duration,
 }
 
 impl Endpoint {
-    /// An end whose frames have names from `first` on. Frames of an earlier process must have had
-    /// others. At most `queue` bytes of large frames wait: [`QUEUE_BYTES`], or fewer in a
-    /// simulation.
+    /// Creates an endpoint whose frame ids count up from a value derived from `first`. The ids must
+    /// differ from those of any earlier process. `queue` limits the queued bytes of large frames:
+    /// [`QUEUE_BYTES`], or fewer in a simulation.
     pub fn new(first: u64, queue: usize) -> Endpoint {
         let rooms = Rooms::of(queue);
         let (queued, open, sharing, ready) = Default::default();
@@ -145,7 +150,8 @@ impl Endpoint {
         self.importers.truncate(MAX_IMPORTERS);
     }
 
-    /// Takes a datagram, and returns the frames that it completes. Counts those that are refused.
+    /// Processes a received datagram, and returns the frames that it completes. A refused datagram
+    /// is counted and yields no frames.
     pub fn receive(&mut self, from: SocketAddr, datagram: &[u8], now: Duration) -> Vec<Frame> {
         self.counters.count("received");
         self.unseal(from, datagram, now).unwrap_or_else(|why| {
@@ -208,8 +214,8 @@ impl Endpoint {
             return codec::decode_all(piece);
         }
         let is_peer = self.trusts(from) || self.importers.contains(&from);
-        // A node keeps the pieces of the two roles apart, or a client could write a part of a
-        // member's frame.
+        // With encryption, a node picks the reassembly pool by the sender's role. In a shared pool,
+        // a client could inject a piece into a member's frame.
         let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
@@ -222,7 +228,8 @@ impl Endpoint {
         whole.map_or(Ok(Vec::new()), |bytes| Ok(vec![codec::decode(&bytes)?]))
     }
 
-    /// Remembers what `address` reads, by the name of one of its frames.
+    /// Records which optional formats `address` can read. The flags are in `message`, the id of a
+    /// frame that it sent.
     fn learn(&mut self, address: SocketAddr, message: u64) {
         if message & SHARES == 0 {
             self.sharing.remove(&address);
@@ -234,7 +241,8 @@ impl Endpoint {
         self.sharing.insert(address, message & OUTLINES != 0);
     }
 
-    /// Queues a frame for the next [`Endpoint::release`]. Returns why it is not sent.
+    /// Queues a frame for the next [`Endpoint::release`]. If the frame is dropped instead, returns
+    /// the reason.
     pub fn queue(&mut self, to: SocketAddr, frame: &Frame, now: Duration) -> Option<Refused> {
         let packed = match codec::pack(frame) {
             Ok(packed) => packed,
@@ -251,7 +259,8 @@ impl Endpoint {
         self.queue_large(to, packed, Traffic::of(frame), now)
     }
 
-    /// Queues a transfer, unless it repeats another, or the link has more to carry than it can.
+    /// Queues a frame of several datagrams as a transfer. Drops the frame if it duplicates a recent
+    /// transfer, or if the link is overloaded.
     fn queue_large(
         &mut self,
         to: SocketAddr,
@@ -289,16 +298,16 @@ impl Endpoint {
         {
             return;
         }
-        // Every version that seals reads shared datagrams. Unshared, a first burst would overflow
-        // the wait for its channel.
+        // Every release that supports encryption also reads shared datagrams. Without sharing, a
+        // first burst would overflow the queue that waits for the handshake.
         if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
         self.queued.push((to, packed));
     }
 
-    /// Whether to refuse a client's request because too much waits to be sent: to members for a
-    /// put, to this client or all clients for a get.
+    /// Whether to refuse a client's request because the send queues are too full. A put checks the
+    /// queue to members. A get checks the queues to this client and to all clients.
     pub fn is_busy(&self, client: SocketAddr, is_put: bool) -> bool {
         if is_put {
             return self.to_peers.bytes() > self.rooms.busy;
@@ -312,17 +321,17 @@ impl Endpoint {
         self.to_peers.bytes() + self.to_clients.bytes() > 0
     }
 
-    /// The same, to a client.
+    /// Whether a frame of several datagrams is being sent to a client.
     pub(crate) fn is_answering(&self) -> bool {
         self.to_clients.bytes() > 0
     }
 
-    /// Whether a sender of pieces waits for an acknowledgement.
+    /// Whether some received pieces have not been acknowledged yet.
     pub fn owes_acknowledgements(&self) -> bool {
         self.from_peers.owes_acknowledgements() || self.from_clients.owes_acknowledgements()
     }
 
-    /// Lets the queued frames leave. A node must have committed first.
+    /// Allows the queued frames to be sent. A node must commit its writes before it calls this.
     pub fn release(&mut self, now: Duration) {
         self.open.clear();
         for (to, packed) in self.queued.drain(..) {
@@ -338,8 +347,9 @@ impl Endpoint {
         self.to_clients.release(now);
     }
 
-    /// The next datagram that may leave now. It may be lost, as any may be. Acknowledgements of
-    /// pieces say nothing about the disk, so they do not wait for [`Endpoint::release`].
+    /// Returns the next datagram that may be sent now. Acknowledgements of pieces promise nothing
+    /// about the disk, so they do not wait for [`Endpoint::release`]. The network may lose any
+    /// datagram.
     pub fn next(&mut self, now: Duration) -> Option<Datagram> {
         loop {
             if let Some(sealed) = self.seal.as_mut().and_then(|seal| seal.next(now)) {
@@ -385,7 +395,7 @@ impl Endpoint {
         }
     }
 
-    /// When [`Endpoint::next`] must be called next although nothing arrives.
+    /// Returns when [`Endpoint::next`] must be called again, even if no datagram arrives.
     pub fn next_deadline(&self) -> Option<Duration> {
         let has_incomplete = !self.from_peers.is_empty() || !self.from_clients.is_empty();
         let expiry = has_incomplete.then_some(self.next_expiry);

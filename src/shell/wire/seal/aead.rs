@@ -1,6 +1,6 @@
-//! AES-256-GCM by one of two libraries. `ring` needs a C compiler, and is several times as fast on
-//! short datagrams: the command uses it (feature `ring`). `aes-gcm` is plain Rust, for the page and
-//! for users of the client library.
+//! AES-256-GCM, from one of two libraries. The `dynamo` command uses `ring` (feature `ring`), which
+//! needs a C compiler and is several times as fast on short datagrams. The web page and users of
+//! the client library get `aes-gcm`, which is pure Rust.
 
 pub(super) type Nonce = [u8; 12];
 pub(super) type Tag = [u8; 16];

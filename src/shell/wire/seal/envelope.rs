@@ -1,4 +1,4 @@
-//! The format of a sealed datagram.
+//! The format of a sealed datagram, that is, an encrypted and authenticated one.
 //!
 //! ```text
 //! 0       3      4         8        16      28       40       48
@@ -6,10 +6,10 @@
 //! |       |      | secret  |        |       |        |        | encrypted              | 16 bytes
 //! ```
 //!
-//! The cipher is AES-256-GCM. Its key is the keyed BLAKE3 hash of the first 40 bytes under the
-//! secret, and its nonce is the number. So every byte is authenticated, and each direction of each
-//! channel has a key of its own. Only [`Kind::Data`] has content: the other kinds may repeat key
-//! and nonce, because they then repeat the whole datagram.
+//! The cipher is AES-256-GCM. Its key is the BLAKE3 hash of the first 40 bytes, keyed with the
+//! secret. Its nonce is the field `number`. So every byte is authenticated, and each direction of
+//! each channel has its own key. Only [`Kind::Data`] has content. The other kinds may safely reuse
+//! a key and nonce, because the whole datagram is then identical.
 
 use super::aead::Aead;
 use super::secrets::Secret;
@@ -26,20 +26,21 @@ pub(super) type Token = [u8; 12];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// Asks for a ticket.
+    /// Starts the handshake for a channel by asking for a ticket.
     Hello,
-    /// Gives a ticket.
+    /// Answers a hello with a ticket, which opens the channel.
     Welcome,
     Data,
-    /// The data was sealed with a known secret, but in a channel that its receiver does not have.
+    /// Tells the sender of data that its secret is valid, but that the receiver does not know the
+    /// channel, for example after a restart.
     Unknown,
 }
 
-/// One direction of a channel.
+/// Identifies one direction of an encrypted channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Name {
     pub(super) secret: [u8; 4],
-    /// The id of a node, or a random number of a client.
+    /// The sender's node id or, for a client, a random number.
     pub(super) sender: u64,
     pub(super) hello: Token,
     pub(super) ticket: Token,
@@ -89,7 +90,7 @@ impl Envelope<'_> {
     }
 }
 
-/// Seals or opens the datagrams of one kind and name.
+/// Encrypts or decrypts the datagrams of one `Kind` in one direction of a channel.
 pub(super) struct Cipher {
     head: Vec<u8>,
     aead: Box<Aead>,
@@ -102,7 +103,8 @@ impl Cipher {
         Cipher { head, aead: Box::new(Aead::new(key)) }
     }
 
-    /// Never seal two contents under one number: both could be read, and further ones forged.
+    /// Encrypts `content`, with `number` as the nonce. Never use one number for two different
+    /// contents: an attacker could then read both, and forge further datagrams.
     pub(super) fn seal(&self, number: u64, content: &[u8]) -> Vec<u8> {
         let mut sealed = [&self.head[..], &number.to_le_bytes(), content, &[0; TAG_BYTES]].concat();
         let (content, place) = sealed[HEAD_BYTES..].split_at_mut(content.len());

@@ -1,23 +1,24 @@
-//! Encrypts and authenticates datagrams under the secrets of a cluster, and refuses replays. No
-//! clock of a peer is trusted.
+//! Encrypts and authenticates (*seals*) datagrams with the cluster's secrets, and refuses replays.
+//! It does not rely on any peer's clock.
 //!
-//! Two ends talk in a *channel*. One says a random `hello`. The other answers with a `ticket`, a
-//! hash of the hello, of the address that it came from, and of a salt that only this process knows.
-//! It keeps nothing until data arrives with that ticket.
+//! Two endpoints communicate over a *channel*. One sends a random `hello`, and the other answers
+//! with a `ticket`. The ticket is a hash of the hello, its source address, and a salt that only the
+//! answering process knows. That process keeps no state until data arrives with the ticket.
 //!
-//! - A datagram without a secret costs at most one tag, and gets no answer.
-//! - A recorded datagram is refused: by its number within its channel, by its ticket from another
-//!   address or after a restart.
-//! - An address that has not used a ticket gets no answer larger than its question.
-//! - A member's address counts only with a member's secret, and not with the id of another member.
+//! - A datagram made without a secret costs at most one tag check, and gets no answer.
+//! - A replayed datagram is refused. Within its channel, its number was already seen. From another
+//!   address or after a restart, its ticket is invalid.
+//! - Until an address has used a ticket, it gets no answer larger than its request.
+//! - A datagram from a member's address must use a member secret, and must not carry the id of a
+//!   different member.
 //! - After `REKEY_AFTER` datagrams in one direction, a new channel with new keys replaces the old
-//!   one. No datagram waits for it.
+//!   one. Datagrams use the old channel until the new one is ready.
 //!
-//! A process that is resumed twice from one snapshot of its memory repeats keys and nonces. Nothing
-//! here can notice that.
+//! A process that is resumed twice from one memory snapshot reuses keys and nonces. This module
+//! cannot detect that.
 //!
-//! A datagram that waits in vain for its channel is lost, as any may be. There is no forward
-//! secrecy: a secret opens all that was ever sealed with it.
+//! A datagram is dropped if its channel does not open in time, which is like any other loss. There
+//! is no forward secrecy: a secret decrypts everything that was ever sealed with it.
 
 mod aead;
 mod envelope;
@@ -37,40 +38,41 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Channels that are kept. Beyond, the half that was silent longest is forgotten, and has to say
-/// hello again.
+/// The maximum number of channels. At the limit, the half that has been silent longest is dropped,
+/// and those peers must repeat the handshake.
 const MAX_CHANNELS: usize = 8192;
 
 /// How many later datagrams may overtake one before it counts as a replay.
 const WINDOW: usize = 1024;
 
-/// Datagrams that wait for one channel. The oldest is dropped first.
+/// The maximum number of datagrams that wait for one channel's handshake. The oldest is dropped
+/// first.
 const MAX_WAITING: usize = 64;
 
-/// How long a datagram waits for a channel. It must be far below `reap-ms`.
+/// How long a datagram may wait for its channel's handshake. This must be far below `reap-ms`,
+/// because tombstone removal assumes that no message is delayed that long.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
-/// A channel without an answer for so long is given up. The other end may have retired its secret,
-/// and then says nothing.
+/// A channel is abandoned if it gets no answer for this long. The peer may have retired the
+/// channel's secret, and then it does not answer at all.
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 const HELLO_EVERY: Duration = Duration::from_millis(100);
 
-/// Datagrams under one key until an end says hello again: 10 GB, well within the limit of AES-GCM
-/// (RFC 8446, 5.5).
+/// The number of datagrams under one key after which a new handshake starts. That is 10 GB, well
+/// within the limit of AES-GCM (RFC 8446, 5.5).
 const REKEY_AFTER: u64 = if cfg!(test) { 1 << 11 } else { 1 << 23 };
 
 pub struct Seal {
     secrets: Secrets,
     me: u64,
-    /// For a node, the addresses of members, each with the node that is there. For a client,
-    /// `None`.
+    /// On a node, the address and id of each member. On a client, `None`.
     pub(crate) members: Option<BTreeSet<(SocketAddr, NodeId)>>,
     random: blake3::OutputReader,
-    /// Tickets depend on it. It changes whenever a channel is forgotten: opened again, that one
-    /// would repeat its numbers.
+    /// The secret salt from which tickets are computed. It changes whenever channels are dropped,
+    /// because a reopened channel would reuse its nonces.
     salt: [u8; 32],
-    /// By the name under which they receive.
+    /// The open channels, keyed by the name of their incoming direction.
     channels: BTreeMap<Name, Channel>,
     /// The channel in which to send to each address.
     current: BTreeMap<SocketAddr, Name>,
@@ -85,26 +87,26 @@ struct Channel {
     seen: Seen,
     sent: u64,
     heard: Duration,
-    /// When the first datagram was sent after that.
+    /// When the first datagram was sent since the peer was last heard. `None` if none was sent.
     unanswered: Option<Duration>,
-    /// The datagram sent last, and when. It is sent again if the channel is unknown, so a node's
-    /// restart costs an idle client no request. Its content can so arrive twice, as that of an
-    /// unsealed datagram can.
+    /// The last datagram sent, and when. It is resent if the peer reports the channel as unknown,
+    /// so an idle client loses no request when a node restarts. Its content may then arrive twice,
+    /// which can also happen without encryption.
     last: Option<(Duration, Datagram)>,
 }
 
 impl Channel {
-    /// Whether the keys are due to be replaced. Both directions count, because a node cannot say
-    /// hello to a client.
+    /// Whether the keys are due to be replaced. Received datagrams count too, because a node cannot
+    /// start a handshake with a client, so the client must do it.
     fn is_worn(&self) -> bool {
         self.sent.max(self.seen.highest) >= REKEY_AFTER
     }
 }
 
-/// A hello without a welcome.
+/// A handshake in progress: this end sends hellos, and no welcome has arrived yet.
 struct Greeting {
     hello: Token,
-    /// When to say it next.
+    /// When to send the hello again.
     due: Duration,
     /// When a datagram last asked for the channel.
     wanted: Duration,
@@ -112,7 +114,8 @@ struct Greeting {
 }
 
 impl Seal {
-    /// `seed` must come from a generator that is fit for keys, and never be used again.
+    /// Creates the encryption state for the sender id `me`. `seed` must come from a
+    /// cryptographically secure generator, and must never be reused.
     pub fn new(secrets: Secrets, me: u64, seed: [u8; 32]) -> Seal {
         let mut random = blake3::Hasher::new_keyed(&seed).finalize_xof();
         let salt = draw(&mut random);
@@ -120,12 +123,13 @@ impl Seal {
         Seal { secrets, me, members, random, salt, channels, current, greetings, ready }
     }
 
-    /// Seals a datagram that was made at `at`, or keeps it until there is a channel.
+    /// Encrypts a datagram and queues it for sending. If there is no channel to its receiver yet,
+    /// the datagram waits for one. `at` is when the datagram was made.
     pub fn send(&mut self, datagram: Datagram, at: Duration) {
         let Datagram { to, leg, .. } = datagram;
         // The address may have become a member's since its channel was opened.
         let name = self.current.get(&to).filter(|name| self.may_be_at(to, name));
-        // A node cannot say hello to a client, so it keeps that channel.
+        // A node cannot start a handshake with a client, so it never abandons a client's channel.
         let is_kept = name.is_some_and(|name| self.role(name) != Some(self.secrets.role()));
         if let Some(channel) = name.and_then(|name| self.channels.get_mut(name))
             && (is_kept || at < *channel.unanswered.get_or_insert(at) + MAX_SILENCE)
@@ -145,7 +149,8 @@ impl Seal {
         waiting.push_back((at, datagram));
     }
 
-    /// Asks for a new channel to `to`, for a datagram that was made at `at`.
+    /// Returns the pending handshake with `to`, and starts one if there is none. `at` is the
+    /// creation time of the datagram that needs the channel.
     fn greeting(&mut self, to: SocketAddr, at: Duration) -> &mut Greeting {
         let waiting = VecDeque::new();
         let new = || Greeting { hello: draw(&mut self.random), due: at, wanted: at, waiting };
@@ -170,8 +175,8 @@ impl Seal {
         self.greetings.values().map(|greeting| greeting.due).min()
     }
 
-    /// Says hello under each live secret, the newest first: during a rotation the other end may
-    /// know only one.
+    /// Sends the hellos that are due, one for each secret of this end's role, newest first. During
+    /// a rotation of secrets, the peer may know only one of them.
     fn greet(&mut self, now: Duration) {
         self.greetings.retain(|_, greeting| now < greeting.wanted + MAX_WAIT);
         for (&to, greeting) in self.greetings.iter_mut().filter(|(_, it)| it.due <= now) {
@@ -184,7 +189,8 @@ impl Seal {
         }
     }
 
-    /// The content of a datagram and the role of its sender; `None` if it only concerns a channel.
+    /// Authenticates and decrypts a datagram. Returns its content and the sender's role, or `None`
+    /// for a handshake message.
     pub fn open(
         &mut self,
         from: SocketAddr,
@@ -214,7 +220,7 @@ impl Seal {
             Kind::Welcome if self.awaits(from, name, secret.role) => {
                 self.establish(from, &secret, name, now);
             }
-            // Another node may have the address now.
+            // Compare without the sender's id, because a different node may have this address now.
             Kind::Unknown
                 if self
                     .current
@@ -226,7 +232,7 @@ impl Seal {
                     self.send(last, at);
                 }
             }
-            // Another copy has come first.
+            // Ignore a duplicated or outdated handshake message.
             Kind::Welcome | Kind::Unknown => {}
             Kind::Data => {
                 if !self.channels.contains_key(&name) && name.ticket == self.ticket(from, name) {
@@ -239,8 +245,9 @@ impl Seal {
                 };
                 channel.seen.add(number);
                 (channel.heard, channel.unanswered) = (now, None);
-                // A node cannot say hello to a client, so it answers where it was asked. But a late
-                // datagram must not bring worn keys back.
+                // Reply on the channel that the peer last used, because a node cannot start a
+                // handshake with a client. But a late datagram must not reactivate keys that are
+                // due for replacement.
                 if !channel.is_worn() || !self.current.contains_key(&from) {
                     self.current.insert(from, name);
                 }
@@ -256,18 +263,19 @@ impl Seal {
         is_asked && role == self.secrets.role() && !self.channels.contains_key(&name)
     }
 
-    /// Whether the sender of `name` may have this address. Otherwise a router could lead the
-    /// messages for one member to another.
+    /// Whether the sender of the channel `name` is allowed at `address`. Without this check, a
+    /// router could redirect one member's messages to another member.
     fn may_be_at(&self, address: SocketAddr, name: &Name) -> bool {
         let role = self.role(name);
-        // With a client's secret, a client could pose as a node to an operator.
+        // A client accepts only peers with its own role. Otherwise the holder of a client secret
+        // could pose as a node to an operator.
         let Some(members) = &self.members else { return role == Some(self.secrets.role()) };
         let mut there = members.range((address, NodeId(0))..=(address, NodeId(u64::MAX)));
         if there.clone().next().is_none() {
             return true;
         }
         let is_sender = |(_, node): &(SocketAddr, NodeId)| node.0 == name.sender;
-        // A node that this one has not heard of may have taken the address over.
+        // Also accept an unknown sender: a new node may have taken over the address.
         let is_right = there.any(is_sender) || !members.iter().any(is_sender);
         is_right && role == Some(Role::Member)
     }
@@ -326,7 +334,7 @@ impl fmt::Debug for Seal {
     }
 }
 
-/// A datagram without content: the smallest that there is.
+/// Builds a handshake datagram. It has no content, so no sealed datagram is smaller.
 fn signal(to: SocketAddr, secret: &Secret, kind: Kind, name: Name) -> Datagram {
     Datagram { to, leg: Leg::Acknowledgement, bytes: Cipher::new(secret, kind, name).seal(0, &[]) }
 }
@@ -337,8 +345,8 @@ fn draw<const N: usize>(from: &mut blake3::OutputReader) -> [u8; N] {
     bytes
 }
 
-/// The numbers that a channel has received, in blocks of 64: the block, and a bit for each of its
-/// numbers (after RFC 6479).
+/// The replay window: the datagram numbers that a channel has received (after RFC 6479). Each entry
+/// of `blocks` holds a block index, and a bitmap of that block's 64 numbers.
 #[derive(Default)]
 struct Seen {
     highest: u64,

@@ -1,12 +1,12 @@
-//! The secrets of a cluster, and their file: one line for each, with its role and 64 hexadecimal
-//! digits.
+//! The secrets of a cluster, and their file format. Each line holds one secret: its role, then 64
+//! hexadecimal digits.
 
 use crate::text;
 use anyhow::{Context as _, Result, bail, ensure};
 use std::fmt;
 use std::path::Path;
 
-/// Secrets of one role that are live at once: the old and the new one of a rotation.
+/// The maximum number of valid secrets for one role: the old and the new one during a rotation.
 pub const MAX_LIVE: usize = 2;
 
 /// What the holder of a secret may do.
@@ -14,20 +14,20 @@ pub const MAX_LIVE: usize = 2;
 pub enum Role {
     /// Read, write, list keys, and ask for the status.
     Client,
-    /// Also speak as a node, change the layout, and import.
+    /// Do everything that a client may, and also act as a node, change the layout, and import.
     Member,
 }
 
 #[derive(Clone, Copy)]
 pub struct Secret {
     pub role: Role,
-    /// Names the secret in datagrams, so that a receiver tries only one.
+    /// Identifies the secret in datagrams, so that a receiver need not try every secret.
     pub(super) id: [u8; 4],
     pub(super) bytes: [u8; 32],
 }
 
 impl Secret {
-    /// `bytes` must come from a generator that is fit for keys.
+    /// Creates a secret. `bytes` must come from a cryptographically secure generator.
     pub fn new(role: Role, bytes: [u8; 32]) -> Secret {
         let [a, b, c, d, ..] = blake3::derive_key("dynamo 2026-12 id of a secret", &bytes);
         Secret { role, id: [a, b, c, d], bytes }
@@ -68,7 +68,8 @@ impl Secrets {
         secrets.with_context(|| format!("{} is not a file of `dynamo secrets`", file.display()))
     }
 
-    /// Errors never quote the text.
+    /// Parses the text of a secrets file. Errors never quote the text, so they cannot leak a
+    /// secret.
     pub fn parse(text: &str) -> Result<Secrets> {
         let mut all = Vec::new();
         for (line, number) in text.lines().zip(1..) {
