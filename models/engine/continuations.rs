@@ -15,7 +15,7 @@ use std::collections::HashSet;
 /// The graph of all non-fault steps.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Continuations {
-    /// The successors of all expanded states, those of state 0 first.
+    /// The successor lists of all expanded states, joined in order of state number.
     successors: Vec<u32>,
     /// For each expanded state, where its successors end in `successors`.
     ends: Vec<u64>,
@@ -31,7 +31,8 @@ impl Continuations {
         self.successors.push(to);
     }
 
-    /// Ends the expansion of a state: removes duplicate successors and steps to the state itself.
+    /// Finishes the successor list of the state that is being expanded. Removes duplicates, and
+    /// steps that lead back to the same state.
     pub(crate) fn expanded(&mut self) {
         let begin = self.ends.last().map_or(0, |&end| end as usize);
         // Several actions may lead to the same state, and some do not change the state.
@@ -83,8 +84,8 @@ impl Continuations {
             sum += *place;
             *place = sum;
         }
-        // `places` now holds the end of each state's predecessors. Each insertion moves it towards
-        // their start.
+        // `places[s]` is now the end of the list of predecessors of state `s`. The loop fills each
+        // list backwards, so afterwards `places[s]` is the start of that list.
         let mut predecessors = vec![0; self.successors.len()];
         let mut begin = 0;
         for (from, &end) in (0..).zip(&self.ends) {
@@ -111,9 +112,9 @@ impl Continuations {
     }
 }
 
-/// Searches for the goal from `state` without further faults. Returns the number of states that it
-/// visited, `state` included. `None` if the goal is reachable, or if the search would visit more
-/// than `most` states.
+/// Checks that no run from `state` reaches the goal without further faults. If so, returns the
+/// number of states visited, including `state`. Returns `None` if the goal is reachable, or if the
+/// search would visit more than `most` states.
 #[doc(hidden)]
 pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     let mut seen = HashSet::from([fingerprint(state)]);

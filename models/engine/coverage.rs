@@ -11,7 +11,7 @@ pub const KINDS: usize = 32;
 pub struct Taken {
     /// The number of steps taken.
     pub steps: u64,
-    /// The number of those steps that led to a new state.
+    /// The number of steps that led to a state not visited before.
     pub new: u64,
 }
 

@@ -2,9 +2,9 @@
 //! the current state. For all other visited states it keeps the fingerprint, 10 to 21 bytes with
 //! the hash table. A breadth-first search keeps whole layers, which may be millions of states.
 //!
-//! The price: counterexamples are not the shortest, and only invariants are checked, because no
-//! graph of the steps is kept. The search uses one thread: with more, the counterexamples would
-//! depend on the number of threads.
+//! Depth-first search has two drawbacks. Its counterexamples need not be the shortest. And it
+//! checks only invariants, because it keeps no graph of the steps. The search uses one thread: with
+//! more, the counterexamples would depend on the number of threads.
 
 use crate::clock::Instant;
 use crate::coverage::Coverage;

@@ -1,5 +1,5 @@
-//! The two halves of a breadth-first batch: threads expand its pieces, then one thread numbers the
-//! new states.
+//! Processes one batch of the breadth-first search, in two phases. First, several threads compute
+//! the successors of the batch's states. Then one thread assigns numbers to the new states.
 
 use crate::breadth::PIECE;
 use crate::fairness::{Duty, HELD_BACK, OUTSIDE};
@@ -7,12 +7,12 @@ use crate::ledger::Ledger;
 use crate::space::{Marks, Space};
 use hashbrown::HashTable;
 
-/// The result of expanding a piece of a batch. Whole states are kept apart from the steps, because
-/// not every step leads to an unseen one.
+/// The successors of one thread's share of a batch. Whole states are stored separately from the
+/// steps, because only some steps lead to an unvisited state.
 pub(crate) struct Expanded<S> {
     states: Vec<Parent>,
     steps: Vec<Step>,
-    /// The states to which the [`To::Unseen`] steps lead, in the same order.
+    /// The target state of each [`To::Unseen`] step, in the order of `steps`.
     unseen: Vec<S>,
 }
 
@@ -39,13 +39,14 @@ enum To {
     /// The step leads to a state with this fingerprint that was unvisited when the batch began.
     /// Another step of the batch may lead to the same state.
     Unseen(u64),
-    /// The step leads to the same unvisited state as an earlier step of this piece. That state is
-    /// not evaluated or copied again.
+    /// The step leads to an unvisited state that this thread has already produced in the same piece
+    /// of work. The state is not evaluated or copied again.
     Again(u64),
 }
 
-/// The statistics of a batch, in order. For each expanded state: the number of its steps and their
-/// marks. For each step: its kind, and whether it led to a new state.
+/// The statistics of a batch, as two ordered lists. The first has an entry for each expanded state:
+/// the number of its steps, and their coverage marks. The second has an entry for each step: its
+/// kind, and whether it led to a new state.
 pub(crate) type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
 
 pub(crate) fn expand<S: Space>(
@@ -83,7 +84,8 @@ pub(crate) fn expand<S: Space>(
     expanded
 }
 
-/// Numbers the new states, and adds them to `next`. Adds the steps to the graphs.
+/// Assigns a number to each new state, and adds it to `next`, the next layer. Also adds the steps
+/// to the graphs for liveness and reachability, if those are checked.
 pub(crate) fn number<S>(
     ledger: &mut Ledger,
     pieces: Vec<Expanded<S>>,

@@ -4,7 +4,7 @@ use crate::{Coverage, Marks, Property};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// Why a search ended before its space was exhausted.
+/// Why a search stopped before it had visited all states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stopped {
     /// The search hit [`Limits::states`](crate::Limits::states).
@@ -19,7 +19,8 @@ pub enum Stopped {
     Interrupted,
     /// Every property is refuted, so nothing is left to decide. This is not a limit.
     AllRefuted,
-    /// A step violated a premise of the space, which may then be infinite.
+    /// A step violated an assumption of the model ([`crate::Space::is_broken`]). The state space
+    /// may then be infinite.
     BrokenPremise,
 }
 
@@ -55,7 +56,7 @@ pub struct Progress {
     pub visited_bytes: u64,
     /// The number of unique goal states. Counted only for liveness and reachability.
     pub agreed: u64,
-    /// The states among `agreed` that meet the goal non-vacuously.
+    /// The number of goal states that meet the goal non-vacuously, that is, with `Goal::Met`.
     pub agreed_on_something: u64,
     /// The number of fingerprints that nested searches have cached in [`crate::Known`].
     pub known: u64,
@@ -74,11 +75,11 @@ pub struct Exploration<A, P = Property> {
     pub stopped: Option<Stopped>,
     /// The running time, including earlier runs that this one resumed.
     pub elapsed: Duration,
-    /// For each refuted property, the actions that lead to a state that violates it. A
-    /// breadth-first search finds a shortest sequence. For liveness the sequence is a lasso: a
-    /// shortest stem, and one round of the cycle.
+    /// A counterexample for each refuted property: the actions that lead to a violating state. A
+    /// breadth-first search finds a shortest sequence. For liveness, the sequence is a lasso: a
+    /// shortest path to a cycle, followed by one round of that cycle.
     pub refuted: Vec<(P, Vec<A>)>,
-    /// The marks that some step has set.
+    /// The union of the coverage flags that the search's steps have set.
     pub marks: Marks,
     /// The step counts for each kind of action.
     pub coverage: Coverage,
@@ -87,7 +88,8 @@ pub struct Exploration<A, P = Property> {
 }
 
 impl Progress {
-    /// The combined progress of this search and a later one.
+    /// Combines the counts of this search with those of a `later` search. State counts are added,
+    /// but current values such as memory use come from `later`.
     #[must_use]
     pub fn and(&self, later: &Progress) -> Progress {
         Progress {

@@ -1,10 +1,10 @@
 //! Decides liveness: every fair run without further faults eventually stays at the goal for ever.
 //!
-//! Fairness is weak fairness over *duties* ([`Duty`]), actions that must eventually happen. A run
-//! is unfair if it starves a duty: from some state on the duty is always pending, its action is
-//! enabled infinitely often, and the action is never taken. A duty that stays blocked (*held back*)
-//! for ever is not starved. So a fair run starts at every state, and the property cannot hold
-//! vacuously.
+//! The check assumes weak fairness over *duties* ([`Duty`]). A duty is an action that must
+//! eventually happen. A run is unfair if it *starves* a duty. That means three things hold from
+//! some state on: the duty is always pending, its action is enabled infinitely often, and the
+//! action is never taken. A duty that stays blocked (*held back*) for ever is not starved. So a
+//! fair run starts at every state, and the property cannot hold vacuously.
 //!
 //! A counterexample is a *lasso*: a run into a fair cycle that contains a non-goal state, or into a
 //! non-goal state without any duty. The search splits the graph into strongly connected components.
@@ -17,37 +17,40 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 /// A fairness constraint: an action that a fair run must eventually take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Duty {
-    /// An action that only a fault can undo, such as a restart. No state that enables it lies on a
-    /// fair cycle.
+    /// An action that happens only once, unless a fault undoes it; a restart is an example. A state
+    /// that enables such an action is never on a fair cycle.
     Once,
     /// An action that can recur, such as a timer firing. The number identifies the duty across
     /// states.
     Recurring(u64),
 }
 
-/// A pending duty of a state.
+/// An edge of the fairness graph: a fairness duty that is pending in a state, and where its action
+/// leads.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Edge {
     pub(crate) duty: u32,
-    /// The state after the duty's action, [`HELD_BACK`] or [`OUTSIDE`].
+    /// The number of the state that the duty's action leads to. It can also be one of the special
+    /// values [`HELD_BACK`] and [`OUTSIDE`].
     pub(crate) to: u32,
 }
 
-/// The target of an edge whose duty is pending but has no enabled action.
+/// A special edge target. It means that the edge's fairness duty is pending, but its action is not
+/// enabled.
 pub(crate) const HELD_BACK: u32 = u32::MAX;
 
-/// The target of an edge that leads to a state outside the graph.
+/// A special edge target. It means that the edge leads to a state outside the graph.
 pub(crate) const OUTSIDE: u32 = u32::MAX - 1;
 
-/// The graph of the steps that fulfil duties. States are numbered in the order in which they are
-/// found, and expanded in the same order.
+/// The graph for checking liveness. Its edges are the steps that fairness requires (see [`Duty`]).
+/// States are numbered in the order in which they are found, and are expanded in the same order.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Graph {
     edges: Vec<Edge>,
-    /// For each expanded state, where its edges end.
+    /// For each expanded state, the index in `edges` at which that state's edges end.
     ends: Vec<u64>,
     at_goal: Vec<bool>,
-    /// Maps the identifiers of recurring duties to dense numbers from 1.
+    /// Maps the identifier of each `Duty::Recurring` to a small number, counting from 1.
     numbers: HashMap<u64, u32>,
 }
 
@@ -64,8 +67,8 @@ impl Graph {
         }
     }
 
-    /// Adds a duty of the state that is being expanded. A state with [`Duty::Once`] must get no
-    /// other.
+    /// Adds an edge for `duty` from the state that is being expanded to the state `to`. If a state
+    /// has a [`Duty::Once`] edge, do not add any other edge to it.
     pub(crate) fn owes(&mut self, duty: Duty, to: u32) {
         let edge = self.edge(duty, to);
         self.edges.push(edge);
@@ -89,8 +92,9 @@ impl Graph {
         self.edges_of(state).iter().all(|edge| edge.to == HELD_BACK)
     }
 
-    /// The sets of states in which a fair run can stay for ever without settling at the goal. Each
-    /// set is sorted. Valid only after all states are expanded.
+    /// Finds the liveness violations. Returns the sets of states in which a fair run can stay for
+    /// ever without settling at the goal. Each set is sorted. Call this only after all states are
+    /// expanded.
     pub(crate) fn diverging(&self) -> Vec<Vec<u32>> {
         let mut components = Components::new(self);
         let (mut work, mut found) = (vec![Vec::from_iter(0..self.ends.len() as u32)], Vec::new());
@@ -120,8 +124,9 @@ impl Graph {
         found
     }
 
-    /// A fair cycle from `start` through a non-goal state, within one set from
-    /// [`Graph::diverging`]. Empty if `start` has no duty.
+    /// Builds a fair cycle that begins at `start` and passes through a non-goal state. `component`
+    /// must be one of the sets from [`Graph::diverging`]. The cycle is empty if no duty is enabled
+    /// at `start`, so that the run ends there.
     pub(crate) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
         if self.is_final(start) {
             return Vec::new();
@@ -142,7 +147,8 @@ impl Graph {
         }
     }
 
-    /// A shortest path within a component that ends with a `wanted` edge.
+    /// Finds a shortest path inside `component` that starts at `from` and ends with an edge that
+    /// `wanted` accepts.
     fn way(&self, component: &[u32], from: u32, wanted: &dyn Fn(Edge) -> bool) -> Vec<Edge> {
         let (mut queue, mut seen) = (VecDeque::from([(from, Vec::new())]), BTreeSet::from([from]));
         while let Some((state, way)) = queue.pop_front() {
@@ -170,7 +176,8 @@ impl Graph {
     }
 }
 
-/// The starved duties: pending in all of `states`, enabled in some, and not `taken`.
+/// Returns the fairness duties that a cycle through `states` would starve. A duty is starved if it
+/// is pending in every state, is enabled in at least one, and is not in `taken`.
 pub(crate) fn starved<'a>(
     states: impl Iterator<Item = &'a [Edge]> + Clone,
     taken: &BTreeSet<u32>,
@@ -200,7 +207,8 @@ struct Components<'a> {
 
 const UNSEEN: u32 = u32::MAX - 1;
 
-/// The state is in a finished component, or outside the subgraph being split.
+/// A special value in `Components::places`. It means that the state belongs to a finished
+/// component, or is outside the subgraph that is being split.
 const CLOSED: u32 = u32::MAX;
 
 impl Components<'_> {

@@ -21,8 +21,9 @@ fn with_feed<T: Hash, R>(value: &T, hash: fn(&[u8]) -> R) -> R {
     BYTES.with(|bytes| {
         let mut feed = Feed(bytes.take());
         feed.0.clear();
-        // A part of `value` that caches its hash may call this function again. That call finds no
-        // buffer here and allocates its own.
+        // `value.hash` can call this function recursively, if a part of `value` caches its own
+        // hash. That is safe: the inner call finds the thread's buffer empty, and allocates its
+        // own.
         feed.0.reserve(512);
         value.hash(&mut feed);
         let hash = hash(&feed.0);

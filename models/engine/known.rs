@@ -1,5 +1,6 @@
-//! A cache for the nested searches of [`crate::Space::violated_ahead`]. Every state starts such a
-//! search, and most reach a configuration that an earlier one has already decided.
+//! A cache for the nested searches of [`crate::Space::violated_ahead`]. Every state of the main
+//! search starts a nested search. Most nested searches soon reach a state (a *configuration*) that
+//! an earlier one has already decided.
 
 use crate::clock::Instant;
 use crate::limits::growth_bytes;
@@ -8,25 +9,27 @@ use hashbrown::HashTable;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, OnceLock};
 
-/// The cache and the limits shared by nested searches. It holds the fingerprints of configurations
-/// in which all undecided properties are known to hold. The set of undecided properties only
-/// shrinks, so entries stay valid.
+/// The cache and the limits that all nested searches share.
+///
+/// The cache holds the fingerprints of *configurations*, the states of nested searches. In each
+/// cached configuration, all properties that are not yet refuted are known to hold. The set of
+/// those properties only shrinks, so entries stay valid.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Vec<u64>", into = "Vec<u64>")]
 pub struct Known {
-    /// The entries that all forks share, read-only.
+    /// The read-only entries, shared with all copies that `fork` makes for parallel searches.
     shared: Arc<HashTable<u64>>,
     own: HashTable<u64>,
     limits: Option<(Limits, Instant)>,
-    /// The limit that a nested search has hit, if any. Shared by all forks.
+    /// The limit that a nested search has hit, if any. All copies made by `fork` share this value.
     gave_up: Arc<OnceLock<Stopped>>,
 }
 
-/// A nested search checks its limits after this many configurations.
+/// A nested search checks its limits each time it has visited this many more states.
 const LOOK_EVERY: usize = 256;
 
 impl Known {
-    /// Whether the configuration with this fingerprint is cached.
+    /// Whether the cache holds this fingerprint of a nested search's state.
     #[inline]
     pub fn has(&self, fingerprint: u64) -> bool {
         let is_in =
@@ -34,7 +37,8 @@ impl Known {
         is_in(&self.own) || is_in(&self.shared)
     }
 
-    /// Caches a configuration in which all undecided properties hold.
+    /// Caches the fingerprint of a nested search's state. All properties that are not yet refuted
+    /// must hold in that state.
     pub fn add(&mut self, fingerprint: u64) {
         if !self.has(fingerprint) {
             self.own.insert_unique(fingerprint, fingerprint, |&other| other);
@@ -51,8 +55,8 @@ impl Known {
         self.len() == 0
     }
 
-    /// Whether a nested search that has visited this many configurations may continue. If one hits
-    /// a limit, all of them stop, and so must the main search.
+    /// Whether a nested search may continue, after it has visited `configurations` states. If one
+    /// nested search hits a limit, all others stop too, and the main search must stop as well.
     pub fn may_go_on(&self, configurations: usize) -> bool {
         if let Some((limits, began)) = self.limits
             && configurations.is_multiple_of(LOOK_EVERY)
@@ -60,8 +64,8 @@ impl Known {
             let unique = configurations as u64;
             let progress =
                 Progress { unique, memory_bytes: unique * STATE_BYTES, ..Progress::default() };
-            // Measuring the memory of the process takes longer than most searches, so short ones
-            // skip it.
+            // Measuring the memory of the process takes longer than most nested searches. So skip
+            // the measurement at the start of a search.
             let process = limits.process.filter(|_| unique > 0);
             let limits = Limits { process, ..limits };
             if let Some(met) = limits.met(&progress, 0, began.elapsed()) {
@@ -72,7 +76,8 @@ impl Known {
         self.gave_up().is_none()
     }
 
-    /// The limit that a nested search has hit, if any. Its result is then invalid.
+    /// The limit that a nested search has hit, if any. After a limit, the result of the nested
+    /// search is invalid.
     #[inline]
     pub fn gave_up(&self) -> Option<Stopped> {
         self.gave_up.get().copied()
@@ -85,15 +90,15 @@ impl Known {
         self.limits = Some((limits, began));
     }
 
-    /// A copy for a parallel search. What the fork adds stays in the fork until [`Known::learn`]
-    /// merges it.
+    /// Makes a copy of the cache for one thread. Entries that the thread adds stay in its copy
+    /// until [`Known::learn`] merges them back.
     pub(crate) fn fork(&self) -> Known {
         let (shared, gave_up) = (Arc::clone(&self.shared), Arc::clone(&self.gave_up));
         Known { shared, own: HashTable::new(), limits: self.limits, gave_up }
     }
 
-    /// Merges what forks have added. Takes the forks by value: while one is alive, `Arc::make_mut`
-    /// would copy the whole table.
+    /// Merges the entries that threads have added to their copies (see `fork`). The copies are
+    /// consumed first: while one exists, `Arc::make_mut` would clone the whole shared table.
     pub(crate) fn learn(&mut self, forks: Vec<Known>) {
         let own = forks.into_iter().map(|fork| fork.own).collect::<Vec<_>>();
         let shared = Arc::make_mut(&mut self.shared);

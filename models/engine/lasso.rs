@@ -1,18 +1,21 @@
-//! Finds and recognises liveness counterexamples (lassos) near one state, without the graph of the
-//! whole space. `fairness.rs` defines them.
+//! Finds and recognises liveness counterexamples near one state, without the graph of the whole
+//! space. Such a counterexample is a *lasso*: a path followed by a cycle. `fairness.rs` has the
+//! exact definition.
 
 use crate::fairness::{Duty, Edge, Graph, HELD_BACK, OUTSIDE, starved};
 use crate::property::Goal;
 use crate::space::{Marks, Space};
 use std::collections::{HashMap, HashSet};
 
-/// The step limit of [`fair_run`]. A longer run refutes nothing.
+/// The maximum number of steps that [`fair_run`] follows. If the run is longer, it gives no
+/// counterexample.
 const LONGEST: usize = 4096;
 
 /// The size at which [`Survey`] clears its cache.
 const MOST_REMEMBERED: usize = 1 << 22;
 
-/// The enabled actions that fulfil a duty. If one is [`Duty::Once`], only that one is returned.
+/// Returns the enabled actions that fairness requires in `state`, each with its duty. If an action
+/// has the duty [`Duty::Once`], returns only that action.
 fn duties<S: Space>(space: &S, state: &S::State) -> Vec<(Duty, S::Action)> {
     let owed = |action| Some((space.duty(state, &action)?, action));
     let mut all: Vec<_> = space.actions(state).into_iter().filter_map(owed).collect();
@@ -30,15 +33,16 @@ fn step<S: Space>(space: &S, state: &S::State, action: &S::Action) -> S::State {
     space.step(state, action, &mut Marks::default())
 }
 
-/// The subgraph that recurring duties reach from one state. That state has the number 0.
+/// The part of the state graph that is reachable from one root state, using only actions with a
+/// `Duty::Recurring`. The root has the number 0.
 struct Closure {
     graph: Graph,
     fingerprints: Vec<u128>,
 }
 
 impl Closure {
-    /// Builds the subgraph from `root`, without the `known` states. `None` if `goes_on`, given the
-    /// number of states so far, returns false.
+    /// Builds the subgraph that is reachable from `root`, leaving out the `known` states. Calls
+    /// `goes_on` with the number of states so far, and returns `None` if that returns false.
     fn of<S: Space>(
         space: &S,
         root: &S::State,
@@ -74,7 +78,8 @@ impl Closure {
     }
 }
 
-/// The cycle of a lasso whose stem ends at `start`; empty if the run ends there.
+/// Returns the actions of a fair cycle from `start` that violates liveness. `start` is the state
+/// where a counterexample enters its cycle. The result is empty if the run simply ends at `start`.
 pub(crate) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> {
     let Some(Closure { mut graph, fingerprints }) =
         Closure::of(space, start, &HashSet::new(), &|_| true)
@@ -95,17 +100,19 @@ pub(crate) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> 
     edges.into_iter().map_while(take).collect()
 }
 
-/// Decides state by state whether the cycle of a lasso can begin there. For searches that keep no
-/// state graph.
+/// Checks liveness one state at a time, for searches that keep no state graph. For each state, it
+/// decides whether a fair cycle that violates liveness can begin there.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// The states already examined. The set is closed under recurring duties.
+    /// The fingerprints of the states already examined. If a state is in this set, so are all
+    /// states that its recurring fairness duties lead to.
     known: HashSet<u128>,
     diverging: HashSet<u128>,
 }
 
 impl Survey {
-    /// Whether the cycle of a lasso can begin at `state`. Also false if `goes_on` stops the search.
+    /// Whether a fair cycle that violates liveness can begin at `state`. Also returns false if
+    /// `goes_on` stops the search.
     pub(crate) fn diverges<S: Space>(
         &mut self,
         space: &S,
@@ -128,8 +135,8 @@ impl Survey {
     }
 }
 
-/// The number of actions before the cycle, if the run is a lasso. `states` must have one more
-/// element than `actions`.
+/// Checks whether a run is a liveness counterexample (a lasso). If so, returns the number of
+/// actions before its cycle. `states` must have one more element than `actions`.
 #[doc(hidden)]
 pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -> Option<usize> {
     let (last, is_off_goal) =
@@ -160,16 +167,17 @@ fn is_fair<S: Space>(space: &S, states: &[&S::State], cycle: &[&S::Action]) -> b
     starved(pending.iter().map(Vec::as_slice), &taken.into_iter().collect()).is_empty()
 }
 
-/// The run of [`fair_steps`] if it is a lasso. It always is one if the goal is unreachable from
-/// `start`.
+/// Follows one fair run from `start` with [`fair_steps`], and returns its actions if the run
+/// violates liveness. A fair run always violates liveness if the goal is unreachable from `start`.
 #[doc(hidden)]
 pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     let (actions, is_lasso) = fair_steps(space, start);
     is_lasso.then_some(actions)
 }
 
-/// Follows one fair run from `start` until it ends or repeats, always taking the duty that has
-/// waited longest. Returns its actions, and whether it is a lasso.
+/// Follows one fair run from `start` until it ends or repeats. Each step takes the action whose
+/// fairness duty has waited longest. Returns the actions, and whether the run violates liveness (is
+/// a lasso).
 #[doc(hidden)]
 pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     let (mut states, mut actions) = (vec![start.clone()], Vec::new());

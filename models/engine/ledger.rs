@@ -27,14 +27,16 @@ pub(crate) struct Ledger {
     pub(crate) marks: Marks,
     pub(crate) coverage: Coverage,
     pub(crate) found: Vec<Found>,
-    /// `Some` if the search looks for all minimal sets of faults. If it also keeps a graph, this
-    /// holds the faults spent in each state, by state number. Not saved in checkpoints.
+    /// `Some` if the search looks for all minimal sets of faults that violate a property. If the
+    /// search also checks liveness or reachability, the vector holds each state's fault counts, by
+    /// state number. Checkpoints do not save this field.
     #[serde(skip)]
     pub(crate) frontier: Option<Vec<Spent>>,
     pub(crate) progress: Progress,
-    /// The number of expanded states. They are the ones with the lowest numbers.
+    /// The number of states that have been expanded. States are expanded in the order of their
+    /// numbers, so this is also the number of the next state to expand.
     pub(crate) expanded: u32,
-    /// The end of the layer that is being expanded: the number after its last state.
+    /// The first state number after the layer that is being expanded.
     pub(crate) layer_end: u32,
     /// Whether every property is refuted. The search has then stopped in the middle of a batch, and
     /// cannot be resumed.
@@ -101,9 +103,10 @@ impl Ledger {
         }
     }
 
-    /// Records a violation, unless a known one needs no more faults. Removes known violations that
-    /// need more. States come in order of their depth, so the first violation with a set of faults
-    /// is a shortest one.
+    /// Records a violation, keeping only those with minimal sets of faults. The new violation is
+    /// ignored if a known one of the same property needs only a subset of its faults. Otherwise it
+    /// replaces the known ones that need a superset. States arrive in order of depth, so the first
+    /// violation with a given set of faults is a shortest one.
     fn find(&mut self, new: Found) {
         let is_new = |old: &Found| old.property != new.property || !old.spent.is_within(new.spent);
         if self.found.iter().all(is_new) {
@@ -127,7 +130,8 @@ impl Ledger {
         self.duties.iter_mut().for_each(|graph| graph.truncate(self.expanded));
     }
 
-    /// Decides liveness and reachability. Call it only when the space is exhausted.
+    /// Decides the liveness and reachability properties on the stored graphs. Call this only after
+    /// all states are expanded.
     pub(crate) fn decide_on_graphs(&mut self) {
         let diverging = self.duties.take().map(|graph| graph.diverging().concat());
         let cut_off = self.continuations.take().map(Continuations::cut_off);

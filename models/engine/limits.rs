@@ -35,15 +35,15 @@ pub struct ProcessMemory {
 }
 
 impl Limits {
-    /// The same limits with half of the time.
+    /// Returns these limits with the time limit halved.
     #[doc(hidden)]
     #[must_use]
     pub fn halved(self) -> Limits {
         Limits { time: self.time.map(|time| time / 2), ..self }
     }
 
-    /// The limit that is hit, if any. `growth_bytes` is memory that a hash table is about to
-    /// allocate, which must also fit.
+    /// Returns the limit that the search has hit, if any. `growth_bytes` is memory that a hash
+    /// table is about to allocate; it counts towards the process's memory limit.
     #[doc(hidden)]
     pub fn met(
         &self,
@@ -79,8 +79,9 @@ impl ProcessMemory {
         };
         let explorations = self.explorations as u64;
         match (self.taken)() {
-            // The estimate can be off by a small factor, so a search counts as large from a quarter
-            // of its fair share.
+            // Several searches may share the limit, and only large ones stop. A search is large if
+            // it uses at least a quarter of its equal share. The threshold is low because the
+            // memory estimate can be off by a small factor.
             Some(taken) => {
                 let is_large = explorations == 1 || own >= self.limit_bytes / (4 * explorations);
                 taken + growth_bytes >= self.limit_bytes && is_large
@@ -90,8 +91,8 @@ impl ProcessMemory {
     }
 }
 
-/// Extra bytes that a hash table takes at once if it is about to grow. It then moves into a new
-/// table of twice the size, and both exist for a moment.
+/// Returns the extra bytes that `table` will soon allocate, or 0 if it is not nearly full. A
+/// growing table moves into a new allocation of twice the size, and both exist for a moment.
 pub(crate) fn growth_bytes<T>(table: &HashTable<T>) -> u64 {
     let is_about_to_grow = table.len() + table.capacity() / 16 >= table.capacity();
     if is_about_to_grow { 2 * table.allocation_size() as u64 } else { 0 }

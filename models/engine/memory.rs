@@ -6,20 +6,20 @@ use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-/// The default limit, in quarters of the available memory. The rest is for other processes, and for
-/// the batch that is being expanded when the limit is hit.
+/// The default memory limit, in quarters of the available memory. The rest is left for other
+/// processes, and for the batch of states that is in progress when the limit is hit.
 const DEFAULT_QUARTERS: u64 = 3;
 
 impl ProcessMemory {
-    /// Three quarters of the memory that was available at the first call; `None` if the system does
-    /// not report it.
+    /// Returns the default limit: three quarters of the memory that was available at the first
+    /// call. Returns `None` if the system does not report its memory.
     pub fn by_default() -> Option<ProcessMemory> {
         static DEFAULT: OnceLock<Option<ProcessMemory>> = OnceLock::new();
         *DEFAULT.get_or_init(|| ProcessMemory::of_machine(Path::new("/")))
     }
 
-    /// Three quarters of the memory that is available now. `root` contains `proc` and `sys`; tests
-    /// use another folder.
+    /// Returns a limit of three quarters of the memory that is available now. `root` is the folder
+    /// that contains `proc` and `sys`. It is `/`, except in tests.
     #[doc(hidden)]
     pub fn of_machine(root: &Path) -> Option<ProcessMemory> {
         Some(ProcessMemory::limited_to(available(root)? / 4 * DEFAULT_QUARTERS))
@@ -35,8 +35,9 @@ fn taken() -> Option<u64> {
     kibibytes(&read_to_string("/proc/self/status").ok()?, "VmRSS:")
 }
 
-/// Bytes that this process can take before the system swaps or kills it. That is the smallest of
-/// the machine's available memory and what each surrounding control group has left.
+/// Returns how many bytes this process can allocate before the system swaps or kills it. That is
+/// the machine's available memory, or less if one of the process's control groups (cgroups) has
+/// less left.
 fn available(root: &Path) -> Option<u64> {
     let machine = kibibytes(&read_to_string(root.join("proc/meminfo")).ok()?, "MemAvailable:")?;
     let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();

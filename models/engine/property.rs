@@ -1,14 +1,16 @@
-//! The terms in which a space and a search speak of properties and faults.
+//! The types that describe properties and faults. A state space and the search engine both use
+//! them.
 
 use serde::{Deserialize, Serialize};
 
-/// Properties have numbers below this one.
+/// The maximum number of properties in a state space. Every property number must be below it.
 pub const MOST_PROPERTIES: usize = u64::BITS as usize;
 
 /// An upper bound on the number of kinds of fault in a space.
 pub const FAULT_KINDS: usize = 16;
 
-/// A property of a space. The space says what its number means.
+/// A property to check, identified by a number. The implementation of `Space` defines what each
+/// number means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Property {
     number: u8,
@@ -18,10 +20,10 @@ pub struct Property {
 /// How a search decides a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PropertyKind {
-    /// No reachable state has it among [`crate::Space::violated`] or
-    /// [`crate::Space::violated_ahead`].
+    /// The property must hold in every reachable state. It is violated if
+    /// [`crate::Space::violated`] or [`crate::Space::violated_ahead`] reports it for some state.
     Invariant,
-    /// Every fair run without further faults stays at the [`Goal`] from some state on.
+    /// Every fair run without further faults eventually reaches the [`Goal`] and stays there.
     /// [`crate::Duty`] defines the fairness.
     Liveness,
     /// From every reachable state, some run without further faults reaches the [`Goal`].
@@ -29,7 +31,10 @@ pub enum PropertyKind {
 }
 
 impl Property {
+    /// Creates the property with this number and kind.
+    ///
     /// # Panics
+    ///
     /// If `number` is not below [`MOST_PROPERTIES`].
     #[inline]
     pub const fn new(number: u8, kind: PropertyKind) -> Property {
@@ -54,7 +59,7 @@ impl PropertyKind {
         properties.iter().any(|property| property.kind == self)
     }
 
-    /// The properties of this kind, each once.
+    /// Returns those `properties` that are of this kind, sorted and without duplicates.
     pub(crate) fn among(self, properties: &[Property]) -> Vec<Property> {
         let mut found = Vec::from_iter(properties.iter().copied().filter(|it| it.kind == self));
         found.sort_unstable();
@@ -63,7 +68,8 @@ impl PropertyKind {
     }
 }
 
-/// The properties that are false at a state: one bit for each number.
+/// The set of properties that are false in a state. Bit `n` stands for the property with the number
+/// `n`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Violated(pub u64);
 
@@ -88,19 +94,21 @@ impl FromIterator<Property> for Violated {
     }
 }
 
-/// Whether a state is at the goal of liveness and reachability. A space has one goal.
+/// Whether a state meets the goal that liveness and reachability properties refer to. Each state
+/// space defines exactly one such goal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// Not a goal state.
     Missed,
-    /// At the goal, but only because nothing has happened yet that could miss it. Only the counts
-    /// differ from `Met`.
+    /// The state meets the goal only trivially, because nothing has happened yet. Verdicts treat it
+    /// like `Met`; only the statistics count it separately.
     Vacuous,
     /// A goal state.
     Met,
 }
 
-/// How often a run has had each kind of fault. The space says what each place means.
+/// The number of faults of each kind in a run. The implementation of `Space` defines which kind of
+/// fault each index stands for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spent(pub [u8; FAULT_KINDS]);
 

@@ -67,7 +67,8 @@ fn needed(ledger: &Ledger) -> Vec<bool> {
     needed
 }
 
-/// Rebuilds states that have the same parent. `None` if no action leads to one of them.
+/// Rebuilds the states in `siblings`, which all have the same parent, by replaying that parent's
+/// actions. Returns `None` if some state cannot be reproduced.
 fn make<S: Space>(
     space: &S,
     ledger: &Ledger,

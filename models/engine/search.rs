@@ -28,14 +28,15 @@ pub struct Search<'a, Q> {
 }
 
 /// The input of a [`Search`]: a space with properties, or a Stateright model. Other crates cannot
-/// implement it.
+/// implement this trait.
 pub trait Query {
     /// The result of a search.
     type Answer;
     #[doc(hidden)]
     type Space: Space;
 
-    /// Calls `search` for each pass that the answer needs.
+    /// Computes the answer by calling `search` once for each pass. A pass is one search of one
+    /// state space; a query may need several.
     #[doc(hidden)]
     fn answer<E>(
         self,
@@ -48,7 +49,7 @@ pub(crate) use private::{Pass, Settings};
 
 pub(crate) type Found<S> = Exploration<<S as Space>::Action>;
 
-/// Types of [`Query`] that other crates cannot name.
+/// Types that the trait [`Query`] uses, but that other crates must not be able to name.
 mod private {
     use crate::{Limits, Progress, Property};
 
@@ -106,9 +107,9 @@ impl<'a, S: Space> Search<'a, SpaceQuery<'a, S>> {
         Search::of(SpaceQuery { space, asked })
     }
 
-    /// Searches breadth-first and finds, for each property, every minimal set of faults that is
-    /// enough to violate it ([`Space::spent`]), shortest first. A property that is violated without
-    /// any fault is not searched further.
+    /// Searches breadth-first for the minimal sets of faults that violate each property.
+    /// [`Space::spent`] says which faults a run has had. The counterexamples are returned shortest
+    /// first. If a property is violated without any fault, the search stops checking it.
     pub fn minimal_faults(self) -> Exploration<S::Action> {
         self.in_memory(false, |pass| pass.breadth_first().with_frontier().explore())
     }
@@ -135,7 +136,7 @@ impl<'a, Q: Query> Search<'a, Q> {
         self.in_memory(false, |pass| pass.breadth_first().explore())
     }
 
-    /// Searches depth-first on one thread, in a fraction of the memory.
+    /// Searches depth-first on one thread. This needs far less memory than a breadth-first search.
     ///
     /// # Panics
     /// If a liveness or reachability property of a [`Space`] is requested.

@@ -20,7 +20,8 @@ pub trait Space: Sync {
     /// All actions that are possible at a state. The order must be the same at each call:
     /// checkpoints contain indexes into this list, and counterexamples depend on the order.
     fn actions(&self, state: &Self::State) -> Vec<Self::Action>;
-    /// The state after an action. Adds to `marks` what the step has exercised.
+    /// Returns the state after `action`. Also sets the coverage flags in `marks` for the parts of
+    /// the model that the step has used.
     fn step(&self, state: &Self::State, action: &Self::Action, marks: &mut Marks) -> Self::State;
 
     /// Like [`Space::step`], but overwrites `after`, a state from an earlier step, so that equal
@@ -36,9 +37,9 @@ pub trait Space: Sync {
         *after = self.step(state, action, marks);
     }
 
-    /// Calls `meet` with each action of a state, in order, and with the successor from
-    /// [`Space::step_into`]. `meet` must not take steps or evaluate properties, except through
-    /// [`Space::judge`] and [`Space::duty`].
+    /// Calls `meet` for each action that is possible in `state`, in order. `meet` receives the
+    /// action and the successor state from [`Space::step_into`]. `meet` must not take steps or
+    /// evaluate properties, except through [`Space::judge`] and [`Space::duty`].
     fn successors(
         &self,
         state: &Self::State,
@@ -67,8 +68,9 @@ pub trait Space: Sync {
     /// The invariants that are false at a state.
     fn violated(&self, state: &Self::State) -> Violated;
 
-    /// The properties in `open` that are violated because something is unreachable from this state.
-    /// The space decides this by a nested search, and caches its results in `known`.
+    /// Checks the properties that depend on what can happen after this state, and returns the
+    /// violated ones among `open`. The implementation runs its own nested search from the state,
+    /// and caches the results in `known`.
     fn violated_ahead(
         &self,
         _state: &Self::State,
@@ -78,14 +80,14 @@ pub trait Space: Sync {
         Violated::default()
     }
 
-    /// The marks that must be reached before the search may stop early. It keeps looking for them
-    /// even if every property is refuted.
+    /// The coverage flags that the search must see before it may stop early. The search keeps
+    /// looking for these flags even if every property is already refuted.
     fn wanted(&self) -> Marks {
         Marks::default()
     }
 
-    /// Whether `marks` show that a premise of the space is violated. The space may then be
-    /// infinite, so the search stops early.
+    /// Whether the coverage flags in `marks` show that an assumption of the model is violated. The
+    /// state space may then be infinite, so the search stops early.
     fn is_broken(&self, _marks: Marks) -> bool {
         false
     }
@@ -96,13 +98,15 @@ pub trait Space: Sync {
         false
     }
 
-    /// The fairness duty that an action fulfils. `None` for a fault, and for any other action that
-    /// is optional and cannot repeat for ever. By default each kind of action is one duty.
+    /// Returns the fairness duty that `action` fulfils. A duty is something that must eventually
+    /// happen in a fair run. Return `None` for a fault. Also return `None` for an optional action
+    /// that cannot repeat for ever. By default, each kind of action is one duty.
     fn duty(&self, _state: &Self::State, action: &Self::Action) -> Option<Duty> {
         (!self.is_fault(action)).then(|| Duty::Recurring(self.kind(action).into()))
     }
 
-    /// The duties that are pending in a state although no action for them is enabled.
+    /// Returns the fairness duties that are pending in a state, but whose actions are not enabled
+    /// there.
     fn held_back(&self, _state: &Self::State) -> Vec<Duty> {
         Vec::new()
     }
@@ -117,8 +121,9 @@ pub trait Space: Sync {
         0
     }
 
-    /// The faults spent on the way to a state, for [`crate::Search::minimal_faults`]. All runs to
-    /// the state must agree on them.
+    /// Returns the number of faults of each kind on the way to a state, for
+    /// [`crate::Search::minimal_faults`]. All runs that lead to the state must have the same
+    /// counts.
     fn spent(&self, _state: &Self::State) -> Spent {
         Spent::default()
     }

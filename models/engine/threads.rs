@@ -4,8 +4,8 @@ use std::num::NonZero;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
-/// The number of threads for a parallel map. With one, the calling thread does all the work and
-/// none is started.
+/// The number of threads for a parallel map. If it is 1, the calling thread does all the work, and
+/// no thread is started.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Threads(usize);

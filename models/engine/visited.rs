@@ -30,7 +30,8 @@ impl Visited {
         self.places.find(fingerprint, same).copied()
     }
 
-    /// Also keeps the action that leads to each state. Call it before the first insertion.
+    /// Makes the table also record the action that leads to each state. Call this before the first
+    /// insertion.
     pub(crate) fn keep_actions(&mut self) {
         self.actions = Some(Vec::new());
     }
@@ -84,9 +85,10 @@ impl Visited {
         self.parents[index as usize]
     }
 
-    /// The fingerprint of a state, and the range of its parent's actions that may lead to it. The
-    /// range is one index if that was stored, and otherwise all: indexes from 255 on do not fit
-    /// into a byte.
+    /// Returns the fingerprint of the state `index`, and the indexes of its parent's actions that
+    /// may lead to it. Normally that is exactly one index. It is the full range if no index was
+    /// stored, because actions are not recorded or the index (255 or more) does not fit into a
+    /// byte.
     pub(crate) fn way_to(&self, index: u32) -> (u64, RangeInclusive<usize>) {
         let index = index as usize;
         let place = self.actions.as_ref().map_or(u8::MAX, |actions| actions[index]);

@@ -1,5 +1,6 @@
-//! Seeded random walks. They find a long counterexample sooner than a breadth-first search, and
-//! never show that a property holds. Each walk favours other kinds of action, as in swarm testing.
+//! Seeded random walks. They find a long counterexample sooner than a breadth-first search, but can
+//! never show that a property holds. Each walk gives different weights to the kinds of action, as
+//! in swarm testing.
 
 use crate::clock::Instant;
 use crate::hash::fingerprint;
@@ -12,7 +13,8 @@ const LONGEST: u64 = 128;
 /// The number of walks between two checks of the limits.
 const LOOK_EVERY: u64 = 256;
 
-/// Takes walks with `steps` steps in total. Nested searches run only where a walk ends.
+/// Takes random walks until they have `steps` steps in total. Properties that need a nested search
+/// (`Space::violated_ahead`) are checked only in the last state of each walk.
 pub(crate) fn explore<S: Space>(
     space: &S,
     asked: &[Property],
@@ -54,7 +56,8 @@ pub(crate) fn explore<S: Space>(
     Exploration { elapsed: began.elapsed(), ..found }
 }
 
-/// The next action of a walk; `None` at its end.
+/// Picks the next action of a walk at random, using the `weights` of the action kinds. Returns
+/// `None` if no action is possible, or if the walk has reached its step limit.
 fn choose<S: Space>(
     space: &S,
     state: &S::State,

@@ -1,4 +1,5 @@
-//! Passes a hash of this crate's sources to the crates that store results of it.
+//! Publishes a hash of this crate's sources. Crates that store this crate's results use the hash to
+//! detect results from different code.
 
 fn main() -> std::io::Result<()> {
     dynamo_sources::announce()

@@ -1,4 +1,5 @@
-//! An abstract model of Dynamo, proved for any size, and the check that the real core follows it.
+//! An abstract model of Dynamo, with proofs that hold for any cluster size. The crate also checks
+//! that the real protocol core follows this model.
 //!
 //! | file | content |
 //! |---|---|
@@ -26,7 +27,8 @@ pub use prove::{Failure, Obligation, Outcome, Proof, Solver, SolverError, Statem
 
 use std::sync::LazyLock;
 
-/// The text of the model that the core is checked against.
+/// The Ivy source of the abstract model. The refinement check compares the protocol core with this
+/// model.
 pub const DYNAMO: &str = include_str!("dynamo.ivy");
 
 impl Model {

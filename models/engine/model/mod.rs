@@ -1,8 +1,8 @@
 //! Searches of any [`stateright::Model`].
 //!
-//! One pass over the model's states checks `always` and `sometimes`, 64 properties at a time. Each
-//! `eventually` takes a pass of its own, in which a run ends as soon as the condition holds
-//! (`model/space.rs`). A cycle or a dead end that is left refutes the property.
+//! One pass over the model's states checks up to 64 `always` and `sometimes` properties. Each
+//! `eventually` property needs a pass of its own. In that pass, a run ends as soon as the condition
+//! holds (`model/space.rs`). So any remaining cycle or dead end refutes the property.
 
 mod report;
 mod space;
@@ -18,13 +18,15 @@ use space::{CROSSED_BOUNDARY, ModelSpace, Step};
 use stateright::{Expectation, Model};
 use std::hash::Hash;
 
-/// The property of the pass for an `eventually`.
+/// The engine's property for checking one Stateright `eventually` property. Each such property gets
+/// its own search, so the number is always 0.
 const LIVENESS: Property = Property::new(0, PropertyKind::Liveness);
 
 /// A Stateright model with all its properties: see [`Search::model`].
 pub struct ModelQuery<'a, M: Model> {
     model: &'a M,
-    /// Under weak fairness, maps an action to the identifier of its duty.
+    /// Set if the search assumes weak fairness. The function maps an action to a number; actions
+    /// with the same number count as the same action for fairness.
     fairness: Option<fn(&M::Action) -> u64>,
 }
 
@@ -115,8 +117,8 @@ where
     }
 }
 
-/// Runs one pass. The artificial root is not a state of the model, so it is excluded from the
-/// counts and the state limit.
+/// Runs one search of `space`. `ModelSpace` adds an artificial root before the model's initial
+/// states. This function excludes that root from the counts and from the state limit.
 fn pass<'a, M: Model, E>(
     space: &ModelSpace<'a, M>,
     asked: &[Property],

@@ -6,18 +6,19 @@ use stateright::{Expectation, Model, Path};
 use std::fmt;
 use std::hash::Hash;
 
-/// The result of [`crate::Search::model`]. It prints as the verdicts with their paths.
+/// The result of [`crate::Search::model`]. Its `Display` output lists each verdict, with its
+/// example or counterexample.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Report<State, Action> {
     /// The counts of the search for `always` and `sometimes`. `unique` is Stateright's
     /// `unique_state_count`, and `generated` its `state_count`.
     pub progress: Progress,
-    /// Why that search stopped early, if it did.
+    /// Why the search for `always` and `sometimes` properties stopped early, if it did.
     pub stopped: Option<Stopped>,
     /// Why a checkpoint could not be written, if one was wanted.
     pub unkept: Option<String>,
-    /// One for each property, in the order of the model.
+    /// The result for each property, in the order in which the model lists the properties.
     pub findings: Vec<Finding<State, Action>>,
 }
 
@@ -33,8 +34,8 @@ pub struct Finding<State, Action> {
     pub verdict: Verdict,
     /// The counterexample of an `always` or an `eventually`, or the example of a `sometimes`.
     pub path: Option<Path<State, Action>>,
-    /// For a counterexample of `eventually` that repeats for ever: the number of actions before its
-    /// cycle.
+    /// Set if the counterexample of an `eventually` property ends in a cycle. The value is the
+    /// number of actions before the cycle starts.
     pub cycle_start: Option<usize>,
 }
 
@@ -45,7 +46,7 @@ pub enum Verdict {
     Holds,
     /// The property is violated. For a `sometimes`: no state meets the condition.
     Refuted,
-    /// Not decided, for this reason.
+    /// The search could not decide the property. The text gives the reason.
     Inconclusive(&'static str),
 }
 
@@ -78,7 +79,7 @@ where
     State: Clone + Hash + PartialEq + Send + Sync,
     Action: Clone + PartialEq,
 {
-    /// The finding on a property whose pass has not run.
+    /// Returns an inconclusive result, for a property that has not been searched yet.
     pub(super) fn undecided<M: Model>(property: &stateright::Property<M>) -> Self {
         Finding {
             name: property.name,

@@ -5,7 +5,7 @@ use crate::{Duty, Goal, Marks, Property, Space, Violated, stem};
 use stateright::{Expectation, Model, Path};
 use std::hash::Hash;
 
-/// The mark of a step that leaves the model's boundary.
+/// The bit in `Marks` that records a step to a state outside `Model::within_boundary`.
 pub(super) const CROSSED_BOUNDARY: u32 = 0;
 
 type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
@@ -15,7 +15,8 @@ pub struct ModelSpace<'a, M: Model> {
     initial: Vec<M::State>,
     /// The `always` and `sometimes` properties, by their numbers.
     checked: Vec<stateright::Property<M>>,
-    /// The condition of an `eventually`. It is the goal, and runs end there.
+    /// The condition of the `eventually` property being checked, if any. States that meet the
+    /// condition are goal states, and have no successors.
     until: Option<Condition<M>>,
     fairness: Option<fn(&M::Action) -> u64>,
 }
@@ -31,21 +32,23 @@ pub enum Node<S> {
 
 #[derive(Clone)]
 pub enum Step<A> {
-    /// From the root to the initial state with this index.
+    /// A step from the artificial root to the model's initial state with this index.
     Start(usize),
     Take(A),
 }
 
 impl<'a, M: Model> ModelSpace<'a, M> {
-    /// The space of all states of the model. A `sometimes` is checked as the invariant that its
-    /// condition never holds.
+    /// Creates the space for checking `always` and `sometimes` properties. A `sometimes` property
+    /// is checked as the invariant "the condition never holds", so a counterexample is the wanted
+    /// example.
     pub(super) fn checking(model: &'a M, checked: Vec<stateright::Property<M>>) -> Self {
         let mut initial = model.init_states();
         initial.retain(|state| model.within_boundary(state));
         ModelSpace { model, initial, checked, until: None, fairness: None }
     }
 
-    /// The space of the model's runs, each cut off at its first state that meets `condition`.
+    /// Creates the space for checking an `eventually` property. Each run ends at its first state
+    /// that meets `condition`.
     pub(super) fn until(
         model: &'a M,
         condition: Condition<M>,
@@ -95,7 +98,7 @@ where
         self.until.map(|_| Node::Outside)
     }
 
-    /// A trace of this space as a path of the model.
+    /// Converts a trace of the engine to a Stateright `Path`.
     pub(super) fn path(&self, trace: &[Step<M::Action>]) -> Option<Path<M::State, M::Action>> {
         let [Step::Start(index), steps @ ..] = trace else { return None };
         let actions = steps.iter().filter_map(|step| match step {
@@ -105,8 +108,8 @@ where
         Path::from_actions(self.model, self.initial[*index].clone(), actions)
     }
 
-    /// The number of the model's actions before the cycle, if a counterexample of `eventually` ends
-    /// in one.
+    /// If the counterexample of an `eventually` property ends in a cycle, returns the number of
+    /// model actions before that cycle.
     pub(super) fn cycle_start(&self, trace: &[Step<M::Action>]) -> Option<usize> {
         self.until?;
         let mut nodes = vec![Node::Root];
@@ -164,8 +167,8 @@ where
         discovered.map(|(number, _)| Property::invariant(number)).collect()
     }
 
-    /// Without fairness all actions share one duty, which only says that a run continues while any
-    /// action is enabled.
+    /// With weak fairness, each action is its own fairness duty. Otherwise all actions share one
+    /// duty, which only requires that a run continues while any action is enabled.
     fn duty(&self, _: &Self::State, step: &Self::Action) -> Option<Duty> {
         Some(Duty::Recurring(match (step, self.fairness) {
             (Step::Take(action), Some(name)) => name(action),

@@ -1,8 +1,10 @@
-//! Decides reachability on disk, without a state graph. The layers hold the states not yet known to
-//! reach the goal; the runs (`owner.rs`) hold the fingerprints of those that do. A state moves from
-//! its layer to a run if it is a goal state, or if a non-fault step leads into a run. The search
-//! sweeps up and down the layers, starting at the deepest, until nothing changes. The remaining
-//! states cannot reach the goal.
+//! Decides reachability on disk, without a state graph.
+//!
+//! The search keeps two sets. The *layers* hold, by depth, the states not yet known to reach the
+//! goal. The *runs* (`owner.rs`) are files with the fingerprints of states that do reach it. A
+//! state moves from its layer to a run if it is a goal state, or if a non-fault step leads to a
+//! state in a run. The search sweeps up and down the layers, starting at the deepest, until nothing
+//! changes. The remaining states cannot reach the goal.
 
 use super::ledger::{Ledger, Phase};
 use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
@@ -38,8 +40,9 @@ impl Sweep {
     }
 }
 
-/// Examines the next layer that can change, or ends the search. Leaves the ledger unchanged if it
-/// is interrupted.
+/// Takes one step of the reachability check. Examines the next layer in which more states may now
+/// reach the goal, or ends the search if there is none. If the step is interrupted, `ledger` stays
+/// unchanged.
 pub(super) fn level<S: Space>(
     space: &S,
     worker: &mut Worker,
@@ -67,7 +70,8 @@ pub(super) fn level<S: Space>(
     Ok(())
 }
 
-/// For each state in each chunk of this worker, whether it is now known to reach the goal.
+/// Finds the states at `depth` that are goal states, or have a successor that is known to reach the
+/// goal. Returns one flag for each state in each of this worker's chunks.
 fn ask_for_successors<S: Space>(
     space: &S,
     worker: &mut Worker,
@@ -134,7 +138,8 @@ fn move_to_a_run<S: Space>(
     Ok(())
 }
 
-/// Ends the backward phase. The first remaining state, if any, is a counterexample to reachability.
+/// Ends the reachability check. Any state that is still in a layer cannot reach the goal. The first
+/// such state becomes the counterexample.
 fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
     if let Some(depth) = ledger.layers.iter().position(|layer| layer.states > 0) {
         let (layer, mut first) = (&ledger.layers[depth], None::<Path>);

@@ -1,6 +1,6 @@
-//! The files of one worker: segment files, and the ledgers that refer to them. Each combination of
-//! search, worker and team size has its own folder, so workers may share a file system, but need
-//! not.
+//! Manages the files of one worker: data files (`segments.rs`), and the checkpoints (`ledger.rs`)
+//! that refer to them. Each combination of search, worker and team size has its own folder. So
+//! workers can use either one shared file system or separate ones.
 
 use super::SpillError;
 use super::ledger::Ledger;
@@ -25,12 +25,14 @@ pub struct Spill {
 pub(super) struct Sizes {
     /// The least time between two checkpoints.
     pub(super) pause: Duration,
-    /// The size up to which a segment list stays in memory.
+    /// The maximum size of a segment list in memory. A larger list is written to a file.
     pub(super) in_memory_bytes: u64,
-    /// The memory limit for the duplicate queries of a level.
+    /// The memory limit for the fingerprints that wait for the duplicate check. Beyond it, they are
+    /// written to disk.
     pub(super) inbox_bytes: u64,
     pub(super) chunk_states: u64,
-    /// The number of queries that an owner answers between two checks of the limits.
+    /// The number of fingerprint look-ups that a worker does between two checks of the search's
+    /// limits.
     pub(super) pass_queries: u64,
 }
 
@@ -51,8 +53,8 @@ const TINY: Sizes = Sizes {
 };
 
 impl Spill {
-    /// Keeps the files of a search below `folder`. `key` must identify everything that the result
-    /// depends on: a search with the same key resumes.
+    /// Keeps the files of a search below `folder`. A later search with the same `key` resumes from
+    /// these files, so `key` must identify everything that the result depends on.
     pub fn new(folder: &Path, key: &str) -> Spill {
         Spill { folder: folder.into(), key: key.into(), sizes: USUAL }
     }
@@ -65,7 +67,8 @@ impl Spill {
         Spill { sizes: TINY, ..self }
     }
 
-    /// The files for one of several passes of the same query.
+    /// Returns the settings for the pass `name`. A query can consist of several searches (passes),
+    /// and each needs its own files.
     pub(crate) fn part(&self, name: &str) -> Spill {
         Spill { key: format!("{}{name}", self.key), ..self.clone() }
     }
@@ -104,7 +107,8 @@ impl Folder {
         names.map_err(io("read", &self.path))
     }
 
-    /// The checkpoints in this folder, each identified by its number of levels.
+    /// Lists the checkpoints in this folder. Each is identified by the number of levels that the
+    /// search had completed.
     pub(super) fn checkpoints(&self) -> Result<Vec<u32>, SpillError> {
         let levels = |name: &String| name.strip_prefix(LEDGER)?.parse().ok();
         Ok(self.names()?.iter().filter_map(levels).collect())
@@ -117,7 +121,8 @@ impl Folder {
         whole.and_then(|(it, _)| postcard::from_bytes(it).ok()).ok_or(SpillError::Damaged(path))
     }
 
-    /// Writes a ledger atomically: after a crash it is either complete or absent.
+    /// Writes `ledger` as a checkpoint file. The write is atomic: after a crash, the file is either
+    /// complete or absent.
     pub(super) fn save(&self, ledger: &Ledger) -> Result<(), SpillError> {
         let (draft, path) = (self.path("draft"), self.path(&format!("{LEDGER}{}", ledger.levels)));
         let mut bytes = encode(ledger);
@@ -132,8 +137,8 @@ impl Folder {
         save().map_err(io("write", &path))
     }
 
-    /// Removes all files except those of this checkpoint. Old ledgers go first, so that a crash
-    /// leaves none that refers to a missing file.
+    /// Removes all files that the checkpoint `ledger` does not need. Old checkpoint files are
+    /// removed first, so that a crash cannot leave a checkpoint that refers to a missing file.
     pub(super) fn keep_only(&self, ledger: &Ledger) -> Result<(), SpillError> {
         let own = format!("{LEDGER}{}", ledger.levels);
         let segment_lists = ledger.segment_lists();

@@ -20,17 +20,19 @@ pub(super) struct Explorer<'a, S> {
     survey: Survey,
 }
 
-/// How many steps are batched before [`Recent`] filters them.
+/// The number of steps that are collected before [`Recent`] removes the recently seen fingerprints
+/// from them.
 const STEPS_AT_A_TIME: usize = 256;
 
-/// The findings and counts of one chunk.
+/// The violations and counts from expanding one chunk of states.
 #[derive(Default, Serialize, Deserialize)]
 struct ChunkResult {
     steps: Coverage,
     agreed: u64,
     agreed_on_something: u64,
     known: u64,
-    /// Each state whose steps reached a mark for the first time in this chunk.
+    /// The states whose steps set a coverage flag for the first time in this chunk. Each entry
+    /// holds the flags so far, and the state's path.
     marks: Vec<(Marks, Path)>,
     refuted: Vec<(Property, Path)>,
     diverging: Option<Path>,
@@ -38,14 +40,15 @@ struct ChunkResult {
     has_too_many_actions: bool,
 }
 
-/// The states to expand: those at `depth`, up to the path `last` if it is set.
+/// Selects the states to expand: all states at `depth`. If `last` is set, expansion stops after the
+/// state with that path.
 #[derive(Clone, Copy)]
 struct Level<'a> {
     depth: usize,
     last: Option<&'a [u16]>,
 }
 
-/// For each chunk of this worker, the steps that lead to new states.
+/// For each of this worker's chunks, the steps that were the first to reach a new state.
 type Winners = Vec<Vec<u32>>;
 
 impl<'a, S: Space> Explorer<'a, S> {
@@ -53,7 +56,8 @@ impl<'a, S: Space> Explorer<'a, S> {
         Explorer { space, known, recent: Recent::default(), survey: Survey::default() }
     }
 
-    /// Writes the first layer and the first fingerprint run, which hold only the initial state.
+    /// Starts the search: writes the first layer of paths and the first file of fingerprints. Both
+    /// hold only the initial state.
     pub(super) fn start(&self, worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
         let mut inbox = Inbox::new(worker, ledger.name("visited"));
         let (mut outbox, mut chunk) = (Outbox::new(worker.team.size()), Chunk::default());
@@ -72,8 +76,8 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// Expands the newest layer. Updates `findings` as it goes, but the ledger only once the level
-    /// is complete.
+    /// Expands the newest layer of states. `findings` is updated during the work. `ledger` is
+    /// updated only when the whole level is complete, so that it stays a valid checkpoint.
     pub(super) fn level(
         &mut self,
         worker: &mut Worker,
@@ -118,9 +122,10 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// Computes the counts that the in-memory search would report when every property is refuted.
-    /// That search stops at the state whose steps find the last violation or mark, but this one has
-    /// gone further. So it repeats that level, up to that state.
+    /// Computes the state counts after every property is refuted, so that they equal those of the
+    /// in-memory search. The in-memory search stops at the state whose steps find the last
+    /// violation or wanted coverage flag. The disk search has already gone further. So it repeats
+    /// that state's level, and stops at that state.
     fn count_up_to_the_end(
         &mut self,
         worker: &mut Worker,
@@ -143,8 +148,9 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(counts)
     }
 
-    /// Phase 1 of a level (see the parent module). `None` if every property is refuted before a
-    /// whole level is finished.
+    /// Phase 1 of a level: evaluates and expands the states, and sends each successor's fingerprint
+    /// to the worker that owns it. Returns the fingerprints that this worker received. Returns
+    /// `None` if every property is refuted before the level is finished.
     fn expand(
         &mut self,
         worker: &mut Worker,
@@ -259,8 +265,8 @@ impl ChunkResult {
     }
 }
 
-/// Phase 2 of a level: removes duplicates and counts the new states. Returns their fingerprints and
-/// the steps that found them.
+/// Phase 2 of a level: drops the successors that were visited before, and counts the new states.
+/// Returns the fingerprints of the new states, and the steps that found them.
 fn sift(
     worker: &mut Worker,
     ledger: &Ledger,

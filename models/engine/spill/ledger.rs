@@ -1,5 +1,5 @@
-//! A worker's progress between two levels: everything that a checkpoint needs. The ledgers of a
-//! team differ only in their segment lists.
+//! A worker's progress between two levels of the search: everything that a checkpoint needs. All
+//! workers hold the same ledger, except for the references to their own data (`SegmentList`).
 
 use super::backward::Sweep;
 use super::owner::BUCKET_BITS;
@@ -18,8 +18,9 @@ pub(super) struct Ledger {
     pub(super) phase: Phase,
     /// The states at each depth. The paths of layers that are no longer needed are dropped.
     pub(super) layers: Vec<Layer>,
-    /// The fingerprints that this worker owns, one segment for each bucket. In the forward phase:
-    /// the states of each depth. In the backward phase: the states that reach the goal.
+    /// The fingerprints that this worker owns. Each list (a *run*) has one segment for each hash
+    /// bucket. In the forward phase, there is one run for the states of each depth. In the backward
+    /// phase, the runs hold the states that are known to reach the goal.
     pub(super) runs: Vec<SegmentList>,
     pub(super) counts: Counts,
     pub(super) findings: Findings,
@@ -42,11 +43,11 @@ pub(super) enum Phase {
 pub(super) struct Layer {
     /// The number of states in the layer, over all workers.
     pub(super) states: u64,
-    /// Each worker has this many chunks, some of them empty. Chunk `c` is segment `c / size` of
-    /// worker `c % size`.
+    /// The number of chunks that each worker holds for this layer; some may be empty. With `size`
+    /// workers, chunk `c` is stored as segment `c / size` of worker `c % size`.
     pub(super) rounds: usize,
     pub(super) paths: SegmentList,
-    /// The counts before the first of its states is expanded.
+    /// The search's counts before any state of this layer was expanded.
     pub(super) before: Counts,
     /// In the backward phase: the value of [`Ledger::undecided`] when the layer was last examined.
     pub(super) examined_at: Option<u64>,
@@ -69,10 +70,10 @@ pub(super) struct Findings {
     /// The properties that are not refuted.
     pub(super) open: Vec<Property>,
     pub(super) refuted: Vec<(Property, Path)>,
-    /// The first state found on the cycle of a lasso. It is reported only once the space is
-    /// exhausted, as in the in-memory search.
+    /// The first state found on a cycle that violates liveness. The violation is reported only
+    /// after all states are visited, as in the in-memory search.
     pub(super) diverging: Option<Path>,
-    /// The state whose steps reached the last of the marks in `Space::wanted`.
+    /// The path of the state whose steps set the last missing coverage flag of `Space::wanted`.
     pub(super) marked_at: Path,
 }
 
@@ -112,7 +113,8 @@ impl Ledger {
         format!("{}-{what}", self.levels)
     }
 
-    /// Ends the search, and releases its files for deletion.
+    /// Marks the search as finished. Drops the references to its data files, so that the next
+    /// checkpoint deletes them.
     pub(super) fn finish(&mut self, is_exhausted: bool) {
         (self.layers, self.runs) = Default::default();
         self.phase = Phase::Done { is_exhausted };

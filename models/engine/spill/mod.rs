@@ -42,7 +42,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{io, thread};
 
-/// The maximum number of workers. Each needs at least one bucket of fingerprints.
+/// The maximum number of workers. It equals the number of hash buckets for fingerprints, because
+/// each worker must own at least one bucket.
 pub const MOST_WORKERS: usize = owner::BUCKETS;
 
 /// Why a search on disk failed.
@@ -65,7 +66,7 @@ pub enum SpillError {
     /// Another search has locked this folder.
     #[error("another search uses {}: wait for it, or name another folder", .0.display())]
     Taken(PathBuf),
-    /// This worker lacks the checkpoint that the others have.
+    /// The worker with this index lacks the checkpoint that the other workers have.
     #[error(
         "worker {0} does not have the checkpoint of the others: give it its folder again, or remove the folders of all"
     )]
@@ -73,7 +74,7 @@ pub enum SpillError {
     /// A worker has exited, or its connection broke. The search can be resumed.
     #[error("a worker has exited, or its connection is lost")]
     Lost,
-    /// This worker runs a different search, or a different version.
+    /// The worker with this index runs a different search, or a different version of the program.
     #[error("worker {0} has another scenario or another version: give all the same command")]
     Stranger(usize),
     /// A state has more than 1,024 actions.
@@ -81,7 +82,7 @@ pub enum SpillError {
     TooManyActions,
 }
 
-/// Why a level is not finished.
+/// Why the search could not finish a level: it was stopped, or it failed.
 enum Halt {
     Stopped(Stopped),
     Failed(SpillError),
@@ -138,8 +139,8 @@ pub(crate) fn explore_in_team<S: Space>(
     known.keep_to(limits, began);
     let mut explorer = forward::Explorer::new(space, known);
     let (earlier, mut kept) = (ledger.elapsed, began);
-    // Keep the findings separately: those of an unfinished level are reported, but not saved in the
-    // checkpoint.
+    // Keep a separate copy of the violations found. Violations from an unfinished level are
+    // reported, but must not be saved in the checkpoint.
     let mut findings = ledger.findings.clone();
     let stopped = loop {
         worker.progress = ledger.progress(space.bytes());
@@ -215,7 +216,8 @@ impl Worker<'_> {
         self.team.exchange(parcels)
     }
 
-    /// Sends a value to each worker, and returns what each has sent to this one.
+    /// Sends `values[i]` to worker `i`, and returns the value that each worker has sent to this
+    /// one.
     fn swap<T: Serialize, U: DeserializeOwned>(
         &mut self,
         values: &[T],
@@ -247,9 +249,11 @@ impl Worker<'_> {
             .map_or(Ok(()), |met| Err(Halt::Stopped(met)))
     }
 
-    /// Loads the newest checkpoint that all workers have, or starts a new search. A new search
-    /// writes a checkpoint at once. So a worker without one has lost its folder, and the others
-    /// fail instead of discarding their progress.
+    /// Loads the newest checkpoint that all workers have, or starts a new search.
+    ///
+    /// A new search writes a checkpoint at once. So if only some workers have a checkpoint with
+    /// progress, the others have lost their folders. The call then fails, so that the progress is
+    /// not discarded.
     fn resume(&mut self, spill: &Spill, asked: &[Property]) -> Result<Ledger, SpillError> {
         let all = self.gather(&(spill.key.clone(), self.folder.checkpoints()?))?;
         if let Some(stranger) = all.iter().position(|(key, _)| *key != spill.key) {
@@ -265,7 +269,7 @@ impl Worker<'_> {
             return self.keep(&mut ledger).map(|()| ledger);
         };
         let ledger = self.folder.load(newest)?;
-        // No worker removes anything before all have read their checkpoint.
+        // Wait until every worker has read its checkpoint, before any worker removes files.
         self.gather(&())?;
         self.folder.keep_only(&ledger)?;
         Ok(ledger)

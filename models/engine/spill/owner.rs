@@ -1,8 +1,11 @@
-//! Delayed duplicate detection. Fingerprints are divided into buckets, and each bucket has an
-//! owner. The owner collects the queries of a whole level. Then it takes a bucket at a time: the
-//! queries go into a hash table, and the bucket's segment of every run streams past it. So the disk
-//! is read in sequence, and nothing is sorted (Korf, "Best-first frontier search with delayed
-//! duplicate detection", AAAI 2004). A *run* is the fingerprints that one level has added.
+//! Delayed duplicate detection: finds out which states of a level are new (Korf, "Best-first
+//! frontier search with delayed duplicate detection", AAAI 2004).
+//!
+//! Fingerprints are divided into buckets, and one worker owns each bucket. A *run* is the list of
+//! fingerprints that one level has added. The owner first collects the look-ups (*queries*) of a
+//! whole level. Then it handles one bucket at a time. It puts the bucket's queries into a hash
+//! table, and checks that bucket's part of every run against the table. So the disk is read
+//! sequentially, and nothing is sorted.
 
 use super::paths::{CHUNK, MOST_ACTIONS};
 use super::segments::{SegmentList, Writer};
@@ -10,13 +13,13 @@ use super::{Halt, SpillError, Worker};
 use crate::KINDS;
 use hashbrown::HashTable;
 
-/// The number of fingerprint bits that select the bucket. They extend the 64 stored bits, and take
-/// no space on disk.
+/// The number of fingerprint bits that select the hash bucket. These bits come in addition to the
+/// 64 bits that are stored. They take no space on disk, because the bucket implies them.
 pub(super) const BUCKET_BITS: u8 = 10;
 pub(super) const BUCKETS: usize = 1 << BUCKET_BITS;
 
-/// Identifies a step of a level. Tickets sort in the order of the in-memory search: by state, then
-/// by action.
+/// Identifies one step (a state and an action) within a level of the search. Tickets sort in the
+/// order in which the in-memory search takes the steps: by state, then by action.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
@@ -34,7 +37,8 @@ impl Ticket {
         (self.0 / KINDS as u64 / STEPS) as usize
     }
 
-    /// The step within its chunk: see [`place_and_action`].
+    /// The number of this step within its chunk. [`place_and_action`] splits it into the state's
+    /// index and the action's index.
     pub(super) fn step(self) -> u32 {
         (self.0 / KINDS as u64 % STEPS) as u32
     }
@@ -48,8 +52,9 @@ pub(super) fn place_and_action(step: u32) -> (usize, u16) {
     (step as usize / MOST_ACTIONS, (step as usize % MOST_ACTIONS) as u16)
 }
 
-/// A request to look up a fingerprint: its lower 64 bits, then the ticket and the bucket's index at
-/// its owner.
+/// A request to look up a fingerprint. The first 8 bytes are the fingerprint's lower 64 bits. The
+/// other 8 hold the step's `Ticket`, and the index of the bucket among those of the receiving
+/// worker.
 type Query = [u8; 16];
 
 fn parts(query: &Query) -> (u64, Ticket, usize) {
@@ -58,7 +63,8 @@ fn parts(query: &Query) -> (u64, Ticket, usize) {
     (query as u64, Ticket(rest >> BUCKET_BITS), rest as usize % BUCKETS)
 }
 
-/// The queries of one round, for each worker.
+/// The fingerprint look-ups that this worker will send in one round, with one buffer for each
+/// receiving worker.
 pub(super) struct Outbox(Vec<Vec<u8>>);
 
 impl Outbox {
@@ -75,13 +81,13 @@ impl Outbox {
     }
 }
 
-/// A direct-mapped cache of the fingerprints that this worker has recently queried. Repeating a
-/// query is useless, because the first one had the earlier ticket. This saves about half of all
-/// queries.
+/// A direct-mapped cache of the fingerprints that this worker has recently sent for a duplicate
+/// check. Sending a fingerprint again is useless, because only the earliest step to a state counts.
+/// The cache saves about half of all queries.
 pub(super) struct Recent(Vec<u64>);
 
-/// The number of cache slots. It is a multiple of the number of buckets, so that a slot determines
-/// the bucket.
+/// The number of slots in the cache `Recent`. It is a multiple of the number of buckets, so that
+/// all fingerprints in one slot belong to the same bucket.
 const RECENT: usize = 1 << 15;
 
 impl Recent {
@@ -108,17 +114,19 @@ impl Default for Recent {
     }
 }
 
-/// Which tickets an owner sends back.
+/// Which answers a worker sends after it has looked up fingerprints. An answer is the `Ticket` of
+/// the step that asked.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reply {
-    /// The first ticket of each new fingerprint.
+    /// For each new fingerprint, answer only the first step that led to it.
     FirstOfNew,
-    /// All tickets of known fingerprints. No new run is written.
+    /// Answer every step whose fingerprint is already known. New fingerprints are not stored.
     AllOfKnown,
     Never,
 }
 
-/// The queries of a level that a worker owns, by bucket and in the order of their tickets.
+/// The fingerprint look-ups that one worker has received during a level. They are grouped by hash
+/// bucket, and ordered by ticket within each bucket.
 pub(super) struct Inbox {
     name: String,
     spilled: Vec<SegmentList>,
@@ -154,8 +162,9 @@ impl Inbox {
         Ok(())
     }
 
-    /// Looks up all queries in `runs`, and passes the tickets that come back to this worker to
-    /// `hear`. Returns the new fingerprints as a run.
+    /// Looks up all received fingerprints in `runs`, the stored lists of known fingerprints. Sends
+    /// the answers that `reply` selects to the workers that asked. Calls `hear` with each answer
+    /// that this worker receives. Returns the list of new fingerprints.
     pub(super) fn answer(
         mut self,
         worker: &mut Worker,
@@ -214,8 +223,9 @@ impl Inbox {
     }
 }
 
-/// The memory limit for queries. It is low, because the operating system makes better use of the
-/// rest by caching the runs.
+/// Returns how much memory a worker may use for fingerprints that wait to be looked up. The limit
+/// is low on purpose: the operating system makes better use of the memory by caching the files of
+/// known fingerprints.
 fn most_bytes(worker: &Worker) -> u64 {
     let threads = worker.limits.threads.map_or(worker.team.size(), usize::from) as u64;
     let share = worker.limits.process.map_or(u64::MAX, |it| it.limit_bytes / 8 / threads);

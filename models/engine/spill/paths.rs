@@ -8,7 +8,8 @@ use crate::{Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow;
 
-/// For each step from the initial state, the index of its action.
+/// A state, identified by the way to it from the initial state. Each entry is the index of the
+/// action taken in one step.
 pub(super) type Path = Vec<u16>;
 
 pub(super) const MOST_ACTIONS: usize = 1 << 10;
@@ -32,7 +33,8 @@ impl Chunk {
         round: usize,
     ) -> Result<Chunk, SpillError> {
         let mut buffer = Vec::new();
-        // A worker that has no chunk in a round has no segment for it.
+        // If this worker has no chunk in this round, the segment is empty. Decoding then fails, and
+        // gives an empty chunk.
         Ok(postcard::from_bytes(list.read(folder, round, &mut buffer)?).unwrap_or_default())
     }
 
@@ -98,7 +100,7 @@ impl Chunk {
     }
 }
 
-/// The actions of a path, and its state.
+/// Replays `path` from the initial state. Returns the actions taken and the final state.
 pub(super) fn actions<S: Space>(space: &S, path: &[u16]) -> (Vec<S::Action>, S::State) {
     let mut state = space.initial();
     let step = |&index: &u16| {

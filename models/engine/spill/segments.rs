@@ -16,7 +16,7 @@ pub(super) struct SegmentList {
     pub(super) file: Option<String>,
     /// The segments themselves, if there is no file.
     bytes: Vec<u8>,
-    /// Where each segment ends, and its checksum.
+    /// For each segment, the offset at which it ends and its checksum.
     segments: Vec<(u64, u64)>,
 }
 

@@ -1,6 +1,6 @@
-//! The engine on Stateright models that are not Dynamo. Random graphs have several initial states,
-//! ignored actions and a boundary. Their verdicts are compared with the definitions, and their
-//! counts with Stateright's checker.
+//! Tests the engine on Stateright models that have nothing to do with Dynamo. The models are random
+//! graphs with several initial states, ignored actions and a boundary. The tests compare the
+//! engine's verdicts with a direct computation, and its state counts with Stateright's checker.
 
 use dynamo_engine::{
     self as engine, Checkpoint, Limits, PropertyKind, Report, Search, Spill, Stopped, Verdict,
@@ -45,7 +45,7 @@ impl Model for Graph {
             Property::eventually("gets marked", |graph: &Graph, at| graph.marked.contains(at)),
             Property::always("unmarked", |graph: &Graph, at| !graph.marked.contains(at)),
             Property::sometimes("marked", |graph: &Graph, at| graph.marked.contains(at)),
-            // Keeps both checkers going to the last state.
+            // This property never fails, so both checkers must visit every state.
             Property::always("true", |_, _| true),
         ]
     }
@@ -72,8 +72,9 @@ impl Graph {
         Graph { initial: vec![0], edges, marked: [last].into(), ..Graph::default() }
     }
 
-    /// The states after exactly 0, 1, 2, … steps through unmarked states within the boundary. The
-    /// last layer is not empty only if such a run has a cycle.
+    /// Returns the sets of states that runs reach after exactly 0, 1, 2, … steps. A run continues
+    /// only from unmarked states within the boundary. There are more sets than states, so the last
+    /// set is empty unless a run has a cycle.
     fn layers(&self) -> Vec<BTreeSet<usize>> {
         let first = self.initial.iter().copied().filter(|state| self.within_boundary(state));
         let next = |layer: &BTreeSet<usize>| {
@@ -93,7 +94,8 @@ impl Graph {
         self.layers().iter().position(|layer| layer.iter().any(is_rollback_update))
     }
 
-    /// Whether every run gets marked; `None` if that depends on states beyond the boundary.
+    /// Whether every run reaches a marked state. Returns `None` if that depends on states beyond
+    /// the boundary.
     fn gets_marked(&self) -> Option<bool> {
         let layers = self.layers();
         let is_dead_end = |state| self.is_open(state) && self.next_states(state).is_empty();
@@ -123,7 +125,8 @@ fn states(report: &Report<usize, usize>, name: &str) -> Option<Vec<usize>> {
 #[test]
 fn the_counts_are_those_of_stateright() {
     for mut graph in graphs(200) {
-        // Stateright expands an initial state once more each time that the model repeats it.
+        // Remove duplicate initial states. Stateright would expand each duplicate again, and its
+        // counts would differ.
         graph.initial = Vec::from_iter(BTreeSet::from_iter(graph.initial));
         let ours = Search::model(&graph).breadth_first().progress;
         let theirs = graph.clone().checker().spawn_bfs().join();
@@ -171,8 +174,8 @@ fn eventually_is_refuted_by_a_cycle_or_a_dead_end_and_not_by_the_boundary() {
 
 #[test]
 fn weak_fairness_forces_only_an_action_that_stays_possible() {
-    // Action 0 goes back and forth between two states. Action 1 leads to the mark, from both or
-    // from one of them.
+    // Action 0 goes back and forth between states 0 and 1. Action 1 leads to the marked state 2. It
+    // is always enabled in state 0; `exit` decides whether it is enabled in state 1.
     let graph = |exit| Graph {
         edges: vec![vec![Some(1), Some(2)], vec![Some(0), exit], vec![]],
         ..Graph::chain(2)
@@ -193,7 +196,7 @@ fn checkpoints_and_the_disk_give_the_same_report() {
             (Checkpoint::new(folder.path(), ""), Spill::new(folder.path(), ""));
         let search = || Search::model(&graph).limits(two);
         let expected = search().breadth_first().to_string();
-        // The second round reads the files of the first.
+        // Search twice. The second round resumes from the files that the first round wrote.
         for _ in 0..2 {
             assert_eq!(search().with_checkpoint(&checkpoint).unwrap().to_string(), expected);
             assert_eq!(search().on_disk(&spill).unwrap().to_string(), expected);
@@ -266,8 +269,8 @@ fn an_interruption_ends_all_passes() {
     assert_eq!((calls, verdict(&report, "gets marked"), report.holds()), (1, None, false));
 }
 
-/// Answers each number with the next one, up to 3. Its state is the largest number that it has
-/// received.
+/// A test actor that replies to each number with the next higher one, up to 3. Its state is the
+/// largest number that it has received.
 struct Player;
 
 impl Actor for Player {

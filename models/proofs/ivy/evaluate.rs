@@ -5,15 +5,17 @@ use super::{
     SymbolId,
 };
 
-/// An element of a sort, by its number. A truth value is 0 or 1.
+/// An element of a sort (a type of the Ivy model), identified by its number. A truth value is 0 or
+/// 1.
 pub(crate) type Element = u32;
 
-/// The arguments of a symbol, filled up with zeros.
+/// The arguments of a relation or function. Unused positions are zero.
 pub(crate) type Arguments = [Element; MAX_ARITY];
 
 type Variables = [Element; MAX_VARIABLES];
 
-/// Finite sorts, and a value for each symbol that is not derived.
+/// A finite interpretation of a model. It gives the size of each sort, and the values of each
+/// symbol that is not defined by a formula.
 pub(crate) trait Structure {
     fn size(&self, sort: SortId) -> Element;
 
@@ -21,7 +23,8 @@ pub(crate) trait Structure {
 }
 
 impl Model {
-    /// Whether a formula is true if its first variables have these values.
+    /// Evaluates `formula` in `structure`. `parameters` holds the values of the formula's first
+    /// variables.
     pub(crate) fn is_true(
         &self,
         structure: &impl Structure,
@@ -32,7 +35,8 @@ impl Model {
         evaluator.value(&formula.body, &mut variables(parameters)) != 0
     }
 
-    /// The values that an assignment gives to its symbol.
+    /// Evaluates an assignment without applying it. Returns each argument tuple that the assignment
+    /// covers, with the symbol's new value for that tuple.
     pub(crate) fn assigned(
         &self,
         structure: &impl Structure,

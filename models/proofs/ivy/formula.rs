@@ -5,7 +5,7 @@ use super::{
     Assignment, Expr, Formula, MAX_VARIABLES, Model, Operator, Quantifier, SortId, Variable,
 };
 
-/// The binary operators, loosest first. As in Ivy, all of them group to the left.
+/// The binary operators, from lowest to highest precedence. As in Ivy, all are left-associative.
 const LEVELS: [(&str, Operator); 4] = [
     ("<->", Operator::Equal),
     ("->", Operator::Implies),
@@ -13,15 +13,18 @@ const LEVELS: [(&str, Operator); 4] = [
     ("&", Operator::And),
 ];
 
-/// The deepest nesting of a formula. The parser and all that read its tree are recursive.
+/// The maximum nesting depth of a formula. It prevents a stack overflow, because the parser and all
+/// code that reads the syntax tree are recursive.
 const MAX_DEPTH: usize = 64;
 
-/// The variables of one statement. A name has one sort in the whole statement.
+/// Parses one statement and tracks its variables. A variable name has the same sort (type)
+/// throughout the statement.
 pub(super) struct Scope<'p, 'a> {
     tokens: &'p mut Tokens<'a>,
     model: &'p Model,
     variables: Vec<(String, Option<SortId>)>,
-    /// The parameters, and the variables of the quantifiers around the present token.
+    /// The variables that are bound at the current token: the parameters, and the variables of the
+    /// enclosing quantifiers.
     bound: Vec<usize>,
     free: Vec<usize>,
     depth: usize,
@@ -34,7 +37,7 @@ impl<'p, 'a> Scope<'p, 'a> {
         Scope { tokens, model, variables, bound, free: Vec::new(), depth: 0 }
     }
 
-    /// A formula whose free variables are universally quantified.
+    /// Parses a formula, and wraps it in a `forall` for each of its free variables.
     pub(super) fn closed_formula(mut self) -> Parsed<Formula> {
         let body = self.of_sort(None)?;
         let body = quantified(Quantifier::Forall, &self.free, body);
@@ -74,7 +77,8 @@ impl<'p, 'a> Scope<'p, 'a> {
         Ok(Formula { variables, body })
     }
 
-    /// An expression of this sort; `None` is the sort of truth values.
+    /// Parses an expression, and checks that it has the given `sort`. `None` stands for the sort of
+    /// truth values.
     fn of_sort(&mut self, sort: Option<SortId>) -> Parsed<Expr> {
         let expr = self.binary(0)?;
         self.unify(&expr, sort)?;

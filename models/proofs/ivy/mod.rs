@@ -18,9 +18,9 @@ pub(crate) type SortId = usize;
 /// The number of a symbol, in the order of declaration.
 pub(crate) type SymbolId = usize;
 
-/// The most arguments of a symbol.
+/// The maximum number of arguments of a relation or function.
 pub(crate) const MAX_ARITY: usize = 5;
-/// The most parameters and variables of one statement.
+/// The maximum number of parameters and variables in one statement.
 const MAX_VARIABLES: usize = 12;
 
 /// A parsed model.
@@ -31,7 +31,8 @@ pub struct Model {
     pub(crate) axioms: Vec<Claim>,
     pub(crate) invariants: Vec<Claim>,
     pub(crate) init: Action,
-    /// The transitions, and the theorems: those with an `ensure`.
+    /// The model's actions. An action with an `ensure` clause is a theorem; all others are
+    /// transitions.
     pub(crate) actions: Vec<Action>,
 }
 
@@ -40,13 +41,15 @@ pub struct Model {
 pub(crate) struct Symbol {
     pub(crate) name: String,
     pub(crate) parameters: Vec<SortId>,
-    /// `None` for a relation.
+    /// The sort of the result. `None` for a relation, whose result is a truth value.
     pub(crate) result: Option<SortId>,
-    /// The body of a derived relation. Its first variables are the parameters.
+    /// The formula that defines this relation, if it is a derived relation. The formula's first
+    /// variables are the relation's parameters.
     pub(crate) definition: Option<Formula>,
 }
 
-/// A formula with a name, and with the comment above it.
+/// A named formula, such as an axiom or an invariant. `sentence` is the comment above it in the
+/// model's source.
 #[derive(Clone, Debug)]
 pub(crate) struct Claim {
     pub(crate) name: String,
@@ -59,7 +62,7 @@ pub(crate) struct Action {
     pub(crate) name: String,
     pub(crate) sentence: String,
     pub(crate) parameters: Vec<Variable>,
-    /// `require` and `assume`. They come before the assignments.
+    /// The action's `require` and `assume` clauses. They come before the assignments.
     pub(crate) guards: Vec<Guard>,
     pub(crate) assignments: Vec<Assignment>,
     pub(crate) ensure: Option<Formula>,
@@ -68,16 +71,18 @@ pub(crate) struct Action {
 #[derive(Clone, Debug)]
 pub(crate) struct Guard {
     pub(crate) claim: Claim,
-    /// Whether the machine has to keep it (`assume`), and not the protocol (`require`).
+    /// True for `assume`: a condition that the environment is trusted to meet. False for `require`:
+    /// a condition that the protocol must meet.
     pub(crate) is_assumed: bool,
 }
 
-/// `symbol(arguments) := value`. An argument that is a capital variable stands for every element.
+/// An assignment `symbol(arguments) := value`. An argument that is an upper-case variable ranges
+/// over all elements of its sort.
 #[derive(Clone, Debug)]
 pub(crate) struct Assignment {
     pub(crate) symbol: SymbolId,
     pub(crate) arguments: Vec<Expr>,
-    /// The variables among the arguments.
+    /// The upper-case variables among `arguments`, as indexes into `value.variables`.
     pub(crate) free: Vec<usize>,
     pub(crate) value: Formula,
 }
@@ -98,7 +103,7 @@ pub(crate) struct Variable {
 #[derive(Clone, Debug)]
 pub(crate) enum Expr {
     Bool(bool),
-    /// By its place in [`Formula::variables`].
+    /// A variable, given by its index in [`Formula::variables`].
     Variable(usize),
     Apply(SymbolId, Vec<Expr>),
     Not(Box<Expr>),
@@ -111,7 +116,7 @@ pub(crate) enum Operator {
     And,
     Or,
     Implies,
-    /// Of elements (`=`), or of truth values (`<->`).
+    /// Equality of two elements (`=`), or of two truth values (`<->`).
     Equal,
 }
 
@@ -135,8 +140,9 @@ impl Model {
         self.actions.iter().filter(|action| action.ensure.is_none())
     }
 
-    /// The symbols that an expression reads, each with whether it stands under an even number of
-    /// negations. Derived relations are expanded. Under `=` and `<->` a symbol counts both ways.
+    /// Returns the symbols that `expr` reads, each with its polarity. The polarity is true if the
+    /// symbol occurs under an even number of negations. Derived relations are expanded. A symbol
+    /// under `=` or `<->` is listed with both polarities.
     pub(crate) fn reads(&self, expr: &Expr) -> BTreeSet<(SymbolId, bool)> {
         let negated = |expr| self.reads(expr).into_iter().map(|(symbol, sign)| (symbol, !sign));
         let both = |expr| self.reads(expr).into_iter().chain(negated(expr));

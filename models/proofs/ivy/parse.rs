@@ -98,7 +98,8 @@ impl<'a> Parser<'a> {
         Ok(Claim { name, sentence, formula: self.scope(parameters).closed_formula()? })
     }
 
-    /// Guards, then either assignments or one `ensure`.
+    /// Parses the body of an action: first its guards, then either assignments or one `ensure`
+    /// clause.
     fn body(&mut self, mut action: Action) -> Parsed<Action> {
         self.tokens.expect("{")?;
         while let keyword @ ("require" | "assume") = self.tokens.peek() {

@@ -1,6 +1,6 @@
-//! Splits a model into words and signs.
+//! The tokenizer for Ivy models: splits the source text into names and punctuation.
 
-/// A model that cannot be read.
+/// A syntax error in the source text of a model.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct SyntaxError {
@@ -10,7 +10,8 @@ pub struct SyntaxError {
 
 pub(super) type Parsed<T> = Result<T, SyntaxError>;
 
-/// Longer signs come before their prefixes.
+/// The operators and punctuation. The first match wins, so a longer entry such as `:=` must come
+/// before its prefix `:`.
 const SIGNS: [&str; 18] =
     ["<->", "->", ":=", "~=", "(", ")", "{", "}", "[", "]", ",", ".", ":", ";", "=", "~", "&", "|"];
 
@@ -22,7 +23,7 @@ struct Token<'a> {
 }
 
 pub(super) struct Tokens<'a> {
-    /// The next token is the last.
+    /// The remaining tokens in reverse order, so the next token is the last element.
     rest: Vec<Token<'a>>,
     line: usize,
 }

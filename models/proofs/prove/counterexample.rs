@@ -1,7 +1,9 @@
-//! Turns a failed obligation into a smallest counterexample to induction, in the model's words.
+//! Finds a smallest counterexample to induction for a failed proof obligation, and prints it with
+//! the model's own names.
 //!
-//! The solver is asked again with a bound on each sort, and then for the value of every fact. That
-//! needs only standard SMT-LIB, whereas each solver prints its models in its own way.
+//! The code asks the solver again, with a bound on the size of each sort. It then asks for the
+//! value of every fact. This needs only standard SMT-LIB. Parsing the solver's own model output
+//! would not be portable, because each solver has its own format.
 
 use super::solver::Answer;
 use super::{Obligation, Solver, SolverError};
@@ -11,7 +13,7 @@ use crate::ivy::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The most elements of one sort in a counterexample.
+/// The maximum number of elements of one sort in a counterexample.
 const MAX_SIZE: Element = 5;
 
 type Fact = (SymbolId, Arguments);
@@ -33,7 +35,8 @@ impl Structure for State {
 }
 
 impl Obligation<'_> {
-    /// The lines of a counterexample; none if the solver finds no small one in time.
+    /// Returns a counterexample to this obligation as lines of text. The list is empty if the
+    /// solver finds no small counterexample in time.
     pub(super) fn counterexample(
         &self,
         solver: Solver,
@@ -82,7 +85,8 @@ impl Obligation<'_> {
         Ok(None)
     }
 
-    /// The script with at most this many elements in each sort: `node0`, `node1`, ...
+    /// Returns the SMT script with a bound on each sort: sort `i` has at most `sizes[i]` elements.
+    /// The elements are named `node0`, `node1`, and so on.
     fn bounded(&self, sizes: &[Element]) -> String {
         let mut script = format!("(set-option :produce-models true)\n{}", self.assertions);
         for (sort, &size) in self.model.sorts.iter().zip(sizes) {
@@ -96,7 +100,8 @@ impl Obligation<'_> {
         script + "(check-sat)\n"
     }
 
-    /// The values of terms. For a term of a sort, the solver is asked which element it equals.
+    /// Asks the solver for the value of each term in a counterexample. If a term is not a truth
+    /// value, the solver is asked which element of its sort the term equals.
     fn values(
         &self,
         solver: Solver,
@@ -128,7 +133,9 @@ impl Obligation<'_> {
         invariant.or(self.action.ensure.as_ref()).expect("an obligation has one of them")
     }
 
-    /// The symbols of the broken formula, of the action's guards, and of what it assigns to these.
+    /// Returns the symbols that a counterexample must show. These are the symbols in the violated
+    /// formula and in the action's guards, plus those from which the action computes their new
+    /// values.
     fn symbols(&self) -> BTreeSet<SymbolId> {
         let read = |expr| self.model.reads(expr).into_iter().map(|(symbol, _)| symbol);
         let guards = self.action.guards.iter().map(|guard| &guard.claim.formula);
@@ -180,7 +187,8 @@ impl Obligation<'_> {
     }
 }
 
-/// Values for the leading `forall` variables of a false formula, for which it is still false.
+/// Finds an instance that shows why `formula` is false. Returns `given`, followed by a value for
+/// each leading `forall` variable, such that the body is false for these values.
 fn witness(model: &Model, state: &State, formula: &Formula, given: &[Element]) -> Vec<Element> {
     let (mut values, mut rest) = (given.to_vec(), formula.clone());
     while let Expr::Quantified(Quantifier::Forall, variable, body) = rest.body.clone()
@@ -194,7 +202,7 @@ fn witness(model: &Model, state: &State, formula: &Formula, given: &[Element]) -
     values
 }
 
-/// All arguments of a symbol.
+/// Lists every combination of arguments for `symbol`, given the `sizes` of the sorts.
 fn facts(model: &Model, symbol: SymbolId, sizes: &[Element]) -> Vec<Fact> {
     let mut facts = vec![(symbol, Arguments::default())];
     for (place, &sort) in model.symbols[symbol].parameters.iter().enumerate() {
@@ -223,7 +231,7 @@ fn show(model: &Model, (symbol, arguments): Fact, value: Element) -> String {
     }
 }
 
-/// `n = node0, d = dot1`.
+/// Formats variables with their values, as in `n = node0, d = dot1`.
 fn assignments(model: &Model, variables: &[Variable], values: &[Element]) -> String {
     let pairs = variables.iter().zip(values);
     let pairs = pairs.map(|(it, value)| format!("{} = {}{value}", it.name, model.sorts[it.sort]));

@@ -1,8 +1,9 @@
 //! Checks the axioms about quorums, which the solver takes on trust, by evaluating them for every
 //! N up to [`MAX_N`] and every R and W.
 //!
-//! Owners are the nodes below N. Up to renaming, a write quorum is the first W owners, of which the
-//! first few are replaced by fallbacks of their own. All read quorums and minorities are tried.
+//! The owners are the nodes 0 to N-1. By symmetry, it is enough to try write quorums of one shape:
+//! the first W owners, of which the first few are each replaced by a separate fallback. All read
+//! quorums, and all minorities (sets of W-1 nodes), are tried.
 
 use crate::ivy::{Arguments, Claim, Element, Model, SortId, Structure, SymbolId};
 
@@ -10,7 +11,8 @@ pub(super) const MAX_N: u32 = 9;
 
 const SYMBOLS: [&str; 5] = ["owner", "stands_for", "reads", "among", "overlap"];
 
-/// Whether an axiom speaks of quorums and of nothing else.
+/// Whether an axiom uses only the symbols that describe quorums (`SYMBOLS`). This file can evaluate
+/// only such axioms.
 pub(super) fn is_about_quorums(model: &Model, axiom: &Claim) -> bool {
     let has_meaning = |&(symbol, _): &(SymbolId, bool)| {
         let symbol = &model.symbols[symbol];
@@ -22,7 +24,8 @@ pub(super) fn is_about_quorums(model: &Model, axiom: &Claim) -> bool {
     !reads.is_empty() && reads.iter().all(has_meaning)
 }
 
-/// The first N, R and W for which an axiom about quorums is false.
+/// Searches for values `[N, R, W]` for which an axiom about quorums is false, and returns the
+/// first.
 pub(super) fn refutation(model: &Model, axiom: &Claim) -> Option<[u32; 3]> {
     let reads =
         |name| model.reads(&axiom.formula.body).iter().any(|it| Some(it.0) == model.symbol(name));
@@ -42,7 +45,7 @@ pub(super) fn refutation(model: &Model, axiom: &Claim) -> Option<[u32; 3]> {
     None
 }
 
-/// All sets of `size` nodes, as bits.
+/// Returns every subset with `size` members out of `nodes` nodes, as bit sets.
 fn subsets(nodes: u32, size: u32) -> Vec<u32> {
     (0u32..1 << nodes).filter(|set| set.count_ones() == size).collect()
 }
@@ -52,7 +55,8 @@ struct Cluster<'a> {
     n: u32,
     r: u32,
     w: u32,
-    /// Node N + h stands for owner h, for each h below this number.
+    /// The number of fallback nodes. For each `h` below this number, node `N + h` stands in for
+    /// owner `h`.
     fallbacks: u32,
     readers: &'a [u32],
     minorities: &'a [u32],

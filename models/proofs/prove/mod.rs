@@ -16,10 +16,11 @@ use solver::Answer;
 use std::sync::Mutex;
 use std::time::Duration;
 
-/// The most failures that get a counterexample. Each takes about twenty calls of the solver.
+/// The maximum number of failures for which a counterexample is computed. Each counterexample takes
+/// about twenty calls of the solver.
 const MAX_COUNTEREXAMPLES: usize = 3;
 
-/// What a solver has shown of a model.
+/// The result of trying to prove a model's theorems with an SMT solver.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Proof {
@@ -27,13 +28,14 @@ pub struct Proof {
     pub solver: &'static str,
     /// The solver's version.
     pub version: String,
-    /// The number of obligations.
+    /// The number of proof obligations, each of which is one question to the solver.
     pub obligations: usize,
     /// The time that the proof took.
     pub seconds: f64,
     /// The theorems, in the model's order.
     pub theorems: Vec<Theorem>,
-    /// What the theorems take on trust: the `assume` of actions, and axioms that were not checked.
+    /// The unproved assumptions of the theorems: the `assume` clauses of actions, and the axioms
+    /// that were not checked.
     pub assumptions: Vec<Statement>,
     /// The axioms about quorums, which were evaluated for every N up to 9 and every R and W.
     pub checked_axioms: Vec<Statement>,
@@ -45,9 +47,9 @@ pub struct Proof {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Statement {
-    /// Its name in the model.
+    /// The name of the theorem, axiom or other part in the model.
     pub name: String,
-    /// What it says.
+    /// The comment above that part in the model, which says what it means.
     pub sentence: String,
 }
 
@@ -58,20 +60,21 @@ pub struct Theorem {
     /// The theorem.
     #[serde(flatten)]
     pub statement: Statement,
-    /// The worst outcome of its own obligation, the invariants and the checked axioms.
+    /// Whether the theorem is proved. A theorem depends on all invariants and checked axioms, so
+    /// this is the worst outcome among those and the theorem's own proof obligation.
     pub outcome: Outcome,
 }
 
-/// The result of an obligation, best first.
+/// The result of a proof obligation. The variants are ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The solver has proved it.
+    /// The solver has proved the obligation.
     Proved,
     /// The solver ran out of time, or was stopped.
     Inconclusive,
-    /// The solver has found a counterexample to induction. Its state need not be reachable, so
-    /// either the model is wrong or an invariant is missing.
+    /// The solver has found a counterexample to induction. The counterexample's state may be
+    /// unreachable. So either the model is wrong, or the proof lacks an invariant.
     Failed,
 }
 
@@ -79,10 +82,10 @@ pub enum Outcome {
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Failure {
-    /// The obligation, and what it should have shown.
+    /// The name of the obligation, and a description of the claim that was not proved.
     #[serde(flatten)]
     pub statement: Statement,
-    /// Never [`Outcome::Proved`].
+    /// Whether the obligation failed or was inconclusive. It is never [`Outcome::Proved`].
     pub outcome: Outcome,
     /// The lines of a smallest counterexample. Only the first three failures have one.
     pub counterexample: Vec<String>,
@@ -96,8 +99,9 @@ impl Proof {
 }
 
 impl Model {
-    /// Proves all obligations, each within `limit`, on all processors. `goes_on` is called before
-    /// each obligation; once it returns `false`, the rest is inconclusive.
+    /// Tries to prove all obligations, in parallel on all processors. `limit` is the time limit for
+    /// each obligation. `goes_on` is called before each obligation; once it returns `false`, the
+    /// remaining obligations are inconclusive.
     pub fn prove(
         &self,
         solver: Solver,
@@ -105,14 +109,16 @@ impl Model {
         goes_on: &(dyn Fn() -> bool + Sync),
     ) -> Result<Proof, SolverError> {
         #[allow(clippy::disallowed_types)]
-        // A solver is a process, so this never runs in a browser.
+        // The standard clock does not work in a browser, but is safe here. The solver is a separate
+        // process, so this code never runs in a browser.
         let start = std::time::Instant::now();
         let (version, obligations) = (solver.version()?, self.obligations());
         let outcomes = in_parallel(&obligations, |obligation| {
             match goes_on().then(|| solver.ask(&obligation.script(), limit)) {
                 Some(Ok(Answer::Unsatisfiable)) => Ok(Outcome::Proved),
                 Some(Ok(Answer::Satisfiable(_))) => Ok(Outcome::Failed),
-                // Ctrl-C also ends the solver's process.
+                // Report an error only if the proof was not interrupted. Ctrl-C also kills the
+                // solver's process, which looks like an error.
                 Some(Err(error)) if goes_on() => Err(error),
                 _ => Ok(Outcome::Inconclusive),
             }

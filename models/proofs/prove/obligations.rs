@@ -1,24 +1,26 @@
 //! Translates a model into SMT-LIB. Each obligation is one script that must be unsatisfiable.
 //!
-//! The initial state satisfies every invariant. Every action keeps every invariant, if all of them
-//! held before. And each theorem follows from the invariants.
+//! There are three kinds of obligation. First, the initial state satisfies every invariant. Second,
+//! every action preserves every invariant, provided that all invariants held before. Third, each
+//! theorem follows from the invariants.
 
 use crate::ivy::{Action, Assignment, Claim, Expr, Formula, Model, Operator, Quantifier};
 use std::fmt::Write;
 
-/// One question for the solver.
+/// A proof obligation: one claim that the SMT solver must prove.
 #[derive(Clone, Debug)]
 pub struct Obligation<'a> {
     pub(crate) model: &'a Model,
     pub(crate) action: &'a Action,
-    /// `None` if the action is a theorem.
+    /// The invariant that `action` must preserve. `None` if the action is a theorem.
     pub(crate) invariant: Option<&'a Claim>,
-    /// Everything but the final `check-sat`.
+    /// The SMT-LIB script, without the final `check-sat` command.
     pub(crate) assertions: String,
 }
 
 impl Obligation<'_> {
-    /// `action.invariant`, or the name of a theorem.
+    /// Returns the name of this obligation: `action.invariant` for an invariant, or the name of the
+    /// theorem.
     pub fn name(&self) -> String {
         match self.invariant {
             Some(invariant) => format!("{}.{}", self.action.name, invariant.name),
@@ -33,7 +35,8 @@ impl Obligation<'_> {
 }
 
 impl Model {
-    /// All obligations. An invariant that reads nothing that an action assigns needs none.
+    /// Returns all proof obligations of the model. There is no obligation for an action and an
+    /// invariant if the action assigns nothing that the invariant reads.
     pub fn obligations(&self) -> Vec<Obligation<'_>> {
         let actions = std::iter::once(&self.init).chain(&self.actions);
         actions.flat_map(|action| self.obligations_of(action)).collect()
@@ -56,7 +59,8 @@ impl Model {
         open.map(|invariant| obligation(Some(invariant), &invariant.formula)).collect()
     }
 
-    /// Assertions that are satisfiable if the action is possible in some state of the invariant.
+    /// Returns SMT assertions that are satisfiable if `action` is enabled in some state that
+    /// satisfies the invariants.
     #[cfg(test)]
     pub(crate) fn enabled(&self, action: &Action) -> String {
         Script::enabled(self, action).text
@@ -67,8 +71,9 @@ impl Model {
     }
 }
 
-/// A script under construction. The symbol `stored` is `stored.0` before the action, and `stored.1`
-/// after the first assignment to it. The variable or parameter `n` is `?n`.
+/// An SMT-LIB script under construction. Symbols get version numbers: for example, `stored` is
+/// written `stored.0` before the action, and `stored.1` after the first assignment to it. A
+/// variable or parameter `n` is written `?n`.
 struct Script<'a> {
     model: &'a Model,
     text: String,
@@ -112,7 +117,8 @@ impl<'a> Script<'a> {
         sort.map_or("Bool".into(), |sort| format!("{}.sort", self.model.sorts[sort]))
     }
 
-    /// Defines the next version of a symbol: the value where the arguments match, else the old one.
+    /// Translates an assignment by defining the next version of its symbol. The new version has the
+    /// assigned value where the arguments match, and the old value elsewhere.
     fn assign(&mut self, Assignment { symbol: id, arguments, free, value }: &Assignment) {
         let symbol = &self.model.symbols[*id];
         let (mut names, mut typed, mut matches) = (Vec::new(), Vec::new(), "true".to_owned());
@@ -164,8 +170,9 @@ impl<'a> Script<'a> {
         }
     }
 
-    /// The present version of a symbol. A derived relation is expanded, so that it follows the
-    /// state.
+    /// Returns the SMT term that applies the current version of a symbol to `arguments`. A derived
+    /// relation is replaced by its definition, so that it reads the current versions of other
+    /// symbols.
     fn apply(&self, id: usize, arguments: &[String]) -> String {
         let (symbol, version) = (&self.model.symbols[id], self.versions[id]);
         match (&symbol.definition, arguments) {

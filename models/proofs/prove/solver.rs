@@ -13,7 +13,7 @@ pub enum Solver {
     Cvc5,
 }
 
-/// A solver that gives no answer.
+/// Why an SMT solver gave no answer.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SolverError {
@@ -27,7 +27,7 @@ pub enum SolverError {
 
 pub(crate) enum Answer {
     Unsatisfiable,
-    /// With the output after `sat`.
+    /// The solver answered `sat`. The string is the output that follows that line.
     Satisfiable(String),
     Unknown,
 }
@@ -55,14 +55,15 @@ impl Solver {
         let milliseconds = limit.as_millis().clamp(1, u32::MAX.into());
         let said = match self {
             Solver::Z3 => self.run(&["-in", &format!("-t:{milliseconds}")], script),
-            // Without the search for finite models, cvc5 neither refutes nor proves some
+            // cvc5 needs `--finite-model-find`. Without it, cvc5 can neither prove nor refute some
             // obligations.
             Solver::Cvc5 => {
                 let limit = format!("--tlimit-per={milliseconds}");
                 self.run(&["--lang=smt2", "--finite-model-find", "--e-matching", &limit], script)
             }
         }?;
-        // Only the first line counts: an error before it means that an assertion was dropped.
+        // Accept a verdict only on the first line. If an error message comes first, the solver has
+        // skipped an assertion, and its verdict is not valid.
         let (first, rest) = said.split_once('\n').unwrap_or((&said, ""));
         match first.trim() {
             "unsat" => Ok(Answer::Unsatisfiable),
@@ -78,7 +79,8 @@ impl Solver {
         command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().map_err(|why| SolverError::Missing(self.name(), why))?;
         let stdin = child.stdin.take();
-        // The solver may write before it has read everything. If it stops reading, its output says
+        // Write the input on a separate thread, because the solver may produce output before it has
+        // read everything. Write errors are ignored: if the solver stops reading, its output says
         // why.
         let output = std::thread::scope(|scope| {
             scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));

@@ -1,11 +1,13 @@
-//! The proof, and that it is not vacuous. The tests named `installed_` need z3 and cvc5.
+//! Tests that the proofs succeed, and that they are not vacuous. The tests whose names start with
+//! `installed_` need z3 and cvc5.
 
 use super::*;
 use crate::DYNAMO;
 
 const LIMIT: Duration = Duration::from_secs(300);
 
-/// The model of the core, and the two that no check ties to it.
+/// Returns the three Ivy models. The protocol code is checked only against the first; the models of
+/// layouts and reaping stand alone.
 fn models() -> [Model; 3] {
     let texts = [DYNAMO, include_str!("../layouts.ivy"), include_str!("../reaping.ivy")];
     texts.map(|text| Model::parse(text).unwrap())

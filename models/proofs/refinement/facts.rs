@@ -1,5 +1,6 @@
-//! Translates records, memory and messages of a real node into facts of the model, for one key.
-//! This file is the part of the refinement check that a reader has to trust.
+//! Translates the records, memory and messages of a real node into facts of the abstract model, for
+//! one key. Nothing verifies this translation, so a reviewer of the refinement check must read this
+//! file carefully.
 
 use super::Step;
 use super::state::Fact;
@@ -27,7 +28,8 @@ pub fn request_of(input: &Input) -> Option<RequestId> {
     }
 }
 
-/// Whether a record holds facts about a key. A crash of the model keeps these facts.
+/// Whether the disk record `name` holds data that the abstract model tracks for `key`. The model
+/// assumes that such data survives a crash.
 pub(super) fn is_on_disk(name: &RecordKey, key: &Key) -> bool {
     match name {
         RecordKey::Object(of) | RecordKey::Counter(of) | RecordKey::Hint { key: of, .. } => {
@@ -59,7 +61,9 @@ impl Step<'_> {
         }
     }
 
-    /// Whether the node's records of sessions make it refuse a put.
+    /// Whether the node's session records say that the put `id` may already have been accepted. The
+    /// node then refuses to coordinate that put again. `side` selects the records before or after
+    /// the step.
     pub(super) fn is_admitted(&self, side: Side, id: RequestId) -> bool {
         let covers = |name| match self.record(side, &name) {
             Some(Record::Sessions { forgotten, .. }) => forgotten >= Some(id.client),
@@ -69,7 +73,8 @@ impl Step<'_> {
         covers(RecordKey::Session(id.client)) || covers(RecordKey::Sessions)
     }
 
-    /// The client requests that the node has: in its input, or forwarded earlier.
+    /// Returns the client requests that the node knows in this step: the request in its input, and
+    /// requests that it forwarded earlier and still waits for.
     pub(super) fn requests(&self) -> impl Iterator<Item = &Request> {
         let given = match self.input {
             Input::Client { request, .. } | Input::Overload(request) => Some(request),
@@ -94,14 +99,16 @@ impl Step<'_> {
         Some((*from, message))
     }
 
-    /// The requests whose keys the node knows before the step.
+    /// Returns the key of each request that the node knows in this step, from its input or its open
+    /// requests.
     fn keys_of_requests(&self) -> impl Iterator<Item = (RequestId, &Key)> {
         let open = self.memory[0].requests.iter().map(|(id, open)| (*id, key_of(open)));
         let received = self.received().and_then(|(_, it)| it.request().zip(it.key()));
         received.into_iter().chain(self.requests().map(|it| (it.id, &it.key))).chain(open)
     }
 
-    /// All keys that the step names. If there is none, one key stands for all.
+    /// Returns all keys that occur in the step's writes, messages and requests, plus `self.keys`.
+    /// If there are none, returns one default key, which stands for all keys.
     pub(super) fn concerned_keys(&self) -> BTreeSet<Key> {
         let written = self.writes.iter().filter_map(|(name, _)| match name {
             RecordKey::Object(key) | RecordKey::Counter(key) | RecordKey::Hint { key, .. } => {
@@ -124,7 +131,7 @@ fn key_of(open: &OpenRequest) -> &Key {
     }
 }
 
-/// Collects the facts about one key.
+/// Collects the facts of the abstract model that describe one node step, for one key.
 pub(super) struct Facts<'a> {
     pub(super) step: &'a Step<'a>,
     pub(super) key: &'a Key,
@@ -141,14 +148,16 @@ impl Facts<'_> {
         self.universe.nodes.of(node)
     }
 
-    /// A copy that the node holds or sends.
+    /// Adds the fact that the node holds or sends the copy `object`. Returns the copy's element
+    /// number.
     fn known(&mut self, object: Option<&Object>) -> Element {
         let copy = self.universe.copy(object);
         self.add("known", &[copy]);
         copy
     }
 
-    /// Whether a request may be about this key. An answer does not name its key.
+    /// Whether the request `id` may be about `self.key`. Also true if the request's key is unknown,
+    /// because an answer does not name its key.
     pub(super) fn concerns(&self, id: RequestId) -> bool {
         self.step.keys_of_requests().find(|it| it.0 == id).is_none_or(|it| it.1 == self.key)
     }
@@ -244,7 +253,8 @@ impl Facts<'_> {
         }
     }
 
-    /// What the requests of clients say.
+    /// Adds the facts for the client requests on this key: which gets were called, and which
+    /// requests use a sloppy quorum.
     pub(super) fn requests(&mut self) {
         let (step, key) = (self.step, self.key);
         for request in step.requests().filter(|request| request.key == *key) {
@@ -257,7 +267,8 @@ impl Facts<'_> {
         }
     }
 
-    /// What a message says. It is the same for its sender and its receiver.
+    /// Adds the facts that a message expresses. The sender and the receiver of a message get the
+    /// same facts.
     pub(super) fn message(&mut self, from: NodeId, to: NodeId, message: &Message) {
         if let Message::SameLayout(message) = message {
             self.refill_message(from, to, message);
@@ -273,7 +284,8 @@ impl Facts<'_> {
         }
         match message {
             Message::SameLayout(SameLayout::Replicate { id, object, home, .. }) => {
-                // An owner stores a copy as its own, whatever the message says.
+                // An owner always stores the copy as its own data, even if the message names a
+                // different `home`.
                 let node = self.node(to);
                 let home = self.node(home.filter(|_| node >= self.universe.owners).unwrap_or(to));
                 let arguments = [self.put(from, *id), node, home, self.known(Some(object))];
@@ -325,8 +337,9 @@ impl Facts<'_> {
         }
     }
 
-    /// The message names a copy by its hash. If the node has no such copy, its receiver learns
-    /// nothing from the message, and its sender claims what no action makes true.
+    /// Adds the fact for a handoff confirmation, which names a copy by its hash. If this node knows
+    /// no copy with that hash, there are two cases. A receiver learns nothing from the message. A
+    /// sender gets an impossible claim, so that the check fails.
     fn handed_off(&mut self, from: NodeId, hash: Hash) {
         let is_it = |copy: &Element| {
             self.universe.object(*copy).is_some_and(|it| Hash::of_object(self.key, it) == hash)

@@ -1,5 +1,7 @@
-//! Chooses the actions of the model that explain a step. A wrong choice cannot make a wrong step
-//! pass, as long as each action is one of this node: guards and claims are checked all the same.
+//! Chooses the actions of the abstract model that explain one step of a real node.
+//!
+//! A bug in this choice cannot make a wrong step pass, provided that every chosen action belongs to
+//! this node. The guards of the actions, and the resulting state, are checked in any case.
 
 use super::Step;
 use super::facts::{Facts, Side};
@@ -16,10 +18,10 @@ use std::collections::BTreeSet;
 
 type Followed = Result<(), String>;
 
-/// Whether the model allows what a step does to one key.
+/// Checks that the abstract model allows what `step` does to `key`. The error says why it does not.
 pub(super) fn follow(step: &Step<'_>, key: &Key) -> Followed {
     let owners = step.node.ring().preference_list(key);
-    // The axioms about quorums count on this.
+    // The model's axioms about quorums assume that a key has N distinct owners.
     if BTreeSet::from_iter(owners.primaries()).len() != usize::from(step.settings.n) {
         return Err("its owners are not N distinct nodes".into());
     }
@@ -66,7 +68,8 @@ struct Follower<'a> {
     key: &'a Key,
     me: Element,
     state: State,
-    /// The node's state after the step, and its messages.
+    /// The facts that the model must reach to match the real step. They describe the node's state
+    /// after the step, and the messages that it sent.
     claims: Vec<Fact>,
 }
 
@@ -75,17 +78,19 @@ impl Follower<'_> {
         self.claims.iter().copied().filter(|claim| claim.name == name).collect()
     }
 
-    /// The puts that this node may coordinate.
+    /// Returns the puts in this step whose coordinator is this node, each with its request id.
     fn own_puts(&self) -> impl Iterator<Item = (Element, RequestId)> + '_ {
         let puts = (0..).zip(&self.state.universe.puts.0);
         puts.filter(|(_, put)| put.0 == self.me).map(|(element, put)| (element, put.1))
     }
 
-    /// Learns which puts are admitted. The last put of each record that changes is added, so that
-    /// [`Follower::compare`] notices a record that admits less than before.
+    /// Tells the model which puts the node's session records had admitted before the step. For each
+    /// session record that the step changes, also includes the last put that the old record
+    /// covered. [`Follower::compare`] can then notice a record that covers fewer puts than before.
     fn sessions(&mut self) {
         let (step, all_of) = (self.step, |client| RequestId { client, sequence: u64::MAX });
-        // `Clock` says that the sessions which the node forgets have not begun yet.
+        // Skip this for a `Clock` input. It may make the node forget sessions, but it guarantees
+        // that those sessions have not begun yet.
         for (name, _) in step.writes.iter().filter(|_| !matches!(step.input, Input::Clock { .. })) {
             let last = match (name, (step.records)(name)) {
                 (&RecordKey::Session(client), Some(Record::Session(sequence))) => {
@@ -99,7 +104,8 @@ impl Follower<'_> {
         for (put, id) in Vec::from_iter(self.own_puts()) {
             self.state.learn(Fact::new("admitted", &[put]).is(step.is_admitted(Side::Before, id)));
         }
-        // The lost disk may have admitted any put of the sessions so far.
+        // The node starts without its latest disk. That disk may have admitted any put of any
+        // session up to `latest`.
         if let Input::Start(Start::Amnesia { latest, .. } | Start::Restored { latest, .. }) =
             step.input
             && step.memory[0].incarnation != step.memory[1].incarnation
@@ -109,7 +115,8 @@ impl Follower<'_> {
         }
     }
 
-    /// A start, or a new incarnation. The model loses a disk when the node starts without it.
+    /// If the step starts the node or changes its incarnation, takes the matching action of the
+    /// model. The model's `lose_disk` action happens here, when the node starts without its disk.
     fn machine(&mut self) -> Followed {
         let (step, me) = (self.step, self.me);
         let [before, Some(after)] = step.memory.map(|memory| memory.incarnation) else {
@@ -133,24 +140,25 @@ impl Follower<'_> {
         let first = self.state.universe.attempts.of(RefillId { life, losses: 0 });
         let attempt = self.claims("refill").first().map_or(first, |claim| claim.value);
         self.state.take(action, &[me, disk, attempt])?;
-        // A counter that stays on the disk belongs to the new incarnation.
+        // A dot counter that is still on the disk now belongs to the new incarnation.
         let counters = self.claims("last").into_iter();
         counters
             .map(|last| last.arguments[1])
             .try_for_each(|dot| self.state.take("new_actor", &[me, dot]))
     }
 
-    /// A get may count the coordinator's own copy before read repair changes it in the same step.
+    /// Lets each get read the coordinator's own copy first. This must happen before any merge,
+    /// because read repair can change that copy in the same step.
     fn serve_own_copy(&mut self) {
         let copy = self.state.get("stored", &[self.me, self.me]);
         for get in 0..self.state.universe.gets.size() {
-            // If the guards forbid it, the get has to do without.
+            // Ignore a failure: if the guards forbid this read, the get cannot count this copy.
             self.state.take("serve", &[get, self.me, copy, copy]).ok();
         }
     }
 
-    /// A new version: a stored sibling that a put of a client explains, and no copy that the node
-    /// had.
+    /// Takes the model's `write` action for each new version that the step has stored. A version is
+    /// new if it comes from a client's put, and was in no copy that the node had before.
     fn write(&mut self) -> Followed {
         let (step, me) = (self.step, self.me);
         let (Input::Client { ambient, .. } | Input::Peer { ambient, .. }) = step.input else {
@@ -208,7 +216,8 @@ impl Follower<'_> {
         (0..self.state.universe.copies.size()).filter(|&copy| self.state.holds("known", &[copy]))
     }
 
-    /// The merge of all known copies that `bound` includes.
+    /// Merges all copies that the node knows and that the copy `bound` includes. Returns the merged
+    /// copy.
     fn all_known_within(&mut self, bound: Element) -> Result<Element, String> {
         let mut all = NOTHING;
         for copy in
@@ -228,8 +237,8 @@ impl Follower<'_> {
         Ok(all)
     }
 
-    /// The answer to a get names its copy by the context, and must show exactly that copy's
-    /// siblings.
+    /// Checks the answer to a get. The context in the answer identifies a merge of copies that the
+    /// node knows. The answer must contain exactly the siblings of that merge.
     fn answer(&mut self, id: RequestId, answer: &Answer) -> Followed {
         let (context, siblings): (&Context, Vec<Written>) = match answer {
             Answer::Found { context, siblings, .. } => (context, siblings.clone()),
@@ -249,7 +258,8 @@ impl Follower<'_> {
         Ok(())
     }
 
-    /// Takes the action that makes a claim true, if there is one.
+    /// Takes the model action that makes `claim` true, if there is such an action. A claim is a
+    /// fact about the real node after its step.
     fn establish(&mut self, claim: &Fact) -> Followed {
         let (me, [a, b, c, d, _]) = (self.me, claim.arguments);
         let coordinates = |put| self.state.get("coordinator", &[put]) == me;
@@ -282,8 +292,8 @@ impl Follower<'_> {
             "fetched" => self.state.take("fetch", &[me, b, ANY]),
             "refilling" if claim.value == 0 => {
                 for owner in 0..self.state.universe.owners {
-                    // The record of the refill is gone, and with it the claim that this page was
-                    // merged.
+                    // A finished refill deletes its record, so no claim says that the last page was
+                    // merged. Try to take that `fetch` action here.
                     self.state.take("fetch", &[me, owner, ANY]).ok();
                 }
                 self.state.take("refilled", &[me])
@@ -296,14 +306,16 @@ impl Follower<'_> {
         let attempts = &self.state.universe.attempts;
         let (old, new) =
             (attempts.get(self.state.get("refill", &[self.me])), attempts.get(attempt));
-        // The attempts of one incarnation count up, so only a higher one is sure to be new.
+        // Refill attempts are numbered upwards within one incarnation. Only a higher number is
+        // certainly new, so treat any other attempt as already requested.
         if old.life != new.life || old.losses >= new.losses {
             self.state.learn(Fact::new("requested", &[self.me, attempt]));
         }
         self.state.take("fetch_again", &[self.me, ANY, attempt])
     }
 
-    /// W pairs for different owners, those that have voted first.
+    /// Chooses a write quorum for `put`: W pairs of a node and the owner that it stands for, with a
+    /// different owner in each pair. Prefers nodes that have acknowledged the put.
     fn write_quorum(&mut self, put: Element) -> Element {
         let (state, owners) = (&self.state, self.state.universe.owners);
         let mut pairs: Vec<[Element; 2]> = Vec::new();
@@ -322,7 +334,8 @@ impl Follower<'_> {
         self.state.universe.write_quorums.of(pairs)
     }
 
-    /// R owners, first those whose copy the answer includes.
+    /// Chooses a read quorum of R owners for `get`. Prefers owners that served a copy which
+    /// `answer` includes.
     fn read_quorum(&mut self, get: Element, answer: Element) -> Element {
         let state = &self.state;
         let mut owners = Vec::from_iter(0..state.universe.owners);
@@ -336,13 +349,15 @@ impl Follower<'_> {
         self.state.universe.read_quorums.of(owners)
     }
 
-    /// Whether the model's state is now the node's.
+    /// Checks that the model's state, after the chosen actions, matches the real node's state after
+    /// its step.
     fn compare(&self) -> Followed {
         let (step, state) = (self.step, &self.state);
         if let Some(claim) = self.claims.iter().find(|claim| !state.has(claim)) {
             return Err(format!("no action of the model leads to {}", state.show_fact(claim)));
         }
-        // Guards read the absence of these facts, so the node must not forget them.
+        // The node must not forget which replicas it has asked, or which puts it has admitted. Some
+        // guards of the model hold only when these facts are absent.
         let nodes = 0..state.universe.nodes.size();
         for (put, id) in self.own_puts() {
             let pairs =

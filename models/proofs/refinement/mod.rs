@@ -10,9 +10,10 @@
 //!
 //! The model checker builds a [`Step`] itself. The simulator and the audit use a [`Watcher`].
 //!
-//! Steps that pass make up a run of the model, for two reasons. A message is the same fact for its
-//! sender and its receiver. And a guard reads only the node's own state and facts that stay true,
-//! so more facts elsewhere cannot make it false; a test checks this for every guard.
+//! Checking single steps is enough: all steps that pass together form a run of the model. There are
+//! two reasons. First, a message is translated to the same fact for its sender and its receiver.
+//! Second, a guard reads only the node's own state, and facts that stay true once they are true. So
+//! facts at other nodes cannot make a guard false. A test checks this for every guard.
 
 mod facts;
 mod follow;
@@ -41,24 +42,24 @@ pub struct Step<'a> {
     pub input: &'a Input,
     /// What the node did.
     pub effects: &'a Effects,
-    /// The node's memory before and after the step, for the same requests. They must include the
-    /// request that the input names ([`request_of`]).
+    /// The node's in-memory state before and after the step. Both snapshots must cover the same
+    /// requests, including the request that the input names ([`request_of`]).
     pub memory: [&'a Progress; 2],
-    /// The content of a record before the step.
+    /// Looks up a disk record as it was before the step.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
     /// The records that the step has written or removed, in order.
     pub writes: &'a [(RecordKey, Option<Record>)],
     /// The records whose last write a crash can undo.
     pub buffered: &'a [RecordKey],
-    /// Keys to check besides those that the step names. A refill concerns keys that it does not
-    /// name.
+    /// Additional keys to check, besides those that occur in the step. A refill step needs this,
+    /// because it also affects keys that it does not name.
     pub keys: &'a [Key],
 }
 
 pub use facts::request_of;
 pub use watcher::{Observed, Tally, Verdict, Watcher};
 
-/// A step that the model does not allow.
+/// Describes a step of a real node that the proved abstract model does not allow.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("key `{key}`: {reason}")]
 pub struct Deviation {
@@ -66,11 +67,12 @@ pub struct Deviation {
     reason: String,
 }
 
-/// A reason why the model does not describe a cluster.
+/// A feature that the proved abstract model does not cover. Steps that use such a feature are not
+/// checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Outside {
-    /// The versions are not dotted.
+    /// The cluster uses vector clocks or last-writer-wins, not dotted version vectors.
     Versioning,
     /// A crash can lose acknowledged writes.
     Buffering,
@@ -78,9 +80,9 @@ pub enum Outside {
     Reaping,
     /// Nodes join or leave.
     LayoutChange,
-    /// A node runs on a backup and does not know it.
+    /// A node runs on a disk that was restored from a backup, and was not told so.
     UnnoticedBackup,
-    /// An operator brings objects that this cluster has not built.
+    /// An operator imports objects that this cluster has not written.
     Import,
     /// A request has a consistency level of its own.
     Levels,
@@ -89,7 +91,8 @@ pub enum Outside {
 }
 
 impl Outside {
-    /// Why the model does not describe a cluster with these settings; `None` if it does.
+    /// Returns the reason why the proved model does not cover a cluster with these settings, or
+    /// `None` if it does.
     pub fn of(settings: &Settings) -> Option<Outside> {
         let reasons = [
             (settings.versioning != Versioning::Dotted, Outside::Versioning),
@@ -116,7 +119,8 @@ impl fmt::Display for Outside {
 }
 
 impl Step<'_> {
-    /// Whether the model allows the step. The caller leaves out what is [`Outside`] the model.
+    /// Checks that the proved model allows this step. Do not call this for a step that uses a
+    /// feature listed in [`Outside`].
     pub fn check(&self) -> Result<(), Deviation> {
         for key in self.concerned_keys() {
             let deviation = |reason| Deviation { key: key.clone(), reason };

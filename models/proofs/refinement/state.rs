@@ -1,11 +1,13 @@
-//! A state of the model, as far as one node knows it, and the model's actions on that state.
+//! The part of the abstract model's state that one node knows, and the code that applies the
+//! model's actions to that state.
 
 use super::universe::{Meaning, Universe, meaning_of, size_of};
 use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// The symbols that only the proof reads. No guard of the protocol does, so actions skip them here.
+/// The history (ghost) symbols of the model, which only the proof reads. No guard of the protocol
+/// reads them, so the refinement check skips assignments to them.
 pub(super) const HISTORY: [&str; 10] = [
     "used",
     "issued",
@@ -19,7 +21,7 @@ pub(super) const HISTORY: [&str; 10] = [
     "observed",
 ];
 
-/// The model, and how its names are interpreted.
+/// The parsed model, with look-up tables that say how to evaluate each sort and symbol.
 struct Tables {
     model: &'static Model,
     sizes: Vec<fn(&Universe) -> Element>,
@@ -38,7 +40,8 @@ static TABLES: LazyLock<Tables> = LazyLock::new(|| {
     }
 });
 
-/// A symbol of the model has this value for these arguments.
+/// A statement about the model's state: the symbol `name`, applied to `arguments`, has this
+/// `value`.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Fact {
     pub(super) name: &'static str,
@@ -47,7 +50,7 @@ pub(super) struct Fact {
 }
 
 impl Fact {
-    /// A relation is true.
+    /// Creates the fact that the relation `name` is true for the `given` arguments.
     pub(super) fn new(name: &'static str, given: &[Element]) -> Fact {
         let mut arguments = Arguments::default();
         arguments[..given.len()].copy_from_slice(given);
@@ -63,12 +66,14 @@ impl Fact {
     }
 }
 
-/// A parameter of an action for which any element will do.
+/// A wildcard for a parameter of an action. `State::take` searches for an element that satisfies
+/// the action's guards.
 pub(super) const ANY: Element = Element::MAX;
 
 pub(super) struct State {
     pub(super) universe: Universe,
-    /// What is missing here is false, or the first element of its sort.
+    /// The values of the symbols. A missing entry means 0: false for a relation, and the first
+    /// element of the result sort for a function.
     values: BTreeMap<(SymbolId, Arguments), Element>,
     tables: &'static Tables,
 }
@@ -95,7 +100,8 @@ impl State {
         self.values.insert((fact.symbol(), fact.arguments), fact.value);
     }
 
-    /// The value of a symbol, also of a derived relation.
+    /// Returns the value of the symbol `name` for these arguments. A derived relation is evaluated
+    /// from its definition.
     pub(super) fn get(&self, name: &'static str, arguments: &[Element]) -> Element {
         let (model, fact) = (self.tables.model, Fact::new(name, arguments));
         let symbol = fact.symbol();
@@ -113,7 +119,9 @@ impl State {
         self.value(fact.symbol(), fact.arguments) == fact.value
     }
 
-    /// Takes an action, or says which guard forbids it. The caller answers for each `assume`.
+    /// Applies the model's action `name` with the `given` parameters. The error names the guard
+    /// that forbids the action. `assume` clauses are not checked: the caller must make sure that
+    /// they hold.
     pub(super) fn take(&mut self, name: &str, given: &[Element]) -> Result<(), String> {
         let Tables { model, is_history, .. } = self.tables;
         let action = model.actions.iter().find(|action| action.name == name);
@@ -135,8 +143,9 @@ impl State {
         Ok(())
     }
 
-    /// Replaces each [`ANY`] so that the most guards are true, and counts them up to the first
-    /// false one.
+    /// Replaces each wildcard [`ANY`] in `given` with the element that gets furthest through the
+    /// action's guards. Returns the number of guards that hold before the first false one, and the
+    /// chosen parameters.
     fn best_parameters(&self, action: &Action, mut given: Vec<Element>) -> (usize, Vec<Element>) {
         let Some(open) = given.iter().position(|&element| element == ANY) else {
             let guards = action.guards.iter().take_while(|guard| {
@@ -157,7 +166,7 @@ impl State {
         best
     }
 
-    /// A fact as the model writes it.
+    /// Formats a fact in the notation of the Ivy model.
     pub(super) fn show_fact(&self, fact: &Fact) -> String {
         let (model, Fact { name, arguments, value }) = (self.tables.model, *fact);
         let symbol = &model.symbols[fact.symbol()];

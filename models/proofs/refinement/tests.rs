@@ -1,13 +1,15 @@
-//! Why a check of single steps is enough. `models/tests/refinement.rs` runs the check on the core.
+//! Tests the properties of the Ivy model that make it enough to check each node step on its own.
+//! `models/tests/refinement.rs` runs the check itself on the protocol core.
 
 use super::state::HISTORY;
 use crate::Model;
 use std::collections::BTreeSet;
 
-/// The symbols that the guards of the protocol read, and whether their truth helps the guard.
+/// Returns the symbols that the protocol's guards (`require` clauses) read. The flag is true if a
+/// guard needs the symbol to be true, and false if it needs the symbol to be false.
 fn read_by_guards() -> BTreeSet<(&'static str, bool)> {
     let model = Model::dynamo();
-    // `repaired` is an observer's action, and no step of a node.
+    // Skip `repaired`: that action belongs to an outside observer, and no node ever takes it.
     let actions = model.transitions().filter(|action| action.name != "repaired");
     let guards = actions.flat_map(|action| &action.guards).filter(|guard| !guard.is_assumed);
     let read = guards.flat_map(|guard| model.reads(&guard.claim.formula.body));
@@ -19,8 +21,8 @@ fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
     let absent =
         BTreeSet::from_iter(read_by_guards().into_iter().filter(|it| !it.1).map(|it| it.0));
     let fixed = ["coordinator", "owner", "reads", "sees", "sibling", "stands_for"];
-    // `Follower::compare` keeps these equal to the node's. `Follower::fetch_again` decides
-    // `requested`.
+    // A node knows these facts completely. `Follower::compare` checks that the model's values equal
+    // the node's, except for `requested`, which `Follower::fetch_again` sets.
     let own = ["admitted", "asked", "dot_of", "refill", "refilling", "requested", "stored"];
     assert_eq!(absent, BTreeSet::from_iter(fixed.into_iter().chain(own)));
 }

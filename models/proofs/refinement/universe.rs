@@ -1,14 +1,18 @@
-//! The elements of the model's sorts that occur in one step, and the meaning of its fixed symbols.
+//! The finite universe in which the model is evaluated for one step: the nodes, copies, dots and
+//! requests that occur in that step. Also defines the symbols whose meaning never changes.
 //!
-//! A version vector can hold any number of dots. Only the dots at which some vector or some list of
-//! siblings changes are elements: every formula has the same value up to the next such dot.
+//! A version vector can hold any number of dots, so the universe cannot contain them all. It
+//! contains only the boundary dots: those where a range in a version vector, or a sibling, begins
+//! or ends. That is enough, because every formula has the same value for all dots between two
+//! boundaries.
 
 use crate::ivy::{Arguments, Element};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::RefillId;
 use dynamo_protocol::versions::{Actor, Context, Dot, Incarnation, Object, VersionVector};
 
-/// The elements of one sort, numbered as they are met.
+/// The elements of one sort (a type of the Ivy model), numbered in the order in which they are
+/// first seen.
 pub(super) struct Sort<T>(pub(super) Vec<T>);
 
 impl<T> Default for Sort<T> {
@@ -36,33 +40,35 @@ impl<T: PartialEq> Sort<T> {
 /// An element of the sort `copy`: an object, or a client's context.
 #[derive(PartialEq)]
 pub(super) struct Copy {
-    /// `None` for a context.
+    /// The stored object. `None` if this element is a client's context.
     pub(super) object: Option<Object>,
     seen: VersionVector,
     siblings: Vec<Dot>,
 }
 
-/// The copy of a key that was never written. It is the value of every function that has none.
+/// The empty copy, of a key that was never written. It is element 0, so it is also the default
+/// value of functions that return a copy.
 pub(super) const NOTHING: Element = 0;
 
 #[derive(Default)]
 pub(super) struct Universe {
-    /// The key's owners come first.
+    /// The nodes that occur in the step. The key's owners come first.
     pub(super) nodes: Sort<NodeId>,
     pub(super) owners: Element,
     pub(super) copies: Sort<Copy>,
     dots: Sort<Dot>,
-    /// With its coordinator.
+    /// The puts, each as (coordinator, request id).
     pub(super) puts: Sort<(Element, RequestId)>,
     pub(super) gets: Sort<RequestId>,
     pub(super) incarnations: Sort<(NodeId, Incarnation)>,
     pub(super) attempts: Sort<RefillId>,
-    /// Pairs of a node and the owner that it stands for.
+    /// The write quorums. Each is a list of pairs: a node, and the owner that the node stands in
+    /// for.
     pub(super) write_quorums: Sort<Vec<[Element; 2]>>,
     pub(super) read_quorums: Sort<Vec<Element>>,
 }
 
-/// The size of a sort, by its name in the model.
+/// Returns a function that gives the number of elements of the sort with this name.
 pub(super) fn size_of(sort: &str) -> fn(&Universe) -> Element {
     match sort {
         "node" => |it| it.nodes.size(),
@@ -80,7 +86,8 @@ pub(super) fn size_of(sort: &str) -> fn(&Universe) -> Element {
 
 pub(super) type Meaning = fn(&Universe, Arguments) -> Element;
 
-/// The meaning of a symbol that no action and no message changes, by its name in the model.
+/// Returns a function that evaluates the symbol with this name, if the symbol has a fixed meaning.
+/// Returns `None` for symbols that actions or messages can change.
 pub(super) fn meaning_of(symbol: &str) -> Option<Meaning> {
     Some(match symbol {
         "owner" => |it, [node, ..]| (node < it.owners).into(),
@@ -138,7 +145,8 @@ impl Universe {
         self.copies.of(Copy { object: object.cloned(), seen, siblings })
     }
 
-    /// Does not call `VersionVector::contains`, because that is part of the code under test.
+    /// Whether the version vector of `copy` contains `dot`. This does not call
+    /// `VersionVector::contains`, because that function is part of the code under test.
     fn sees(&self, copy: Element, dot: Dot) -> bool {
         let contains = |&(first, last): &(Dot, u64)| {
             first.actor == dot.actor && (first.counter..=last).contains(&dot.counter)
@@ -150,8 +158,8 @@ impl Universe {
         self.copies.get(copy).object.as_ref()
     }
 
-    /// A dot under which two copies hold different writes. The model has no values: a dot is its
-    /// write.
+    /// Finds a dot that identifies different writes in two copies. This needs its own check,
+    /// because the model has no values and treats a dot as the write itself.
     pub(super) fn ambiguous_dot(&self) -> Option<Dot> {
         let objects = self.copies.0.iter().filter_map(|copy| copy.object.as_ref());
         let mut writes = Vec::from_iter(objects.flat_map(|it| it.dots().zip(it.siblings())));
@@ -160,7 +168,7 @@ impl Universe {
         clash.map(|pair| pair[0].0.0)
     }
 
-    /// An element as traces show it.
+    /// Formats an element of `sort` in the same way as traces do.
     pub(super) fn show(&self, sort: &str, element: Element) -> String {
         let node = |node: &Element| self.nodes.get(*node).to_string();
         let set = |items: Vec<String>| format!("{{{}}}", items.join(" "));

@@ -10,18 +10,21 @@ use dynamo_protocol::store::{Record, RecordKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A step of a refill concerns all keys. It is checked for those that it names, and for this many
-/// that the node has written last.
+/// The number of recently written keys that the watcher remembers. A refill step affects all keys,
+/// which are too many to check. So it is checked only for these recent keys, and for the keys that
+/// it names.
 const RECENT_KEYS: usize = 16;
 
-/// Watches one node. Call [`Watcher::before`] and [`Watcher::after`] around each [`Node::handle`].
+/// Checks each step of one node against the proved model. Call [`Watcher::before`] and
+/// [`Watcher::after`] around each call of [`Node::handle`].
 #[derive(Debug, Default)]
 pub struct Watcher {
     memory: Progress,
     recent: Vec<Key>,
 }
 
-/// What a node has done in one step. The fields are those of [`Step`].
+/// What a node has done in one step. Each field has the same meaning as the field of that name in
+/// [`Step`].
 #[expect(missing_docs)]
 pub struct Observed<'a> {
     pub input: &'a Input,
@@ -36,7 +39,7 @@ pub struct Observed<'a> {
 pub enum Verdict {
     /// The model allows the step.
     Follows,
-    /// The model does not describe the step.
+    /// The step uses a feature that the model does not cover, so it was not checked.
     Outside(Outside),
     /// The model forbids the step.
     Deviates(Deviation),
@@ -78,7 +81,8 @@ impl Watcher {
 }
 
 fn outside(config: &Config, node: &Node, observed: &Observed<'_>) -> Option<Outside> {
-    // A change leaves copies, hints and refills behind, so the steps after its end are outside too.
+    // After a layout change, every later step is outside the model, even once the change has ended.
+    // The change leaves copies, hints and refills behind that the model cannot explain.
     let reasons = [
         (node.membership() != config.founding(), Outside::LayoutChange),
         (observed.effects.0.contains(&Effect::Note(Note::OldDisk)), Outside::UnnoticedBackup),
@@ -112,7 +116,8 @@ fn is_of_refill(step: &Step<'_>) -> bool {
         || step.sent().chain(step.received()).any(|(_, message)| is_page(message))
 }
 
-/// The verdicts of many steps. `D` describes a deviation, and an earlier one is the smaller.
+/// Counts the verdicts of many steps. `D` is a description of a step that the model forbids. Its
+/// ordering must put earlier steps first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Tally<D> {
@@ -120,7 +125,7 @@ pub struct Tally<D> {
     pub followed: u64,
     /// The number of steps that the model forbids.
     pub deviated: u64,
-    /// The number of steps that the model does not describe, by the reason.
+    /// The number of steps that the model does not cover, for each reason.
     pub outside: BTreeMap<String, u64>,
     /// The first step that the model forbids.
     pub first_deviation: Option<D>,
@@ -133,7 +138,8 @@ impl<D> Default for Tally<D> {
 }
 
 impl<D: Ord> Tally<D> {
-    /// Counts a step. `describe` is called if it deviates.
+    /// Counts the verdict of one step. If the model forbids the step, calls `describe` to build its
+    /// description.
     pub fn count(&mut self, verdict: Verdict, describe: impl FnOnce(Deviation) -> D) {
         match verdict {
             Verdict::Follows => self.followed += 1,
@@ -145,7 +151,8 @@ impl<D: Ord> Tally<D> {
         }
     }
 
-    /// Adds the verdicts of other steps. The sum does not depend on the order.
+    /// Adds the counts of `other` to this tally. The result does not depend on the order of
+    /// merging.
     pub fn merge(&mut self, other: Tally<D>) {
         self.followed += other.followed;
         self.deviated += other.deviated;
