@@ -37,7 +37,7 @@ fn run(journal: &Path, flags: &[&str]) -> Output {
     command.arg("audit").arg(journal).args(flags).output().unwrap()
 }
 
-/// Restarts a node, which keeps its journal in a folder that it shares with the others.
+/// Restarts `node` with journalling on. Returns the journal folder, which all nodes share.
 fn journalled(cluster: &mut Cluster, node: usize) -> PathBuf {
     let folder = cluster.folder().join("journals");
     cluster.kill(node);
@@ -94,7 +94,8 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     assert!(bytes < 3 * (3 << 19), "{bytes} bytes of three nodes");
 }
 
-/// Runs a node whose disk makes a mistake, and returns what the audit says of it.
+/// Runs a node with the injected disk bug `mistake`. Returns the difference that `dynamo audit`
+/// finds in the node's journal.
 fn found(mistake: Sabotage) -> Json {
     let mut cluster = Cluster::start(1, 1, 1, 1);
     let sabotage = Some(mistake);

@@ -5,7 +5,8 @@ use crate::support::{Cluster, DYNAMO, Running, free_tcp_address, patient, wait_u
 use serde_json::Value;
 use std::process::{Command, Stdio};
 
-/// The operations of a short open loop, by name, and how many were inserts.
+/// Runs a short open-loop `dynamo bench`. Returns the names of the kinds of operation that it ran,
+/// and the number of successful inserts.
 fn bench(cluster: &Cluster, flags: &str) -> (String, usize) {
     let said = cluster
         .succeeds(&format!("bench --json --keys 30 --clients 4 --rate 1000 --seconds 0.1 {flags}"));

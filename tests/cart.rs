@@ -8,8 +8,8 @@ use std::thread;
 
 const SHOPPERS: usize = 4;
 
-/// The changes that the shoppers make before the kill, while the node is down, and after its
-/// restart.
+/// The number of cart changes in each phase of the test: before a node is killed, while it is down,
+/// and after its restart.
 const CHANGES: usize = 60;
 
 fn read(client: &mut Client, merge: Merge) -> Cart {
@@ -101,7 +101,7 @@ fn shoppers_lose_no_item_and_get_none_back_while_a_node_is_killed() {
     let removed = BTreeSet::from_iter(changes.iter().flat_map(|it| it.removed.clone()));
     let added = BTreeSet::from_iter(changes.iter().flat_map(|it| it.added.clone()));
     assert!(!removed.is_empty() && added.len() > removed.len());
-    // A sloppy get can be stale until the hints are home.
+    // A sloppy get can be stale until the fallbacks have handed off their hints.
     for node in 0..4 {
         wait_until("exactly the items that were added and not removed", || {
             items(&read(&mut cluster.client(node), Merge::ObservedRemove)) == &added - &removed
@@ -127,7 +127,8 @@ fn only_the_union_brings_a_removed_item_back() {
     }
 }
 
-/// A put that was maybe applied can take effect after its repetition, and after a remove.
+/// A put with an unknown outcome can take effect late: after the client has repeated it, and even
+/// after the item was removed. Such a put must not bring the item back.
 #[test]
 fn a_late_put_of_the_same_cart_brings_nothing_back_but_a_new_add_does() {
     let cluster = Cluster::start(1, 1, 1, 1);

@@ -102,8 +102,8 @@ fn a_file_and_flags_together_are_refused() {
     assert!(stderr.contains("--n <NUMBER>") && !stderr.contains("--versioning"), "{stderr}");
 }
 
-/// Every engine finds the same verdicts. The others say that their counterexamples may not be the
-/// shortest, and which properties they do not check.
+/// All search engines give the same verdicts. Each engine other than the default warns that its
+/// counterexamples may not be the shortest, and lists the properties that it does not check.
 #[test]
 fn other_engines_give_a_second_opinion() {
     let flags = ["--property", "read-your-writes", "--property", "regular", "--json", "--engine"];
@@ -199,8 +199,8 @@ fn coverage_is_printed() {
     assert!(stdout.contains(&format!("never taken: {never}\n")), "{stdout}");
 }
 
-/// Every engine explores the same number of states, with and without reductions, and says which of
-/// the two it did.
+/// With symmetry reduction on or off, all engines agree on the number of states. The output says
+/// whether the reduction was used.
 #[test]
 fn clients_that_are_alike_begin_in_their_order() {
     let unique = |flags: &[&str]| {
@@ -291,7 +291,8 @@ fn a_smaller_question_is_suggested_after_a_limit() {
     assert!(stderr.contains("the scenario has no `partition` that could be left out"), "{stderr}");
 }
 
-/// The result comes first, and what is not as expected comes before all else.
+/// For several scenarios, the output starts with the overall result. Unexpected verdicts come
+/// before all other details.
 #[test]
 fn many_scenarios_are_summed_up() {
     let suite = |arguments: &[&str]| {

@@ -213,7 +213,7 @@ fn a_node_starts_only_with_its_founding_settings() {
     let said = said_of(&cluster, changes[0].0);
     assert!(said.contains(": compare [cluster] and [[nodes]]; set"), "{said}");
 
-    // Settings that concern only this node may change.
+    // Settings that affect only this node may differ from those at the cluster's founding.
     let mut own = founded.clone();
     (own.cluster.reap, own.cluster.durability) = (true, DurabilityMode::OneDurable);
     cluster.write_config(&own);
@@ -277,7 +277,8 @@ fn a_node_that_lost_its_disk_refills() {
         let all = [&others[..], &[cluster.status(1)]].concat();
         disagreements(&all).is_empty()
     });
-    // Now its copies count: node 2 is gone, so a read at node 0 needs them.
+    // The refilled node now counts towards read quorums. Node 2 is killed, so a read at node 0 can
+    // succeed only with the refilled node's copy.
     cluster.kill(2);
     for key in &keys {
         let mut read = Read::TimedOut;
@@ -341,7 +342,7 @@ fn a_fallback_takes_puts_and_hands_its_hints_back() {
 fn a_lost_disk_is_refilled_over_a_network_that_loses_a_tenth_of_all_datagrams() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
     let mut client = cluster.client(0);
-    // Together the siblings need many datagrams.
+    // Store enough data that the refill needs many datagrams.
     for i in 0..40 {
         let key = Key::from(format!("k{i}").as_str());
         client.put(&key, Value(vec![7; 3_000]), None).unwrap();

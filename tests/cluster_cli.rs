@@ -203,7 +203,8 @@ fn a_session_at_the_terminal() {
     assert_eq!(code, Some(64));
     assert!(said.contains("cannot listen on"), "{said}");
 
-    // Nor can one on other ports with the same data. It must not have changed any file.
+    // A second cluster cannot start with the same data folder either, even on other ports. The
+    // failed start must not change any file.
     let config = fs::read_to_string(user.data().join("n0.toml")).unwrap();
     let elsewhere = user.port - NODES;
     let port = elsewhere.to_string();
@@ -365,7 +366,7 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
     // Another script does not use the context that the writer has read.
     let (_, other) = user.run(&["put", "cart", "other"]);
     assert!(other.contains("blind"), "{other}");
-    // And the writer does not use what another script reads in the meantime.
+    // The writer script does not use a context that another script reads in the meantime.
     let monitor = user.shell("\"$0\" get cart --json; true").wait_with_output().unwrap();
     assert!(String::from_utf8(monitor.stdout).unwrap().contains("other"));
     writer.stdin.take().unwrap().write_all(b"go\n").unwrap();
@@ -374,7 +375,7 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
     assert_eq!((writer.wait().unwrap().code(), stored), (Some(0), "stored\n".into()));
     assert_eq!(user.values("cart"), ["old, new", "other"]);
 
-    // What a program has read belongs to its caller once the program has ended.
+    // After a script has exited, the context that it read passes to its parent process.
     user.shell("\"$0\" get cart --json; true").wait_with_output().unwrap();
     assert_eq!(user.run(&["put", "cart", "both"]), (Some(0), "stored\n".into()));
     assert_eq!(user.values("cart"), ["both"]);

@@ -14,7 +14,8 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Uses a disk in memory if possible, which is hundreds of times as fast.
+/// Runs `trials` fault-injection trials on a node's storage. Uses a RAM disk if there is one,
+/// because that is hundreds of times faster.
 fn torture(trials: u64, snapshots: bool) -> DiskReport {
     let memory = Path::new("/dev/shm");
     let folder = match memory.is_dir() {
@@ -25,7 +26,8 @@ fn torture(trials: u64, snapshots: bool) -> DiskReport {
     torture_disks(folder.path(), 20_071_016, trials, snapshots, &stop).unwrap()
 }
 
-/// Shows that the next test would notice a lost write.
+/// Shows that the disk fault injection can detect a lost write: an unnoticed rollback of the disk
+/// must be reported.
 #[test]
 fn a_disk_that_goes_back_in_time_unnoticed_loses_writes() {
     let report = torture(20, true);
@@ -115,7 +117,8 @@ fn a_backup_of_a_moment_ago_is_noticed() {
         cluster.client(0).put(&key, Value::from(value), None).unwrap();
     };
     put(&cluster, "a");
-    // Rollback counters rise every 150 ms while three nodes are busy.
+    // Wait for the rollback counters to rise. In a busy cluster of three nodes, they rise every 150
+    // ms.
     std::thread::sleep(Duration::from_millis(200));
     cluster.signal(0, Signal::STOP);
     copy(&cluster.configs[0].data, &backup);
@@ -215,14 +218,14 @@ fn a_full_disk_refuses_puts_and_serves_gets() {
 /// What may happen to the data folder of a node that is down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
-    /// It is copied, and the copy takes its place.
+    /// The folder is replaced by a copy of itself.
     Copied,
     HardLinked,
     /// Its files are `chown`ed to their current owner, as some containers do at each start.
     Chowned,
-    /// The backup of an earlier stop takes its place.
+    /// The folder is replaced by a backup from an earlier stop of the node.
     Restored,
-    /// The node has lost its disk, has run on another one, and the old one comes back.
+    /// The node loses its disk and runs on a new one. Then the old disk is put back.
     Returned,
 }
 
@@ -232,7 +235,7 @@ fn run(program: &str, arguments: &[&str], paths: &[&Path]) {
 }
 
 impl Fate {
-    /// Whether the disk is rolled back afterwards.
+    /// Returns whether this event leaves the folder with outdated data.
     fn is_old(self) -> bool {
         matches!(self, Fate::Restored | Fate::Returned)
     }
@@ -265,7 +268,8 @@ impl Fate {
     }
 }
 
-/// Neither the times of files nor a clock decide whether a disk is old.
+/// A node must detect an outdated disk, and only an outdated disk, regardless of file times and of
+/// its clock.
 #[test]
 fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
     let mut cluster = Cluster::start(3, 3, 2, 2);

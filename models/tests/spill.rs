@@ -1,5 +1,5 @@
-//! The search on disk finds what the search in memory finds: by any number of workers, and after
-//! any interruption.
+//! Tests that the search on disk finds the same results as the search in memory, with any number of
+//! workers and after any interruption.
 
 use crate::{sampled, suite_up_to};
 use dynamo_models::check::{Options, check, check_spilled};
@@ -17,7 +17,8 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::{Barrier, Mutex};
 
-/// The parts of a result that depend on no engine.
+/// Formats the parts of a result that must be equal for the search in memory and the search on
+/// disk.
 fn result<A: Debug>(found: &Exploration<A>) -> String {
     let Exploration { progress: p, stopped, refuted, marks, coverage, .. } = found;
     let counts = [p.unique, p.generated, p.depth.into(), p.agreed, p.agreed_on_something];
@@ -43,7 +44,8 @@ fn scenarios_have_the_same_result_on_disk() {
     assert!(refuted >= 10, "only {refuted} counterexamples were compared");
 }
 
-/// A random graph. Each state has its steps, and a number that decides all else about it.
+/// A random graph. Each state has a list of successors, and a random number from which its other
+/// attributes are computed.
 struct Graph(Vec<(Vec<usize>, u32)>);
 
 const SAFETY: [Property; 2] = [Property::NoLostWrite, Property::Regular];
@@ -160,8 +162,8 @@ fn a_search_that_is_interrupted_again_and_again_has_the_same_end() {
     }
 }
 
-/// One of two workers. Worker 1 is lost at the exchange `last`, and worker 0 notices it at the next
-/// one.
+/// One of two workers in a distributed search that is made to fail. Worker 1 fails at message
+/// exchange number `last`, and worker 0 notices the failure at the next exchange.
 struct Doomed<'a> {
     index: usize,
     exchanges: usize,
@@ -193,8 +195,8 @@ impl Team for Doomed<'_> {
     }
 }
 
-/// Worker 0 gets one step further each time, so its checkpoint is sometimes newer than that of
-/// worker 1.
+/// Makes worker 1 fail at each message exchange in turn. Worker 0 runs one exchange longer, so its
+/// checkpoint is sometimes newer than that of worker 1.
 #[test]
 fn a_worker_can_be_lost_at_any_exchange() {
     let (graph, folder) = (Graph::of(6, 100), tempfile::tempdir().unwrap());
@@ -265,7 +267,8 @@ fn a_folder_that_is_missing_costs_the_others_nothing() {
     assert_eq!(graph.spilled(&ALL, 2, folder.path()).unwrap(), graph.expected(&ALL));
 }
 
-/// The graph is a chain, and only its last state violates a property.
+/// The last state within the state limit must still be checked. The graph is a chain of three
+/// states, the limit is three, and only the last state violates a property.
 #[test]
 fn a_state_that_is_counted_is_judged() {
     let (line, folder) =

@@ -10,7 +10,7 @@ use stateright::actor::{
 };
 use stateright::{Checker, Expectation, Model};
 
-// Timers.
+// Defects in timers.
 
 /// An actor that sets a timer at the start.
 #[derive(Clone, Copy, PartialEq)]
@@ -51,8 +51,8 @@ fn clocks(count: usize, clock: Clock) -> ActorModel<Clock> {
     )
 }
 
-/// With a periodic timer every run is a cycle, so every `eventually` holds. All our properties are
-/// `always`.
+/// Stateright defect: with a periodic timer every run is a cycle, so every `eventually` property
+/// holds vacuously. We avoid the defect by using only `always` properties.
 #[test]
 fn eventually_is_vacuous_with_a_periodic_timer() {
     let found = clocks(1, Clock::Periodic).checker().spawn_bfs().join();
@@ -61,8 +61,9 @@ fn eventually_is_vacuous_with_a_periodic_timer() {
     assert!(!reported, "false never becomes true");
 }
 
-/// Timers are hashed without their owner. So states that differ only in whose timer is set count as
-/// one. Our hosts keep their timers in a std set and are hashed one by one.
+/// Stateright defect: a timer is hashed without its owner, so states that differ only in whose
+/// timer is set count as one state. Our model avoids the defect: it keeps each node's timers in a
+/// std set, and hashes each node separately.
 #[test]
 fn timers_are_hashed_without_their_owner() {
     let count = |n, clock| {
@@ -75,7 +76,7 @@ fn timers_are_hashed_without_their_owner() {
     }
 }
 
-// Messages and crashes.
+// Defects in messages and crashes.
 
 /// A door that is shut until its timer fires. It answers a knock if it is open, and ignores it if
 /// it is shut.
@@ -166,8 +167,8 @@ fn messages_to_a_crashed_actor_are_held() {
     assert!(!can(model, "lost"), "nobody receives at a crashed actor");
 }
 
-/// The memory of a crashed actor stays part of the state until it recovers. In our model only the
-/// disk remains, so equal clusters are equal states.
+/// In Stateright, the memory of a crashed actor stays part of the state until the actor recovers.
+/// Our model keeps only the disk of a crashed node, so lost memory cannot make two states differ.
 #[test]
 fn memory_outlives_a_crash() {
     let model = door_model(Network::new_unordered_nonduplicating).max_crashes(1);
@@ -188,8 +189,8 @@ fn crashes_are_not_bounded_in_total() {
     assert!(actions.contains(&crash), "at most one crash was asked for");
 }
 
-/// `iter_all` returns a repeated message once too often, and never ends on an ordered network. Our
-/// network is a sorted `Vec`.
+/// Stateright defect: `iter_all` returns a repeated message once too often, and never ends on an
+/// ordered network. Our model avoids the defect by keeping messages in a sorted `Vec`.
 #[test]
 fn networks_list_messages_too_often() {
     let network = Network::new_unordered_nonduplicating([knock(), knock()]);

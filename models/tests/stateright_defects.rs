@@ -9,9 +9,10 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use stateright::util::HashableHashSet;
 use stateright::{Checker, HasDiscoveries, Model, Property, Representative};
 
-// Shortest traces.
+// Defects in the length of traces.
 
-/// Two counters from 0 to 20. The property that holds keeps the search from stopping early.
+/// A model with two counters from 0 to 20. One of its properties always holds, which keeps the
+/// search from stopping early.
 struct Grid;
 
 impl Model for Grid {
@@ -43,8 +44,9 @@ impl Model for Grid {
     }
 }
 
-/// A later violation replaces an earlier one, even if the search is told to stop at the first. So a
-/// breadth-first trace is not the shortest. Our own engine keeps the first.
+/// Stateright defect: a later violation replaces an earlier one, even if the search is told to stop
+/// at the first. So a breadth-first counterexample is not the shortest. Our own engine keeps the
+/// first violation.
 #[test]
 fn breadth_first_traces_are_not_the_shortest() {
     for finish in [HasDiscoveries::All, HasDiscoveries::AnyFailures] {
@@ -55,7 +57,7 @@ fn breadth_first_traces_are_not_the_shortest() {
     }
 }
 
-// Symmetry.
+// Defects in symmetry reduction.
 
 /// Six interchangeable counters from 0 to 3.
 struct Counters;
@@ -105,7 +107,7 @@ fn breadth_first_search_ignores_symmetry() {
     assert_eq!(bfs.unique_state_count(), 4096, "one of each orbit is 84");
 }
 
-// `eventually`.
+// Defects in `eventually` properties.
 
 /// A graph that is walked from 0. Every walk should reach `goal`.
 struct Walk {
@@ -147,16 +149,17 @@ fn misses(edges: &'static [(u8, u8)], goal: u8, boundary: u8) -> [bool; 2] {
     [bfs.is_some(), dfs.is_some()]
 }
 
-/// A cycle that never reaches the goal is not reported. All our properties are `always`, and judge
-/// only what has happened so far.
+/// Stateright defect: `eventually` does not report a cycle that never reaches the goal. We avoid
+/// the defect by using only `always` properties, which depend only on the run so far.
 #[test]
 fn eventually_misses_a_cycle() {
     let found = misses(&[(0, 1), (1, 0), (1, 2)], 2, 9);
     assert_eq!(found, [false, false], "0 1 0 1 … never reaches 2");
 }
 
-/// Where two paths meet, only the first one counts. So the verdict depends on the order of the
-/// actions and on the search. All our properties are `always`.
+/// Stateright defect: when two paths reach the same state, `eventually` considers only the first
+/// path. So the verdict depends on the order of the actions and on the kind of search. We avoid the
+/// defect by using only `always` properties.
 #[test]
 fn eventually_depends_on_the_order_of_actions() {
     let found = misses(&[(0, 1), (0, 2), (1, 3), (2, 3)], 1, 9);
@@ -165,8 +168,9 @@ fn eventually_depends_on_the_order_of_actions() {
     assert_eq!(found, [true, false], "0 2 3 never reaches 1");
 }
 
-/// A state whose successors are all beyond the boundary counts as a final state. Our models have no
-/// boundary: scripts and budgets of faults are finite, and the spent faults are part of the state.
+/// Stateright defect: a state whose successors are all beyond the search boundary counts as final,
+/// so `eventually` fails wrongly. Our models need no boundary: scripts and fault budgets are
+/// finite, and the state counts the faults used.
 #[test]
 fn eventually_is_violated_at_the_boundary() {
     let edges = &[(0, 1), (1, 2)];
@@ -174,7 +178,7 @@ fn eventually_is_violated_at_the_boundary() {
     assert_eq!(misses(edges, 2, 1), [true, true], "every walk reaches 2");
 }
 
-// Hashing.
+// Defects in hashing.
 
 fn same_hash<T: Hash + PartialEq>(left: &T, right: &T) -> bool {
     assert!(left != right, "different values");
@@ -196,9 +200,9 @@ fn adjacent_hashable_sets_collide() {
     assert!(same_hash(&left, &right), "hashes should differ");
 }
 
-/// The `imbl` collections have the same defect: {1, 2} {} has the same hash as {1} {2}. The std
-/// collections hash their length first. Our disk contains an `imbl` map and hashes the length
-/// itself.
+/// The `imbl` collections hash their elements without the length. So the pair of sets `({1, 2},
+/// {})` has the same hash as `({1}, {2})`. The std collections hash their length first. Our model's
+/// disk contains an `imbl` map, and therefore hashes the length itself.
 #[test]
 fn adjacent_imbl_collections_collide() {
     fn collide<T: FromIterator<u8> + Hash + PartialEq>() -> bool {

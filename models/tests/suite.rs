@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The largest scenario whose counts are compared. The larger ones have six sevenths of all states;
-/// `dynamo check` covers them.
+/// State counts are compared only for scenarios with at most this many states. The larger scenarios
+/// hold six sevenths of all states, and `dynamo check` covers them.
 const MOST_STATES: u64 = 32_000;
 
 fn scenarios() -> Vec<(String, Scenario)> {
@@ -107,8 +107,8 @@ fn every_property_but_unique_dots_is_refuted_by_some_scenario_and_holds_in_anoth
         let judged = |(_, s): &(String, Scenario)| s.expect.contains(&(property, Some(verdict)));
         scenarios.iter().any(judged)
     };
-    // The canaries refute `unique-dots`: `tests/canaries/restored.rs`, a node that keeps its old
-    // incarnation on a restored disk.
+    // No scenario of the suite refutes `unique-dots`. A canary in `tests/canaries/restored.rs`
+    // does: there a node keeps its old incarnation on a restored disk.
     for &property in Property::ALL.iter().filter(|&&p| p != Property::UniqueDots) {
         assert!(expects(property, Expectation::Refuted), "{property} can fail");
         assert!(expects(property, Expectation::Holds), "{property} can hold");

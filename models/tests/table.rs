@@ -15,7 +15,7 @@ use std::iter::repeat_n;
 const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/promises/theorems.jsonl");
 const REPORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../reports/theorems.md");
 
-/// The row that a search finds today.
+/// Runs the searches for `configuration` again, and returns the resulting table row.
 fn searched(configuration: &Configuration) -> Record {
     let effort =
         Effort { most: 1, gets: Gets::Two, reductions: Switch::On, limits: Limits::default() };
@@ -71,7 +71,8 @@ fn a_row_with_a_mistake_is_refused() {
     }
 }
 
-/// `holds`, or for example `t:7 p:10`: a premature timeout in 7 steps, or a partition in 10.
+/// Formats a cell of the table as `holds`, or as a list of violations. For example, `t:7 p:10`
+/// means that a premature timeout violates the property in 7 steps, and a partition in 10.
 fn cell_text(cell: &Cell) -> String {
     let violation = |it: &Violation| {
         let letters: String = it.faults.iter().map(|fault| fault.words().letter).collect();

@@ -34,7 +34,8 @@ fn sets() -> Vec<FaultCounts> {
     sets
 }
 
-/// The length of a shortest counterexample to each property, with exactly these budgets.
+/// Checks `configuration` with the fault budgets `set`. Returns each property with the length of
+/// its shortest counterexample, or with `None` if it holds.
 fn checked(configuration: &Configuration, set: FaultCounts) -> Vec<(Property, Option<usize>)> {
     let mut scenario = configuration.scenario(MOST);
     scenario.faults = Faults { budgets: set, ..Faults::default() };
@@ -64,8 +65,8 @@ fn a_set_of_faults_breaks_a_property_exactly_if_it_has_a_minimal_one_within() {
                 assert_eq!((theorem.property, theorem.explored_faults), (property, Some(MOST)));
                 let within = theorem.ways.iter().filter(|way| way.faults().is_within(set));
                 let about = format!("{name}, {property}, {set}");
-                // Only the table uses two writers for this property, so the results are not
-                // comparable.
+                // The table checks `linearizable` with two writers and the separate check does not,
+                // so the table may find more violations.
                 if property == Property::Linearizable {
                     assert!(within.count() > 0 || shortest.is_none(), "{about}");
                     continue;
@@ -121,7 +122,8 @@ fn configurations_have_names() {
     }
 }
 
-/// A less restricted scenario, with three concurrent gets, is broken by the same faults.
+/// The standard scenario has only two gets. A larger scenario, with three concurrent gets, must be
+/// broken by the same sets of faults.
 #[test]
 fn two_gets_together_are_as_good_as_three() {
     let found = |configuration: &Configuration, gets| {
@@ -140,7 +142,8 @@ fn two_gets_together_are_as_good_as_three() {
         let [(two, fewer), (three, more)] =
             [Gets::Two, Gets::Three].map(|gets| found(&configuration, gets));
         for ((property, two), three) in PROPERTIES.iter().zip(two).zip(three) {
-            // A get may repair the replicas. Without one, more faults break `converges`.
+            // An additional get may repair the replicas, so fewer sets of faults may break
+            // `converges`.
             match property {
                 Property::Converges => assert!(three.is_subset(&two), "{configuration}"),
                 _ => assert_eq!(two, three, "{configuration}, {property}"),

@@ -36,7 +36,8 @@ fn answers(scenario: &Scenario) -> Vec<(Answer, Expectation)> {
     scenario.expect.iter().filter_map(answer).collect()
 }
 
-/// The cluster, the scripts, the fault, and the properties that are refuted.
+/// Scenarios with known violations. Each entry has cluster settings, client scripts, a fault
+/// budget, and the properties that are refuted.
 const REFUTED: [(&str, &str, &str, &str); 11] = [
     (
         "nodes=2 n=2 r=1 w=2 read-repair='off'",
@@ -84,7 +85,7 @@ const REFUTED: [(&str, &str, &str, &str); 11] = [
         "timeouts=1",
         "no-lost-write",
     ),
-    // The fallback of a single owner keeps its hint.
+    // Handoff is off, so the fallback never delivers its hint to the only owner.
     (
         "nodes=2 n=1 r=1 w=1 quorum='sloppy' handoff='off'",
         "get k@1,put k@1",

@@ -12,7 +12,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-/// Long enough for a loaded machine.
+/// How long a test waits for the page. The limit is generous because the machine may be busy.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// Chromium or Chrome, if one is on PATH.
@@ -159,7 +159,7 @@ impl Page {
         }
     }
 
-    /// Waits until everything that the page has asked is answered.
+    /// Waits until all of the page's pending queries have been answered.
     #[track_caller]
     pub(crate) fn settle(&mut self) {
         self.wait("!document.querySelector('[data-ask], [aria-busy]')");
@@ -192,7 +192,7 @@ impl Page {
         }
     }
 
-    /// Takes a picture of what can be seen, and keeps it in `docs/images` if `UPDATE` is set.
+    /// Takes a screenshot, and saves it in `docs/images` if `UPDATE` is set.
     pub(crate) fn picture(&mut self, name: &str) {
         let shot = self.command("Page.captureScreenshot", json!({ "format": "png" }));
         let picture = BASE64_STANDARD.decode(shot["data"].as_str().unwrap()).unwrap();

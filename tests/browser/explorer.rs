@@ -6,15 +6,16 @@ use serde_json::Value;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
-/// Scenarios with their flags, each with the property at whose counterexample the page opens.
+/// The scenarios to explore, with their flags. The second field names the property whose
+/// counterexample the page must show first, if any.
 const SCENARIOS: [(&str, Option<&str>); 3] = [
     ("lecture-322-concurrent", Some("monotonic-reads")),
     ("hint-handoff-off", Some("converges")),
     ("hint --property no-lost-write --property converges --property available-writes", None),
 ];
 
-/// A function for the page: the first element that fits a selector, if the reader sees it without
-/// scrolling.
+/// JavaScript that defines `inSight(selector)`. The function returns the first matching element
+/// that is visible without scrolling.
 const IN_SIGHT: &str = "window.inSight = (selector) => [...document.querySelectorAll(selector)].find((one) => { \
     const box = one.getBoundingClientRect(), frame = one.closest('.hscroll')?.getBoundingClientRect(); \
     return box.height > 0 && box.bottom > (frame?.top ?? 0) && box.bottom <= Math.min(innerHeight, frame?.bottom ?? innerHeight); })";
@@ -46,7 +47,7 @@ impl Explorer {
 }
 
 impl Drop for Explorer {
-    /// Stops it like Ctrl-C, so that it removes its folder.
+    /// Sends SIGINT to `dynamo explore`, so that the process removes its folder before it exits.
     fn drop(&mut self) {
         let _ = Command::new("kill").args(["-INT", &self.process.id().to_string()]).status();
         let _ = self.process.wait();
@@ -73,8 +74,8 @@ pub(crate) fn actors() {
     expect_cycle(&mut page, "actor");
 }
 
-/// A livelock, opened by the address without a path. The names of the nodes stay in sight above its
-/// long diagram.
+/// Opens the Explorer's start page for a scenario with a livelock, and checks that it shows the
+/// cycle. The node names must stay visible above the long diagram.
 fn expect_cycle(page: &mut Page, encoding: &str) {
     let explorer = Explorer::start("reap-livelock", encoding);
     explorer.show(page, explorer.link.split('#').next().unwrap());

@@ -1,6 +1,6 @@
-//! Tests of the page of `dynamo web` in a real browser, with both engines, and of the Explorer.
-//! Where there is no Chromium, or no target `wasm32-unknown-unknown` for the page without a server,
-//! they count as ignored.
+//! Tests the page of `dynamo web` (with and without a server) and the Explorer in a real browser.
+//! The tests are ignored if Chromium is missing. The test without a server also needs the Rust
+//! target `wasm32-unknown-unknown`.
 
 mod chromium;
 mod explorer;

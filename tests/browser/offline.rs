@@ -11,7 +11,7 @@ use std::process::Command;
 /// `WHOLE=1 cargo test --test browser`.
 const MOST_STATES: u64 = 2_000;
 
-/// The largest file, in bytes.
+/// The maximum size of the generated HTML file, in bytes.
 const MAX_BYTES: u64 = 5_000_000;
 
 pub(crate) fn everything() {
@@ -30,7 +30,7 @@ pub(crate) fn everything() {
         page.go_offline();
         page
     };
-    // A page searches on one thread.
+    // A page uses only one thread for its searches, so run two pages in parallel.
     std::thread::scope(|scope| {
         scope.spawn(|| verdicts(&mut open(), root));
         let mut page = open();
@@ -40,8 +40,8 @@ pub(crate) fn everything() {
     });
 }
 
-/// The module finds the same verdicts, counts and lengths as the native checker, whose results are
-/// in the golden file of the suite.
+/// Checks that the WebAssembly checker finds the same verdicts, state counts and trace lengths as
+/// the native checker. The native results come from the suite's golden file.
 fn verdicts(page: &mut Page, root: &Path) {
     let golden = fs::read_to_string(root.join("models/tests/golden/suite.txt")).unwrap();
     let golden: BTreeMap<&str, &str> =

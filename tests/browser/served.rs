@@ -26,7 +26,7 @@ impl Served {
 }
 
 impl Drop for Served {
-    /// Stops it like Ctrl-C, so that its nodes exit and their data is removed.
+    /// Sends SIGINT to `dynamo web`, so that its nodes exit and their data is removed.
     fn drop(&mut self) {
         let id = self.process.id().to_string();
         let _ = Command::new("kill").args(["-INT", &id]).status();

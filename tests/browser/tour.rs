@@ -1,9 +1,9 @@
-//! What a reader does on the page, whichever engine answers.
+//! User interactions with the web page. The tests run them both with and without a server.
 
 use crate::chromium::{DESKTOP, Look, PHONE, Page};
 
-/// Changes R, sees a guarantee break, opens its run, steps, branches, and opens the link of what is
-/// shown.
+/// Tests the page of guarantees: lowers R until a guarantee breaks, and opens the counterexample.
+/// Then steps through the run, branches off, and reopens the result from its link.
 pub(crate) fn promises(page: &mut Page, address: &str) {
     page.go_to(&format!("{address}#promises?n=3&r=2&w=2&quorum=strict"));
     page.settle();
@@ -61,8 +61,8 @@ fn run(page: &mut Page, address: &str) {
     page.wait("document.querySelector('.refusal')?.textContent.includes('another version')");
 }
 
-/// Saves the run that is open as a trace file, and gives it back to the page: dropped, and damaged
-/// through the button.
+/// Saves the open run as a trace file, and loads the file into the page twice: once by drag and
+/// drop, and once in damaged form through the upload button.
 fn file(page: &mut Page) {
     let told =
         "[...document.querySelectorAll('.story .jump')].map((one) => one.textContent).join()";
@@ -88,8 +88,8 @@ fn file(page: &mut Page) {
     page.wait("document.querySelector('.notice')?.textContent.includes('After step 1, n0 is in another state')");
 }
 
-/// Founds the cluster of the "Dynamo Simulator", loads it, fails two nodes, and sees the hints come
-/// and go.
+/// Starts a cluster on the "Dynamo Simulator" page, sends it requests, and fails two nodes. Checks
+/// that hints are stored and later handed off.
 pub(crate) fn cluster(page: &mut Page, address: &str, nodes_are: &str) {
     page.go_to(&format!("{address}#cluster"));
     page.settle();

@@ -110,8 +110,9 @@ fn readme_and_architecture_are_short() {
     }
 }
 
-/// The whole suite would take a minute. Its verdicts are tested elsewhere, so the scenario files
-/// are enough to know the output of `dynamo check`.
+/// Checks the counts that `docs/check.md` shows for the suite. Running the suite would take a
+/// minute, so the test counts the expected verdicts in the scenario files. Other tests check those
+/// verdicts.
 #[test]
 fn the_manual_counts_the_suite() {
     let page = fs::read_to_string(root().join("docs/check.md")).unwrap();
@@ -146,8 +147,8 @@ fn every_property_is_explained() {
     }
 }
 
-/// The names of counters appear in the code as `.count("NAME")`, and as the values of `of_note` and
-/// `counter_of`.
+/// Every counter must be documented in `docs/formats.md`. The test finds counter names in the code:
+/// in calls `.count("NAME")`, and in the results of `of_note` and `counter_of`.
 #[test]
 fn every_counter_is_explained() {
     let page = fs::read_to_string(root().join("docs/formats.md")).unwrap();
@@ -179,7 +180,8 @@ fn every_setting_is_explained() {
     assert!(missing.is_empty(), "docs/cluster.md does not explain these settings: {missing:?}");
 }
 
-/// The keys of a table are those that the parser lists when it refuses an unknown one.
+/// Every key of a scenario file must be documented. The test gets the keys of each TOML table from
+/// the parser's error message for an unknown key.
 #[test]
 fn every_key_of_a_scenario_is_explained() {
     let read = |page| fs::read_to_string(root().join("docs").join(page)).unwrap();

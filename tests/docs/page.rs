@@ -5,7 +5,7 @@ pub struct Block<'a> {
     /// The line of its opening fence.
     pub line: usize,
     pub language: &'a str,
-    /// The comments directly before it.
+    /// The HTML comments directly before the block.
     pub marks: Vec<&'a str>,
     pub lines: Vec<&'a str>,
 }

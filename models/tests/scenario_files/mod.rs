@@ -52,7 +52,8 @@ fn parse(text: &str) -> Result<Scenario, ScenarioError> {
     Scenario::parse(text, "x.toml")
 }
 
-/// The valid file with one edit. The edit must match.
+/// Returns the valid scenario file with the first `from` replaced by `to`. Panics if `from` does
+/// not occur.
 fn edited(from: &str, to: &str) -> String {
     assert!(GOOD.contains(from), "`{from}` is not in the good file");
     GOOD.replacen(from, to, 1)
@@ -124,7 +125,8 @@ fn everything_written_is_read() {
 fn what_is_absent_has_its_default() {
     let text = "format = 1\ntitle = \"t\"\n[cluster]\nn = 3\nr = 1\nw = 2\n\
                 [[client]]\nsteps = [\"get k\"]";
-    // Nothing is written, so nothing can come back or share a name.
+    // The scenario has no put, so no deleted value can come back and no dot can be used twice.
+    // These two properties are therefore not checked by default.
     let by_itself = [Property::UniqueDots, Property::NoResurrection];
     let all = Property::ALL.iter().filter(|it| it.is_usual() && !by_itself.contains(it));
     let all = all.map(|&property| (property, None));
@@ -255,7 +257,8 @@ fn the_standard_scenario_of_one_node_asks_that_node() {
 
 #[test]
 fn the_hash_is_of_the_content() {
-    // The values that older scenarios implied, before the defaults were aligned with a node's file.
+    // Spell out the two settings with which the hash below was computed. They differ from the
+    // defaults.
     let older = edited("\"blocking\"", "\"blocking\"\nanti-entropy = \"off\"\npartitions = 64");
     let hash = parse(&older).expect("good").content_hash();
     let reordered = older

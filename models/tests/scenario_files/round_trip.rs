@@ -109,7 +109,8 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
     let faults = (budgets, option::of(0..=MAX_BUDGET)).prop_map(|(budgets, total)| Faults {
         budgets: Fault::ALL.iter().copied().zip(budgets).collect(),
         total,
-        // Restored disks exclude reaping, which is on in half of these clusters.
+        // A scenario cannot combine restored disks with the reaping of tombstones, and half of the
+        // generated clusters reap.
         restored_disks: false,
         unnoticed: false,
         ..Faults::default()
@@ -173,7 +174,8 @@ fn placement(nodes: u8, which: u8) -> Placement {
     }
 }
 
-/// Removes the parts that the rest of the scenario makes impossible.
+/// Removes the network partitions and the required mechanisms that the scenario's other settings
+/// rule out.
 fn possible(scenario: &mut Scenario) {
     if scenario.faults.check(&scenario.cluster).is_err() {
         scenario.faults.budgets[Fault::Partition] = 0;

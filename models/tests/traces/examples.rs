@@ -26,8 +26,8 @@ fn run_to(scenario: &Scenario, mechanisms: &[Mechanism]) -> Trace {
     }
 }
 
-/// Replays the run on the model that is neither packed nor reduced. Returns the marks of each step
-/// after the setup.
+/// Replays `run` on the plain model, without packing or reductions. For each step after the setup,
+/// returns the mechanisms that occurred in it.
 fn marks_of_steps(run: &Trace) -> Vec<Marks> {
     let model = ClusterModel::new(run.model.scenario()).expect("a cluster");
     let mut state = model.initial();
@@ -57,8 +57,8 @@ fn each_mechanism_of_the_suite_has_a_run_whose_last_step_is_the_first_to_reach_i
     assert!(missing.is_empty(), "the sample has no run to {missing:?}");
 }
 
-/// The fewest steps that reach all `mechanisms`, by a search that keeps whole states and shares no
-/// code with the engine.
+/// Returns the length of the shortest run in which all `mechanisms` occur. This search keeps whole
+/// states and shares no code with the engine.
 fn fewest_steps(scenario: &Scenario, mechanisms: &[Mechanism]) -> usize {
     let model = ClusterModel::new(scenario).expect("a cluster");
     let mut layer: HashSet<(State, Marks)> = HashSet::from([(model.initial(), Marks::default())]);
@@ -119,7 +119,8 @@ fn a_saved_example_replays_only_if_it_reaches_what_it_names() {
     assert!(refusal(&unknown).contains("hint-eaten"));
 }
 
-/// Sx, Sy and Sz are n0, n1 and n2. D1 to D5 are v1 to v5.
+/// Reproduces Figure 3 of the Dynamo paper. The paper's nodes Sx, Sy and Sz are n0, n1 and n2 here.
+/// Its versions D1 to D5 are v1 to v5.
 #[test]
 fn figure_3_has_the_five_versions_of_the_paper() {
     let scenario = of_suite("figure-3");

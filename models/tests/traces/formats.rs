@@ -121,7 +121,7 @@ fn the_last_event_knows_what_led_to_it() {
     let trace = refuted(STALE, Property::MonotonicReads);
     let log = shiviz(&trace);
     let last = log.lines().last().expect("a last line");
-    // The last answer follows the reader's own events, events on both replicas, and the writer's
-    // call.
+    // The vector clock of the last answer covers the reader's own events, events on both replicas,
+    // and the writer's request.
     assert_eq!(last, r#"c1 {"c0":1,"c1":4,"n0":2,"n1":1}"#);
 }

@@ -69,7 +69,8 @@ fn model(text: &str) -> ClusterModel {
     model_for(&scenario(text), None).expect("a cluster")
 }
 
-/// The trace of the actions whose texts begin with `beginnings`.
+/// Builds a trace of the scenario `text`. Step i takes the first possible action whose description
+/// starts with `beginnings[i]`.
 fn follow(text: &str, beginnings: &[&str]) -> Trace {
     let mut trace = Trace::new(&model(text), None, &[]);
     for beginning in beginnings {

@@ -13,7 +13,8 @@ fn merged(carts: &[&Contents]) -> Contents {
     Contents::merged(&Vec::from_iter(carts.iter().map(|cart| sibling(cart.to_value())))).unwrap()
 }
 
-/// Carts with few tags and few, awkward items, so that they share adds.
+/// Generates carts from a few tags and a few items with special characters. The sets are small so
+/// that different carts often contain the same add operation.
 fn any_cart() -> impl Strategy<Value = Contents> {
     let item = select(&["", "milk", "a b", "#1", "%20", "%2523", "-é]"]);
     vec((any::<bool>(), select(Merge::ALL), item, 0..3_u64), 0..8).prop_map(|edits| {

@@ -13,7 +13,8 @@ mod versions;
 
 use dynamo_allocator as _;
 
-/// The cases of a slow property test: a quarter of `all`, unless `WHOLE` is set.
+/// Returns how many cases a slow property test runs: `all` if the environment variable `WHOLE` is
+/// set, otherwise a quarter of `all`.
 fn sample(all: u32) -> u32 {
     if std::env::var_os("WHOLE").is_some() { all } else { all / 4 }
 }

@@ -16,19 +16,20 @@ fn layout(count: u64) -> Layout {
     Layout::new(PARTS, 1, members(count)).expect("a valid layout")
 }
 
-/// The plans that compete for the next version: each adds another one of three nodes.
+/// Returns three competing proposals for the layout after `current`. Each adds a different node.
 fn plans(current: &Layout) -> Vec<Layout> {
     let next = current.members().len() as u64;
     (0..3).map(|i| current.join(member(10 * next + i, 1, None)).unwrap()).collect()
 }
 
-/// A membership that a node can have in a run. `version` changes have ended before. The plan with
-/// the largest hash won each time, so these versions are the same on every node.
+/// A recipe for a membership that a node can have during a run. `version` layout changes have
+/// already ended. The proposal with the largest hash won each of them, so all nodes agree on these
+/// earlier layouts.
 #[derive(Clone, Debug)]
 struct Way {
     version: usize,
-    /// The plan that is proposed. Once the change has left its first stage, it is always the one
-    /// with the largest hash.
+    /// The index of the proposed layout, if there is a proposal. After the first stage of the
+    /// change, the proposal is always the one with the largest hash.
     proposed: Option<usize>,
     /// Whether the proposal is being withdrawn.
     withdrawn: bool,
@@ -87,7 +88,8 @@ impl Way {
 }
 
 proptest! {
-    /// E10: the order and the number of gossip messages do not matter.
+    /// Guards against museum bug E10: the merged membership must not depend on the order or the
+    /// number of gossip messages.
     #[test]
     fn a_merge_is_commutative_associative_and_idempotent(a in way(), b in way(), c in way()) {
         let [a, b, c] = [a, b, c].map(|way| way.membership());
@@ -97,7 +99,7 @@ proptest! {
         prop_assert_eq!(a.merge(&b).merge(&a), a.merge(&b));
     }
 
-    /// F1: a merge never returns to an earlier version or phase.
+    /// Guards against museum bug F1: a merge never returns to an earlier version or phase.
     #[test]
     fn a_merge_never_goes_back(a in way(), b in way()) {
         let [a, b] = [a, b].map(|way| way.membership());
@@ -133,7 +135,8 @@ proptest! {
         prop_assert!(!after.has(old) && after.has(NodeId(1000)));
     }
 
-    /// Webster's method never moves a partition between two members whose weights stay.
+    /// When one member's weight changes, partitions move only to or from that member. Webster's
+    /// method, which apportions the partitions, never moves one between two other members.
     #[test]
     fn another_weight_moves_partitions_to_the_member_or_from_it(
         layout in layouts_of(3..=3),
@@ -240,8 +243,8 @@ fn a_change_waits_for_all_members_of_both_layouts_but_those_declared_down() {
     assert!(one.declare_down(NodeId(3)).has_majority(), "it has no say yet");
 }
 
-/// A member that was declared down may come back without the copies that it should hold, so it is
-/// recorded as absent. A member that has left is not.
+/// A member that was declared down during a change may come back without the copies that it should
+/// hold. The membership therefore records it as absent, unless the change removed it.
 #[test]
 fn absent_is_who_was_declared_down_and_stays() {
     let next = layout(3).leave(NodeId(0)).unwrap();
@@ -268,8 +271,9 @@ fn of_two_proposals_the_larger_hash_stays_and_the_farther_stage_wins_over_it() {
     assert_eq!(moving.merge(&large), moving);
 }
 
-/// A node that has begun to move data has not agreed to the withdrawal, and all others must follow
-/// it.
+/// In a merge, a withdrawal wins over any change that is only proposed, but loses to a change that
+/// is moving data. A node that moves data has not agreed to the withdrawal, so all other nodes must
+/// follow that node.
 #[test]
 fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
     let founding = Membership::founding(layout(3), &());
@@ -283,8 +287,8 @@ fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
         assert_eq!(moving.merge(&withdrawn), moving);
         assert_eq!(withdrawn.merge(&moving), moving);
     }
-    // A node that moves data cannot have confirmed the withdrawal in both rounds, so the change
-    // that moves still wins.
+    // The change that is moving data also wins over a withdrawal in its second stage. A node that
+    // moves data cannot have confirmed both rounds of the withdrawal.
     let sealed = withdrawn.advance();
     assert_eq!(sealed.view(), founding.view());
     let moving = founding.propose(plans(founding.current())[0].clone()).advance();
@@ -295,7 +299,8 @@ fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
     assert!(founding.view().is_before(&after.view()), "what is still proposed then is outdated");
 }
 
-/// The last change ended without n1. A withdrawn change does not alter that.
+/// n1 was declared down when the last layout change ended, so it is recorded as absent. A later
+/// change that is withdrawn must keep that record.
 #[test]
 fn whoever_is_absent_is_so_after_a_withdrawal() {
     let moving = Membership::founding(layout(3), &()).propose(layout(4)).advance();
@@ -314,7 +319,8 @@ fn whoever_is_declared_down_anywhere_is_down_everywhere() {
     assert_eq!(b.merge(&a.advance()), both);
 }
 
-/// n1 learns that n0 is down, then of a withdrawal, and then of nodes that have begun to move data.
+/// A declaration that n0 is down must survive a withdrawal. Here a node learns of the declaration,
+/// then of a withdrawal, and then that other nodes have begun to move data.
 #[test]
 fn what_was_declared_outlives_the_change_that_it_was_declared_in() {
     let founding = Membership::founding(layout(3), &());
@@ -337,7 +343,7 @@ fn another_cluster_is_no_news() {
     assert_eq!(a.merge(&later), a);
 }
 
-/// The encoding has no digest, so a peer cannot send a wrong one.
+/// An encoded membership does not contain its digest, so a peer cannot send a wrong digest.
 #[test]
 fn a_digest_is_never_sent() {
     let membership = Membership::founding(layout(2), &());

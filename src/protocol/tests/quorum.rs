@@ -3,7 +3,7 @@
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::quorum::{Standing, Tally, Target};
 
-/// The number of nodes that answer. At least the last one was never asked.
+/// The number of nodes that may answer. The last node is never asked, so its answer must not count.
 const NODES: u64 = 4;
 
 fn primary(node: u64) -> Target {
@@ -21,8 +21,8 @@ enum Say {
     No(u64),
 }
 
-/// The second implementation: it keeps all answers in order and evaluates them again for each
-/// question.
+/// A simple reference implementation of the quorum tally. It stores all answers in order, and
+/// recomputes its result on every call.
 #[derive(Clone)]
 struct Twin {
     asked: u64,
@@ -58,8 +58,8 @@ impl Twin {
     }
 }
 
-/// Compares both implementations, then tries every further answer of every node, up to `depth`
-/// answers. Counts in `seen` how often each standing occurred.
+/// Asserts that the tally and the reference implementation agree. Then recurses with every possible
+/// next answer, up to `depth` answers. `seen` counts how often each quorum outcome occurred.
 fn compare(tally: &Tally, twin: &Twin, depth: u32, seen: &mut [u32; 3]) {
     assert_eq!(tally.standing(), twin.standing(), "{:?}", twin.said);
     assert_eq!(tally.silent().collect::<Vec<_>>(), twin.who(None));

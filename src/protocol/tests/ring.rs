@@ -7,7 +7,8 @@ use dynamo_protocol::ring::{Layout, Member, Position, Ring, Strategy as Partitio
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// T for the statistical laws. The standard deviation of a node's share is then 1/16, or 6 %.
+/// The number of tokens per node (T in the paper) in the statistical tests. With 256 tokens, the
+/// relative standard deviation of a node's share is 1/16, or 6 %.
 const TOKENS: u32 = 256;
 
 /// The deviation that the statistical laws allow: more than five standard deviations, so that a
@@ -34,8 +35,8 @@ proptest! {
     #[test]
     fn lists_are_as_defined(layout in layouts(), positions in prop::collection::vec(any::<u128>(), 32)) {
         let ring = Ring::new(&layout);
-        // Also check the position of a token and the one before it, where an error of one would
-        // show.
+        // Also check each token's position and the position just before it, to catch off-by-one
+        // errors.
         let tokens = layout.members().iter().map(|m| Position::of(format!("{}:0", m.name).as_bytes()).0);
         let edges = tokens.flat_map(|token| [token, token.wrapping_sub(1)]);
         for position in positions.into_iter().chain(edges).chain([0, u128::MAX]) {
@@ -175,7 +176,8 @@ proptest! {
             }
         }
         let moved = layout.owners().iter().zip(joined.owners()).filter(|(a, b)| a != b).count();
-        // With one partition more, the joiner would only have what another member has just lost.
+        // The joining node gets its share rounded down. One more partition would only make it as
+        // large as the member that gave up the partition was before.
         prop_assert_eq!(moved, partitions as usize / joined.members().len());
     }
 

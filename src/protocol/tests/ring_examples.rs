@@ -65,8 +65,8 @@ fn figure_2_d_stores_the_three_ranges_before_it() {
 fn figure_2_load_is_what_a_node_stores_of_three_ranges() {
     let load = figure_2().load();
     assert_eq!(load[&D], 300, "(A,B], (B,C] and (C,D]");
-    // The range from 700 around to 100 ends at A. The nodes A, B and C store it, and two ranges of
-    // 100 positions each.
+    // The large range from 700 wraps around to 100, and ends at A. Each of A, B and C stores this
+    // range and two ranges of 100 positions.
     let around = u128::MAX - 599;
     assert_eq!((load[&A], load[&B], load[&C]), (around + 200, around + 200, around + 200));
     let everywhere = Ring::from_tokens(2, &[(Position(7), A), (Position(9), B)]).unwrap();
@@ -253,7 +253,7 @@ fn limits_hold_up_to_the_last_one() {
     let refusal = lay(tokens(u32::MAX), vec![member(0, u32::MAX, None)]).unwrap_err();
     assert!(matches!(refusal, LayoutError::TooManyTokens { .. }), "{refusal}");
 
-    // 128 members of 4096 tokens fill the 2^26 places exactly.
+    // 128 members with 4096 tokens each reach the ring's size limit of 2^26 entries exactly.
     assert!(lay(tokens(MAX_TOKENS_PER_NODE), members(128)).is_ok());
     let refusal = lay(tokens(MAX_TOKENS_PER_NODE), members(129)).unwrap_err();
     assert!(matches!(refusal, LayoutError::RingTooLarge { members: 129, .. }), "{refusal}");

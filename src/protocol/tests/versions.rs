@@ -26,18 +26,19 @@ enum Step {
     Merge { from: usize, to: usize },
 }
 
-/// A set of puts, each named by its number. It replaces clocks in the expectations.
+/// A set of puts, each identified by its number. The tests compute expected results from these
+/// sets, without version vectors.
 type Puts = BTreeSet<u64>;
 
 /// Copies of one key, and for each of them the puts that it must reflect, tracked without clocks.
 struct History {
     versioning: Versioning,
-    /// Whether all nodes give the same dots, as in bug A5.
+    /// Whether different nodes issue the same dots, as in museum bug A5.
     shared_dots: bool,
     copies: Vec<Object>,
-    /// The puts that each copy knows, directly or through a context.
+    /// For each copy, the puts that it has seen, directly or through a put's context.
     heard: Vec<Puts>,
-    /// The puts that each put has read, and so replaced.
+    /// For each put, the earlier puts that its client had read, and that it therefore replaces.
     replaced: BTreeMap<u64, Puts>,
     reads: Vec<(Context, Puts)>,
     dots: BTreeMap<u64, u64>,
@@ -288,7 +289,8 @@ fn clock_of(object: &Object) -> VectorClock {
     }
 }
 
-/// A put through `node`, with `number` as the time, the counter and the name of the put.
+/// Applies a put that `node` coordinates to `copy`. `number` serves as the put's timestamp, its dot
+/// counter and its id.
 fn put(scheme: Versioning, copy: &Object, context: &Context, node: u64, number: u64) -> Object {
     let new = NewVersion::new(dot(node, number), Stamp(number));
     scheme.put(copy, context, NodeId(node), new, written(number))
@@ -322,7 +324,8 @@ fn figure_3_of_the_paper_comes_out_as_printed() {
     assert!(d5.includes(&d3) && d5.includes(&d4));
 }
 
-/// D4.4-8: a clock of ten pairs at the limit, and a put by an eleventh node that has read all ten.
+/// A vector clock has reached its limit of ten entries. An eleventh node then coordinates a put
+/// that has read this version. The new clock is truncated, so the two versions look concurrent.
 #[test]
 fn a_truncated_clock_is_taken_for_a_rival_of_its_own_ancestor() {
     let descendant = |limit| {
@@ -343,7 +346,8 @@ fn a_truncated_clock_is_taken_for_a_rival_of_its_own_ancestor() {
     assert_eq!(held(&ten.merge(&next)), Puts::from([10, 11]), "a false sibling");
 }
 
-/// D4.4-9: with limit 2, puts through nodes 1, 2, 3, 1, 2 end with the clock of the second put.
+/// Vector clocks are truncated to two entries. After puts through nodes 1, 2, 3, 1 and 2, the last
+/// put has the same clock as the second put.
 #[test]
 fn truncation_lets_a_counter_restart_and_reuse_an_old_clock() {
     let scheme = Versioning::VectorClock { limit: Some(2) };
@@ -366,7 +370,7 @@ fn truncation_spares_the_pair_of_the_writing_coordinator_even_if_its_clock_is_be
     assert_eq!(held(&second), Puts::from([7, 50]), "limit 1 makes a false sibling, no loss");
 }
 
-/// A1 and D4.4-10: the paper's vector clocks lose a write without any fault.
+/// Shows museum bug A1: the paper's vector clocks lose a write without any fault.
 #[test]
 fn two_puts_with_one_context_through_one_coordinator_lose_a_write_under_vector_clocks_only() {
     let after = |scheme: Versioning| {

@@ -20,10 +20,11 @@ use std::sync::Arc;
 /// The key of most tests.
 pub(crate) const KEY: &str = "cart-of-client-1";
 
-/// A session that is older than all sessions of the tests.
+/// A session id that is older than every session that the tests use.
 pub(crate) const BEFORE: ClientId = ClientId(0);
 
-/// A disk in memory: the records that the node sees, and those that a crash leaves.
+/// An in-memory disk. `seen` holds the records that the node reads, and `durable` holds the records
+/// that survive a crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Disk {
     pub(crate) seen: BTreeMap<RecordKey, Record>,
@@ -128,18 +129,18 @@ impl Setup {
         Arc::new(Config::new(settings, ring).unwrap())
     }
 
-    /// The same with sloppy quorums.
+    /// Returns this setup with sloppy quorums.
     pub(crate) fn sloppy(self) -> Setup {
         Setup { settings: Settings { quorum: Quorum::Sloppy, ..self.settings }, ..self }
     }
 
-    /// The same with another durability.
+    /// Returns this setup with the given durability mode.
     pub(crate) fn writing(self, durability: DurabilityMode) -> Setup {
         Setup { settings: Settings { durability, ..self.settings }, ..self }
     }
 
-    /// Node `id` after it has lost its disk and started on an empty one, with the effects of that
-    /// start.
+    /// Starts node `id` on an empty disk, as after a disk loss. Returns the node and the effects of
+    /// the start.
     pub(crate) fn amnesiac(self, id: u64, incarnation: u64) -> (Host, Vec<Effect>) {
         let mut host = Host::new(self, id, Disk::default());
         let incarnation = Incarnation(incarnation);
@@ -185,7 +186,7 @@ impl Host {
         self.take(Input::Client { request, ambient })
     }
 
-    /// Handles another node's message, sent under the same layouts.
+    /// Handles `message` from node `from`, as if the sender used the same layouts as this node.
     pub(crate) fn hear(&mut self, from: u64, message: Message) -> Vec<Effect> {
         let (from, ambient) = (NodeId(from), self.fresh());
         let view = self.node.view();
@@ -211,7 +212,8 @@ impl Host {
         self.started_after(disk, BEFORE)
     }
 
-    /// The same, where `latest` is the highest session that can have begun.
+    /// Restarts the node on `disk`, and returns it with the effects of the start. `latest` is the
+    /// highest session id that can have been used before the restart.
     pub(crate) fn started_after(&self, disk: Disk, latest: ClientId) -> (Host, Vec<Effect>) {
         let node = Node::new(self.setup.config(), self.node.id(), disk);
         let mut host = Host { node, ..self.clone() };
@@ -220,7 +222,7 @@ impl Host {
         (host, effects)
     }
 
-    /// The node, made from its memory and its disk.
+    /// Rebuilds the node from a snapshot of its memory and a copy of its disk.
     pub(crate) fn recalled(&self, config: Arc<Config>) -> Host {
         let (memory, disk) = (self.node.memory(), self.node.store().clone());
         let node = Node::recall(config, disk, &memory).expect("a memory");
@@ -258,7 +260,7 @@ pub(crate) fn values_of(object: &Object) -> Vec<String> {
     values
 }
 
-/// The name of the first request of session `client`.
+/// Returns the id of the first request of session `client`.
 pub(crate) const fn id(client: u64) -> RequestId {
     RequestId { client: ClientId(client), sequence: 1 }
 }
@@ -279,7 +281,7 @@ pub(crate) fn write(client: u64, context: Option<Context>, value: Option<&str>) 
     Request { id: id(client), key: Key::from(KEY), operation, quorum: None }
 }
 
-/// The object that a blind put of `value` makes through node `id`.
+/// Returns the object that results when node `id` coordinates a blind put of `value`.
 pub(crate) fn object_of(setup: Setup, id: u64, client: u64, value: &str) -> Object {
     let (n, nodes) = (id as usize + 1, id + 1);
     let mut host = Setup { n, nodes, r: 1, w: 1, ..setup }.node(id);
@@ -287,17 +289,19 @@ pub(crate) fn object_of(setup: Setup, id: u64, client: u64, value: &str) -> Obje
     host.copy().expect("the put is stored")
 }
 
-/// A read on behalf of a get of session `client`.
+/// Builds the `Read` message that a coordinator sends to a replica for a get of session `client`.
 pub(crate) fn read_for(client: u64) -> Message {
     Message::SameLayout(SameLayout::Read { id: id(client), key: KEY.into(), home: None })
 }
 
-/// A replication on behalf of a put of session `client`.
+/// Builds the `Replicate` message that a coordinator sends to an owner for a put of session
+/// `client`.
 pub(crate) fn replicate(client: u64, object: Object) -> Message {
     replicate_as(client, object, None)
 }
 
-/// The same, sent to a fallback for `home`.
+/// Builds the `Replicate` message for a put of session `client`. If `home` is set, the receiver is
+/// a fallback and stores the object as a hint for that owner.
 pub(crate) fn replicate_as(client: u64, object: Object, home: Option<u64>) -> Message {
     let (key, home, durability) = (KEY.into(), home.map(NodeId), Durability::Durable);
     Message::SameLayout(SameLayout::Replicate { id: id(client), key, object, home, durability })
@@ -312,12 +316,12 @@ pub(crate) fn nodes(ids: &[u64]) -> Vec<NodeId> {
     ids.iter().copied().map(NodeId).collect()
 }
 
-/// The replicas that an answer names.
+/// Builds the lists of owners and fallbacks that an answer to a client reports.
 pub(crate) fn replicas(primaries: &[u64], fallbacks: &[u64]) -> Replicas {
     Replicas { primaries: nodes(primaries), fallbacks: nodes(fallbacks) }
 }
 
-/// The answer to a put that these owners hold.
+/// Builds the `Stored` answer to a put that the owners `primaries` have acknowledged.
 pub(crate) fn stored(primaries: &[u64]) -> Answer {
     Answer::Stored { replicas: replicas(primaries, &[]) }
 }
@@ -339,7 +343,7 @@ pub(crate) fn ignored(why: Ignored) -> Vec<Effect> {
     vec![Effect::Note(Note::Ignored(why))]
 }
 
-/// The messages sent, each with its receiver.
+/// Returns the messages that `effects` send, each with its receiver.
 pub(crate) fn sent(effects: &[Effect]) -> Vec<(u64, Message)> {
     let sent = effects.iter().filter_map(|effect| match effect {
         Effect::Send { to, message, .. } => Some((to.0, message.clone())),
@@ -371,7 +375,7 @@ pub(crate) fn found(effects: &[Effect]) -> Vec<String> {
     values
 }
 
-/// The timers set.
+/// Returns the timers that `effects` set, each with its delay.
 pub(crate) fn timers(effects: &[Effect]) -> Vec<(Timer, Delay)> {
     let set = effects.iter().filter_map(|effect| match effect {
         Effect::SetTimer { timer, delay } => Some((*timer, *delay)),

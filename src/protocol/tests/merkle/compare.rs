@@ -56,7 +56,8 @@ fn a_leaf_goes_to_the_branch() {
     lacking.sort();
     assert_eq!(lacking, missing);
     assert_eq!(settled.theirs, keys[39..]);
-    // At a path below the root, either node may be only a part of a leaf further up.
+    // Compare at a path below the root. There, a replica's tree node may be only a part of a leaf
+    // that is stored higher up.
     let below = compared(&many, &few, &[3]);
     let mut under = keys_under(&[3], 9);
     under.retain(|key| keys[..30].contains(key));
@@ -90,7 +91,8 @@ fn every_list_has_its_limit() {
         let comparison = compared(&all, &but(children), &[]);
         assert_eq!(comparison, Comparison { descend: expected, ..NONE });
     }
-    // Beyond the limit, puts to the first child hide no other one for long.
+    // More children differ than one comparison may follow. Repeated puts under the first child must
+    // not keep the other children from being followed.
     let (mut busy, mut followed) = (but(limit + 1), BTreeSet::new());
     for counter in 3..9 {
         busy.merge(&keys_under(&[0], 1)[0], counter);
@@ -149,7 +151,8 @@ fn object(value: &str, counter: u64) -> Object {
     scheme.put(&scheme.empty_object(), &scheme.empty_context(), NodeId(1), new, written)
 }
 
-/// Bug G5: a hash of the stamps alone hides two values under one stamp.
+/// Guards against museum bug G5: a hash of only the version stamps would not distinguish two values
+/// with the same stamp.
 #[test]
 fn a_hash_covers_key_value_and_stamp() {
     let of = |key: &str, object| Hash::of_object(&Key::from(key), &object);

@@ -82,7 +82,8 @@ fn very_different_replicas_converge_under_the_caps() {
     }
 }
 
-/// Bug G2, and the canary of the tests above: an object is stored without an update of the tree.
+/// Shows museum bug G2: if an object is stored without updating the Merkle tree, an exchange misses
+/// the difference. This also shows that the other exchange tests can fail.
 #[test]
 fn a_stale_tree_hides_a_difference() {
     for count in [10, 1000] {

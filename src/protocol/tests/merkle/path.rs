@@ -30,7 +30,8 @@ proptest! {
     fn the_wire_carries_it_in_one_spelling(a in nibbles(), bytes in vec(any::<u8>(), 0..24)) {
         let sent = postcard::to_allocvec(&path(&a)).unwrap();
         prop_assert_eq!(postcard::from_bytes::<Path>(&sent), Ok(path(&a)));
-        // The encoding has the length, and seven bits of the number in each byte.
+        // An encoded path consists of its length and its nibbles, with seven bits of nibbles in
+        // each byte.
         prop_assert!(sent.len() <= 2 + a.len() * 4 / 7);
         if let Ok(read) = postcard::from_bytes::<Path>(&bytes) {
             prop_assert_eq!(&path(&read.nibbles().collect::<Vec<u8>>()), &read);

@@ -40,7 +40,7 @@ fn built<'a>(entries: impl IntoIterator<Item = (&'a Key, &'a Hash)>) -> Disk {
     disk
 }
 
-/// The records that a store with these trees shows.
+/// Returns a disk that holds each node of `trees` as a record.
 fn written(trees: &Trees) -> Disk {
     let next = |(range, path, _): &(RangeId, Path, TreeNode)| trees.next(*range, path);
     let nodes = std::iter::successors(trees.first(), next);
@@ -67,7 +67,8 @@ fn records(disk: &Disk) -> Vec<(String, u64)> {
     disk.seen.iter().map(record).collect()
 }
 
-/// A second implementation: builds the tree of `entries` from the top.
+/// Builds the Merkle tree of `entries` from the root down. Tests compare the real implementation
+/// with this independent one.
 fn oracle(disk: &mut Disk, path: Path, entries: Entries) -> TreeNode {
     let node = if entries.len() <= LEAF_MAX {
         TreeNode::Leaf(entries)
@@ -202,8 +203,9 @@ fn keys_whose_paths_agree_for_long_make_a_chain_of_branches() {
     assert_eq!(records(&disk)[..5], chain);
     assert!(records(&disk).len() > 6);
 
-    // A key with another first nibble gets a leaf beside the chain. Without one of the chain's
-    // keys, everything but the root collapses.
+    // So far all keys are in one chain of tree nodes. A key with a different first nibble gets its
+    // own leaf beside the chain. When one key of the chain is removed, the chain collapses into a
+    // leaf.
     let far = &keys_under(&[6], 1)[0];
     update(&mut disk, RANGE, far, Some(hash(1)));
     update(&mut disk, RANGE, &near[3], None);

@@ -33,7 +33,8 @@ fn others_config() -> Arc<Config> {
     Town::new((2, 2, 2), 3, 3).config
 }
 
-/// N=2, R=1, W=2 with three members. A proposed change adds n3, which does not exist.
+/// Returns a cluster of three members with N=2, R=1 and W=2. A proposed change adds n3, a node that
+/// does not exist.
 fn ghost() -> Town {
     let mut town = Town::new((2, 1, 2), 3, 3);
     town.order(0, vec![Step::Join(member(3))]);
@@ -68,7 +69,8 @@ fn a_proposed_change_is_withdrawn_when_every_present_member_has_heard_so() {
     assert!(town.membership(1).change().is_some(), "the next change begins");
 }
 
-/// The member that is down may have begun to move data.
+/// A withdrawal must also wait for a member that was declared down, because that member may already
+/// have begun to move data.
 #[test]
 fn a_withdrawal_waits_for_present_members_that_were_declared_down() {
     let mut town = ghost();
@@ -95,7 +97,8 @@ fn only_what_is_proposed_can_be_withdrawn_and_once() {
     assert!(notes(&effects).contains(&Note::Layout(moving.view())), "it was too late");
 }
 
-/// B12: the new node may hold old copies of keys that all others have deleted and reaped.
+/// A joining node cannot be declared down before it has confirmed the change. It may hold old
+/// copies of keys that all other nodes have deleted and reaped (museum bug B12).
 #[test]
 fn a_newcomer_is_waited_for_until_it_has_heard_of_the_change() {
     let mut town = ghost();
@@ -104,7 +107,8 @@ fn a_newcomer_is_waited_for_until_it_has_heard_of_the_change() {
     assert!(town.node(0).check_command(&down(3)).is_ok(), "it has confirmed it");
 }
 
-/// The version alone does not tell whether a change has ended or was withdrawn.
+/// A node that withdraws a change may learn that the other nodes have completed it. The version
+/// number is the same in both cases, but the node must notice the difference and refill.
 #[test]
 fn whoever_has_missed_a_change_does_not_take_it_for_a_withdrawn_one() {
     let mut town = ghost();
@@ -136,7 +140,8 @@ fn whoever_was_declared_down_may_be_waited_for_again() {
     refuses(&town, 0, &up(1), &CommandError::TooLateForUp(NodeId(1)));
 }
 
-/// F3: such a node would wait for a quorum that the others do not count.
+/// A node with a different R, W or kind of quorum counts as a member of a different cluster.
+/// Otherwise it would wait for a quorum that the other nodes do not use (museum bug F3).
 #[test]
 fn nodes_that_go_by_other_settings_are_of_another_cluster() {
     let mut town = ghost();
@@ -165,7 +170,8 @@ fn nodes_that_go_by_other_settings_are_of_another_cluster() {
     assert_eq!(again.unwrap().founding(), town.config.founding(), "the same settings are the same");
 }
 
-/// Addresses change: a node that joins may have been given newer ones than those at the founding.
+/// A joining node adopts the addresses that the members know. Its own configuration may list newer
+/// addresses than those with which the cluster was founded.
 #[test]
 fn a_newcomer_takes_over_the_addresses_that_the_members_know() {
     let mut town = Town::new((1, 1, 1), 2, 3);
@@ -184,7 +190,8 @@ fn a_newcomer_takes_over_the_addresses_that_the_members_know() {
     assert_eq!(town.membership(1), founding, "a member knows better");
 }
 
-/// A withdrawal ends from its second stage, so it never has a third one.
+/// A withdrawal ends after its second stage. A membership with a withdrawal in the third stage
+/// (`Reading`) is therefore invalid.
 #[test]
 fn a_withdrawal_that_is_read_from_does_not_fit() {
     let mut town = ghost();
@@ -200,7 +207,8 @@ fn a_withdrawal_that_is_read_from_does_not_fit() {
     assert!(!reading.fits(&town.config));
 }
 
-/// Otherwise the change would wait for ever for copies that nobody asks for.
+/// When a member is declared up again, a joining node must resume fetching from it. Otherwise the
+/// change would wait forever for copies that no node requests.
 #[test]
 fn a_joiner_fetches_again_from_a_member_that_is_declared_up() {
     let mut town = Town::new((3, 2, 2), 3, 4);

@@ -1,5 +1,6 @@
-//! Random runs in which operators give any commands, and gossip arrives in any order. Each version
-//! must be the same layout on all nodes, and in the end all nodes must know the same.
+//! Random runs in which operators give arbitrary commands, and gossip arrives in any order. Each
+//! version number must mean the same layout on all nodes. In the end, all nodes must have the same
+//! membership.
 
 use super::town::*;
 use dynamo_protocol::door::{Input, Timer};
@@ -11,11 +12,12 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use std::collections::BTreeMap;
 
-/// The number of founding members, and of all nodes.
+/// The number of founding members.
 const FOUNDERS: u64 = 3;
 const NODES: u64 = 5;
 
-/// One event. Nodes are taken modulo their number, messages modulo those in flight.
+/// One event of a random run. A node index is taken modulo the number of nodes, and a message index
+/// modulo the number of messages in flight.
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Join(u64, u64),
@@ -23,7 +25,8 @@ enum Event {
     Down(u64, u64),
     Up(u64, u64),
     Abort(u64),
-    /// A node gossips with another one, or fetches copies from it. Both hear all answers.
+    /// The first node gossips with the second, and all messages between the two are delivered.
+    /// `Fetch` works alike, but fetches copies.
     Talk(u64, u64),
     Fetch(u64, u64),
     /// A node sends a gossip message, which stays in flight.
@@ -31,11 +34,11 @@ enum Event {
     Deliver(usize),
     Lose(usize),
     Restart(u64),
-    /// A node loses its disk and starts a new life.
+    /// A node loses its disk and starts a new incarnation.
     Amnesia(u64),
 }
 
-/// Any event, including live nodes that are declared down.
+/// Generates any event, including an operator who declares a running node down.
 fn anything() -> impl Strategy<Value = Event> {
     let (node, pair) = (0..NODES, (0..NODES, 0..NODES));
     let down = pair.clone().prop_map(|(at, who)| Event::Down(at, who));
@@ -60,12 +63,13 @@ fn usual() -> impl Strategy<Value = Event> {
     ]
 }
 
-/// Breaks a rule of the protocol from outside, after each event. The canaries use it.
+/// A function that runs after each event and breaks one rule of the protocol. Canary tests use it
+/// to show that the checks can fail.
 type Broken = fn(&mut World);
 
 struct World {
     town: Town,
-    /// The layout of each version, as the first node had it.
+    /// For each version, the layout that was first seen with that version on any node.
     ends: BTreeMap<u64, Layout>,
 }
 
@@ -140,7 +144,8 @@ impl World {
         Ok(())
     }
 
-    /// Lets all nodes gossip with each other until they should know the same.
+    /// Lets all nodes gossip and exchange data for several rounds, and then checks that their
+    /// memberships agree.
     fn settle(&mut self) -> Result<(), String> {
         self.town.network.clear();
         for _ in 0..12 {
@@ -161,7 +166,8 @@ impl World {
     }
 }
 
-/// Runs all events. Then settles the cluster, unless live nodes were declared down.
+/// Runs all events. Then checks that the nodes converge, unless an event declared a running node
+/// down.
 fn run(events: &[Event], broken: Option<Broken>) -> Result<u64, String> {
     let mut world = World::new();
     for event in events {
@@ -229,8 +235,8 @@ fn nobody_is_waited_for(world: &mut World) {
     }
 }
 
-/// n1 confirms the withdrawal, loses its disk, and then learns from n2 of the change that is being
-/// withdrawn.
+/// Shows why a withdrawal needs two rounds of confirmation. n1 confirms the withdrawal and loses
+/// its disk. It then learns of the original change from n2.
 #[test]
 fn a_withdrawal_of_one_round_makes_two_layouts_of_a_version_when_a_disk_is_lost() {
     let start = [

@@ -1,5 +1,5 @@
-//! Random inputs for a node, most of them false or malformed. The strategies are boxed: as types
-//! within types they take minutes to compile, and much of a stack.
+//! Generates random inputs for a node, most of them wrong or malformed. The proptest strategies are
+//! boxed, because their nested types would take minutes to compile and need a large stack.
 
 use super::town::{Town, layout, member};
 use crate::common::*;
@@ -47,7 +47,8 @@ fn scheme() -> BoxedStrategy<Versioning> {
     proptest::sample::select(&SCHEMES[..]).boxed()
 }
 
-/// A random context of any scheme, mostly one that no node has given.
+/// Generates a context of any versioning scheme. Most of these contexts were never issued by a
+/// node.
 fn context() -> BoxedStrategy<Context> {
     let dotted = vec((0..4_u64, 0..3_u64, counter()), 0..4).prop_map(|dots| {
         let dots = dots.into_iter().map(|(node, epoch, counter)| Dot {
@@ -306,7 +307,7 @@ pub(crate) fn setup() -> BoxedStrategy<Setup> {
         .boxed()
 }
 
-/// The founding of a cluster whose members gossip.
+/// The parameters with which a test founds a cluster whose members gossip.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Founding {
     members: u64,
@@ -315,7 +316,7 @@ pub(crate) struct Founding {
 }
 
 impl Founding {
-    /// The cluster's members, and one node that can join.
+    /// Starts the cluster's members, and one more node that can join.
     pub(crate) fn town(self) -> Town {
         let layout = layout(2, self.members);
         Town::founded_on(layout, self.quorums, self.members + 1, self.settings)
@@ -341,7 +342,8 @@ fn step() -> BoxedStrategy<Step> {
     ].boxed()
 }
 
-/// A random command. [`fitted`] gives a commit the hash of the plan that is staged on the node.
+/// Generates an operator's command. A `Commit` has a placeholder hash, which [`fitted`] replaces
+/// with the hash of the receiver's staged plan.
 fn command() -> BoxedStrategy<Command> {
     let node = || (0..6_u64).prop_map(NodeId);
     prop_oneof![
@@ -355,7 +357,8 @@ fn command() -> BoxedStrategy<Command> {
     .boxed()
 }
 
-/// A membership of the same cluster after a few random steps, some of which no cluster would take.
+/// Generates a membership by applying a few random steps to `founding`. Some of these steps would
+/// never happen in a real cluster.
 fn membership(founding: Membership) -> BoxedStrategy<Membership> {
     let turn = prop_oneof![
         2 => step().prop_map(Some),
@@ -385,7 +388,8 @@ fn view() -> BoxedStrategy<View> {
         .boxed()
 }
 
-/// A random input for a member: also gossip, commands, and messages sent under other layouts.
+/// Generates an input for a cluster member. Besides the usual inputs, it can be gossip, an
+/// operator's command, or a message sent under a different layout.
 pub(crate) fn input_of_member(founding: Founding) -> BoxedStrategy<Input> {
     let known = || membership(founding.town().founding());
     let gossip = (known(), any::<[bool; 2]>()).prop_map(|(known, [done, asks])| {
@@ -412,7 +416,8 @@ pub(crate) fn input_of_member(founding: Founding) -> BoxedStrategy<Input> {
     .boxed()
 }
 
-/// Fills in what only the receiver knows: its view, and the hash of its staged plan.
+/// Replaces the placeholders in a generated input with values from `host`: its view of the layout,
+/// and the hash of its staged plan.
 pub(crate) fn fitted(host: &Host, input: Input) -> Input {
     match input {
         Input::Peer { from, view, message, ambient } if view == View::default() => {

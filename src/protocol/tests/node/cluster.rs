@@ -13,7 +13,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One event. Numbers are taken modulo the number of nodes, messages or timers.
+/// One event of a random run. Each index is taken modulo the number of nodes, messages or timers.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Put(usize),
@@ -24,7 +24,8 @@ enum Step {
     Lose(usize),
     Repeat(usize),
     Fire(usize),
-    /// The next step of reaping, after the messages that are older than its delay.
+    /// Advances the removal of tombstones by one step. Messages older than the reaping delay are
+    /// delivered or lost first.
     Reap,
     Crash(usize),
     LoseDisk(usize),
@@ -42,7 +43,7 @@ struct World {
     timers: BTreeSet<(u64, Timer)>,
     requests: u64,
     read: Option<(Context, BTreeSet<RequestId>)>,
-    /// The puts that each put has read, and so replaced.
+    /// For each put, the earlier puts that its client had read, and that it therefore replaces.
     replaced: BTreeMap<RequestId, BTreeSet<RequestId>>,
     /// The deletes whose tombstones were reaped.
     reaped: BTreeSet<RequestId>,
@@ -52,8 +53,8 @@ struct World {
 impl World {
     fn new(setup: Setup) -> World {
         let mut hosts: Vec<Host> = (0..setup.nodes).map(|id| setup.node(id)).collect();
-        // All nodes count their epochs from 0. An epoch only has to be unique within one life of a
-        // disk.
+        // All nodes count their epochs from 0. An epoch only has to be unique within one
+        // incarnation of a node.
         hosts.iter_mut().for_each(|host| host.ambient.epoch.0 = 0);
         let exchange =
             |at: u64, peer: u64| (at, Timer::Exchange(dynamo_protocol::ids::NodeId(peer)));
@@ -153,8 +154,8 @@ impl World {
         }
     }
 
-    /// Fires a timer. The delay of reaping is longer than any message lives, so the older messages
-    /// are handled first.
+    /// Fires a timer. The protocol assumes that the reaping delay is longer than any message delay.
+    /// So the reaping timer fires only after all older messages are delivered or lost.
     fn fire(&mut self, (at, timer): (u64, Timer)) {
         if timer == Timer::Reap {
             // A message from before the wait is lost, or arrives just before the timer fires.

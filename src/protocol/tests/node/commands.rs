@@ -21,7 +21,8 @@ fn join(id: u64) -> Step {
     Step::Join(member(id))
 }
 
-/// Checks that the node refuses the command for this reason, and that its state does not change.
+/// Asserts that node `id` refuses `command` with the error `why`, and that its state does not
+/// change.
 fn refuses(town: &mut Town, id: u64, command: Command, why: &CommandError) {
     let before = town.node(id).clone();
     assert_eq!(before.check_command(&command).as_ref(), Err(why));
@@ -132,8 +133,8 @@ fn down_is_only_who_is_waited_for() {
     refuses(&mut town, 0, down(2), &CommandError::NotAwaited(NodeId(2)));
 }
 
-/// At most W-1 present owners and at most W-1 next owners of each key may be declared down, and
-/// fewer than half of the members.
+/// Operators may declare at most W-1 current owners and at most W-1 future owners of each key down.
+/// They may also declare only fewer than half of the members down.
 #[test]
 fn down_are_at_most_so_many_that_nothing_can_be_lost() {
     let mut town = three();
@@ -147,7 +148,8 @@ fn down_are_at_most_so_many_that_nothing_can_be_lost() {
     let mut town = Town::new((2, 2, 1), 3, 4);
     town.order(0, vec![join(3)]);
     refuses(&mut town, 0, down(1), &CommandError::TooManyDown(NodeId(1)));
-    // And n3 may be the only next owner that fetches it.
+    // With W=1, n3 may also be the only future owner that fetches a write, so it cannot be declared
+    // down.
     town.tell(0, 1, &town.membership(0).advance());
     refuses(&mut town, 0, down(3), &CommandError::TooManyDown(NodeId(3)));
     // One of two members is no majority.
@@ -156,7 +158,8 @@ fn down_are_at_most_so_many_that_nothing_can_be_lost() {
     refuses(&mut town, 0, down(1), &CommandError::TooManyDown(NodeId(1)));
 }
 
-/// Two competing proposals, each with its step. The first one replaces the second.
+/// Returns two competing proposals, each with the step that creates it. The first proposal wins
+/// when the two are merged.
 fn rivals(town: &Town) -> [(Step, Membership); 2] {
     let proposed = |step: Step| {
         let layout = step.apply(town.founding().current()).unwrap();

@@ -56,7 +56,8 @@ fn a_crash_loses_what_was_buffered_since_the_last_flush_and_nothing_else() {
     }
 }
 
-/// Bug A2: the dot of the lost put has already reached other nodes.
+/// A node with buffered writes must start a new epoch after a crash. The crash may have lost a put
+/// whose dot has already reached other nodes (museum bug A2).
 #[test]
 fn after_a_start_in_a_buffered_mode_no_counter_is_continued() {
     for mode in [Buffered, OneDurable] {
@@ -75,7 +76,8 @@ fn after_a_start_in_a_buffered_mode_no_counter_is_continued() {
     }
 }
 
-/// The configuration is durable now, but the writes before the last crash were buffered.
+/// A node that restarts with durable writes must still start a new epoch if its writes before the
+/// crash were buffered.
 #[test]
 fn the_first_start_in_durable_mode_continues_no_counter_of_a_buffered_one() {
     let mut n0 = in_mode(Buffered, 0);
@@ -180,7 +182,8 @@ fn who_a_disk_belongs_to_is_durable_in_every_mode() {
     }
 }
 
-/// Bug G2: the crash loses buffered objects, so their index entries must disappear, too.
+/// Guards against museum bug G2: when a crash loses buffered objects, their index entries must
+/// disappear too.
 #[test]
 fn indexes_agree_with_the_objects_after_a_crash() {
     for mode in MODES {

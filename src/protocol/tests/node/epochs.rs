@@ -1,5 +1,5 @@
-//! The dot of the next put. No dot is given twice, and no version claims a dot that its coordinator
-//! does not know (bugs A2, A3, A4 and A16).
+//! Tests how a coordinator chooses the dot of the next put. No dot is issued twice, and no version
+//! claims to cover a dot that its coordinator has not seen (museum bugs A2, A3, A4 and A16).
 
 use crate::common::*;
 use dynamo_protocol::door::Note;
@@ -68,8 +68,8 @@ fn an_older_copy_of_mine_that_comes_back_does_not_bring_the_counter_back() {
     assert_eq!(values_of(&n0.copy().unwrap().merge(&late)), ["a", "b", "c"]);
 }
 
-/// Bug A3 in its smallest form: n0 loses its copy, and then gets an object that contains its own
-/// earlier dots.
+/// The smallest case of museum bug A3: n0 loses its copy, and then receives an object that contains
+/// its own earlier dots.
 #[test]
 fn a_replica_write_that_mentions_me_does_not_make_me_trust_my_counter() {
     let (mut n0, mut n1, mut n2) = (owner(0), owner(1), owner(2));

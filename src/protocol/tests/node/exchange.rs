@@ -19,7 +19,7 @@ fn range() -> RangeId {
     COMPARING.config().ring().range_of(&Key::from(KEY))
 }
 
-/// A message with `count` roots.
+/// Builds an anti-entropy message with `count` Merkle root hashes.
 fn roots(count: usize) -> Message {
     let range = range();
     Message::SameLayout(SameLayout::Roots {
@@ -29,7 +29,7 @@ fn roots(count: usize) -> Message {
     })
 }
 
-/// The message of a node whose tree is empty.
+/// Builds the anti-entropy message that a node with an empty Merkle tree sends.
 fn nothing() -> Message {
     let node = TreeNode::Leaf([].into_iter().collect());
     Message::SameLayout(SameLayout::Subtree { range: range(), path: Path::ROOT, node })
@@ -49,7 +49,7 @@ fn whoever_keeps_no_trees_compares_nothing() {
     assert_eq!(n1.hear(0, nothing()), ignored(Ignored::Stale));
 }
 
-/// An owner of the range compares nothing with a node that does not own it, nor the reverse.
+/// Anti-entropy compares a range only if both nodes own that range.
 #[test]
 fn who_does_not_store_the_keys_of_a_range_compares_none() {
     let four = Setup { nodes: 4, ..COMPARING };
@@ -69,8 +69,8 @@ fn who_does_not_store_the_keys_of_a_range_compares_none() {
     assert_ne!(hears(owners[0], owners[1]), ignored(Ignored::Stale));
 }
 
-/// How many objects n1 sends to a node with an empty tree, if it holds `objects` objects of `bytes`
-/// bytes each.
+/// Gives n1 `objects` objects of `bytes` bytes each. Returns how many of them n1 sends to a node
+/// whose Merkle tree is empty.
 fn swapped(objects: usize, bytes: usize) -> usize {
     let mut n1 = COMPARING.node(1);
     for number in 0..objects {
@@ -88,7 +88,7 @@ fn so_many_bytes_are_swapped_at_a_time() {
     assert_eq!(swapped(2, MAX_BATCH_BYTES + 1), 1, "a single one may exceed it");
 }
 
-/// The ranges whose roots n0 sends to the joining node n2 while data moves.
+/// Returns the ranges whose Merkle roots n0 sends to the joining node n2 during a layout change.
 fn told_the_joiner(strategy: Strategy) -> Vec<RangeId> {
     let founding = Layout::new(strategy, 2, vec![member(0), member(1)]).unwrap();
     let mut town = Town::founded_on(founding, (1, 2), 3, FAILURES);
@@ -120,7 +120,8 @@ fn a_range_that_both_layouts_have_is_compared_with_its_new_owner() {
     assert_ne!(told_the_joiner(Strategy::EqualPartitions { partitions: 16 }), []);
 }
 
-/// Under strategy 1 a range number means another range in the other layout.
+/// With random tokens (the paper's strategy 1), the same range number means different ranges in the
+/// old and the new layout. So n0 must not send its Merkle roots to the joining node.
 #[test]
 fn a_range_of_only_one_layout_is_compared_by_its_owners_there() {
     assert_eq!(told_the_joiner(Strategy::RandomTokens { tokens: 8 }), []);

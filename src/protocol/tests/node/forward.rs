@@ -1,4 +1,4 @@
-//! A put at a node that does not own its key (paper §4.5, bugs A9 and A10).
+//! Tests a put at a node that does not own the key (paper §4.5, museum bugs A9 and A10).
 
 use super::town::*;
 use crate::common::*;

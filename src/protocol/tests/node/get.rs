@@ -141,7 +141,8 @@ fn without_read_repair_nobody_is_repaired() {
     assert_eq!(receivers(&n3.hear(1, copy_for(1, Some(object(1, "a"))))), []);
 }
 
-/// A get at n3 with asynchronous read repair, which n0 (no copy) and n1 ("a") have answered.
+/// Returns n3 as the coordinator of a get with asynchronous read repair. n0 has answered with no
+/// copy, n1 has answered with "a", and n2 has not answered yet.
 fn straggling() -> Host {
     let mut n3 = with_r(2, ReadRepair::Async).node(3);
     n3.ask(get(1));
@@ -232,8 +233,8 @@ fn a_blocking_get_answers_when_enough_owners_hold_what_it_returns() {
 
 #[test]
 fn a_blocking_get_counts_only_what_a_replica_shows_that_it_holds() {
-    // A blocking get asks twice under the same name. An answer to the first question must not
-    // confirm the second.
+    // A get with blocking read repair uses one request id for two phases: the read and the repair.
+    // A late answer from the read phase must not count as a confirmation of the repair.
     let mut n3 = with_r(2, ReadRepair::Blocking).node(3);
     n3.ask(get(1));
     n3.hear(0, copy_for(1, None));

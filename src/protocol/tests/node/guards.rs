@@ -8,7 +8,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal, Request};
 use dynamo_protocol::settings::{Quorum, Settings};
 
-/// A leaving node would coordinate as a fallback and keep a hint, which could be lost when it goes.
+/// A leaving node must not coordinate a put as a fallback. It would have to keep a hint, and the
+/// hint could be lost when the node leaves.
 #[test]
 fn a_node_that_leaves_coordinates_no_put_for_others() {
     let mut town = Town::of((1, 1, 1), 2, 2, Quorum::Sloppy);
@@ -29,7 +30,8 @@ fn a_node_that_leaves_coordinates_no_put_for_others() {
     assert_eq!(answer_of(&effects), Answer::Refused(Refusal::NotAnOwner));
 }
 
-/// A put may have reached only one of the two new owners.
+/// Two new owners of a key must also fetch from each other, because a put may have reached only one
+/// of them.
 #[test]
 fn two_new_owners_fetch_from_each_other() {
     let mut town = Town::new((2, 1, 1), 2, 4);
@@ -42,8 +44,8 @@ fn two_new_owners_fetch_from_each_other() {
     }
 }
 
-/// A new owner may have fetched the value from an old owner that had missed the delete, and the
-/// reaper does not ask new owners.
+/// No tombstone is removed during a layout change. A new owner may have fetched the deleted value
+/// from an old owner that missed the delete, and new owners are not asked before a removal.
 #[test]
 fn no_tombstone_is_removed_while_data_moves() {
     let settings = Settings { reap: true, ..PLAIN };

@@ -63,7 +63,7 @@ fn the_first_hint_starts_the_clock_and_the_next_ones_do_not_start_it_anew() {
     assert_eq!(timers(&effects), [(HANDOFF, Delay::Handoff)], "until it is released");
 }
 
-/// Bug D1.
+/// Guards against museum bug D1: a fallback must keep a hint until the owner confirms it.
 #[test]
 fn a_hint_is_kept_until_its_home_has_merged_it() {
     let (mut n0, mut n1) = (home(), fallback());
@@ -86,7 +86,8 @@ fn a_hint_is_kept_until_its_home_has_merged_it() {
     assert!(n1.is_at_rest());
 }
 
-/// Bug D2.
+/// Guards against museum bug D2: the owner's confirmation of an older hint must not delete a hint
+/// that has since received another write.
 #[test]
 fn a_hint_that_has_grown_since_is_not_released() {
     let mut n1 = fallback();
@@ -117,7 +118,8 @@ fn only_the_home_releases_a_hint() {
     assert_eq!(n1.node.hints(), 1);
 }
 
-/// Bug D3.
+/// Guards against museum bug D3: after a restart, a fallback must find its hints on disk and
+/// schedule their handoff.
 #[test]
 fn hints_are_found_again_after_a_restart() {
     let mut n3 = Setup { nodes: 5, ..USUAL }.sloppy().node(3);
@@ -133,7 +135,8 @@ fn hints_are_found_again_after_a_restart() {
     assert_eq!(timers(&none.started_on(none.node.store().crashed()).1), []);
 }
 
-/// Bug D4, and a handoff that is late or comes twice.
+/// Guards against museum bug D4: the owner merges a hint into its copy and never overwrites the
+/// copy. The test also covers a handoff that arrives late or twice.
 #[test]
 fn a_handoff_is_merged_and_never_overwrites() {
     let (mut n0, mut n1) = (home(), fallback());
@@ -149,7 +152,8 @@ fn a_handoff_is_merged_and_never_overwrites() {
     assert_eq!(sent(&effects), [(1, taken(&early))], "else it would be offered for ever");
 }
 
-/// Bug A16. The fallback also keeps one actor for all outages.
+/// Guards against museum bug A16: a fallback's new put must not replace the earlier puts that the
+/// fallback has handed off. The fallback also keeps one actor id across all outages of the owner.
 #[test]
 fn a_fallback_counts_on_after_its_hint_was_released_and_claims_nothing_that_it_gave_away() {
     let (mut n0, mut n1) = (home(), fallback());
@@ -174,8 +178,8 @@ fn a_fallback_continues_its_epoch_while_it_keeps_the_hint() {
     assert!(!noted.iter().any(|note| matches!(note, Note::FreshEpoch(_))), "{noted:?}");
 }
 
-/// n3 has two hints and releases the one with the latest put, so the other one knows less than the
-/// counter.
+/// The fallback n3 has two hints for one key, and hands off the one with its latest put. The
+/// remaining hint lacks that put's dot, but n3 must still continue its dot counter.
 #[test]
 fn a_fallback_counts_on_when_one_of_its_hints_was_released() {
     let setup = Setup { n: 2, nodes: 4, w: 1, ..USUAL }.sloppy();
@@ -267,7 +271,7 @@ fn put_of(number: usize, bytes: usize) -> Request {
     Request { id, key, operation, quorum: None }
 }
 
-/// n1 with this number of hints for n0, of `bytes` bytes each.
+/// Returns the fallback n1 with `hints` hints for n0, each of `bytes` bytes.
 fn with_hints(hints: usize, bytes: usize) -> Host {
     let mut n1 = ONE.sloppy().node(1);
     for number in 0..hints {

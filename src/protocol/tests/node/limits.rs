@@ -1,4 +1,4 @@
-//! Each limit, at its value and one beyond it.
+//! Tests each limit of a node, with an input exactly at the limit and one just beyond it.
 
 use crate::common::*;
 use dynamo_protocol::door::{Ignored, Input, Timer};
@@ -25,7 +25,8 @@ fn alone() -> Host {
     Setup { n: 1, nodes: 1, r: 1, w: 1, ..USUAL }.node(0)
 }
 
-/// The answers to a client and to a node that forwards the request.
+/// Sends `request` to two clones of `host`: once from a client, and once forwarded by another node.
+/// Returns both answers.
 fn both_answers(host: &Host, request: Request) -> [Answer; 2] {
     let direct = answers(&host.clone().ask(request.clone()));
     let forwarded = sent(&host.clone().hear(1, Message::AnyLayout(AnyLayout::Forward(request))));
@@ -103,7 +104,8 @@ fn a_context_of_the_future_is_refused_and_never_answered_stored() {
     let first = write(5, Some(Context::Stamp(Some(stamp))), Some("a"));
     let mut poisoned = n0.clone();
     assert_eq!(answers(&poisoned.ask(first)), [ok()]);
-    // After the highest possible stamp no later write can win, so none is acknowledged.
+    // The stored value has the highest possible timestamp, so no later write could win. The node
+    // therefore refuses the write.
     assert_eq!(
         answers(&poisoned.ask(write(2, None, Some("A")))),
         [refusal(Refusal::ForeignContext)]
@@ -188,7 +190,8 @@ fn bytes_in_flight() {
     assert_eq!(answers(&n0.ask(get(80_000))), [], "there is room again");
 }
 
-/// A shell that cannot send any more lets the node refuse clients' requests.
+/// When the shell cannot send any more, it passes a client's request to the core as `Overload`. The
+/// core must refuse the request, and never apply it later.
 #[test]
 fn a_put_that_was_refused_for_an_overload_is_never_applied() {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);
@@ -244,7 +247,8 @@ fn a_put_that_was_refused_is_never_applied_by_a_second_copy_of_the_message() {
     assert_eq!(n0.values(), ["a"]);
 }
 
-/// A node whose record counts `count` sessions, although only those in `clients` have records.
+/// Returns a node whose session counter is `count`. Only the sessions in `clients` really have a
+/// record on its disk.
 fn remembering(count: u64, clients: &[u64]) -> Host {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);
     let store = n0.node.store_mut();
@@ -287,8 +291,8 @@ fn beyond_the_limit_the_oldest_session_is_forgotten_and_its_puts_are_maybe_appli
 #[test]
 fn a_forgotten_session_stays_forgotten() {
     let mut n0 = remembering(MAX_SESSIONS, &[10, 20]);
-    // Session 5 is older than session 10, so its own record is removed at once. That of session 10
-    // is next.
+    // Session 5 is the oldest, so the node evicts its record at once. The next new session evicts
+    // session 10.
     n0.ask(put(5, "a"));
     n0.ask(put(30, "a"));
     assert_eq!(sessions(&n0), (MAX_SESSIONS, Some(10)));

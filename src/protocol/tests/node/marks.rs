@@ -1,4 +1,5 @@
-//! A node that asks its neighbours whether its disk is old.
+//! Tests how a node detects that its disk is an old backup. After a start, the node compares its
+//! rollback counter (`mark`) with the values that its neighbours have stored.
 
 use super::town::Town;
 use crate::common::*;
@@ -29,14 +30,15 @@ fn verify() -> Input {
     Input::Verify { life: LIFE, latest: LATEST }
 }
 
-/// n0 with N=3 and one fallback after a restart on this disk, and what it asks.
+/// Restarts n0 on `disk`, in a cluster with N=3 and one fallback. Asserts that n0 asks the three
+/// other nodes for its rollback counter.
 fn restarted(disk: Disk) -> Host {
     let mut n0 = USUAL.node(0).started_on(disk).0;
     assert_eq!(sent(&n0.take(verify())), [(1, ask()), (2, ask()), (3, ask())]);
     n0
 }
 
-/// The disk of n0 after it was founded and has merged an object.
+/// Returns the disk of n0 after n0 has started for the first time and merged one object.
 fn used() -> Disk {
     let mut n0 = USUAL.node(0);
     n0.hear(1, repair(object_of(USUAL, 1, 101, "a")));
@@ -75,7 +77,8 @@ fn a_neighbour_that_knows_a_higher_mark_gives_an_old_disk_away() {
     assert_eq!(n0.hear(2, knows(7)), ignored(Ignored::Stale));
 }
 
-/// The disk of n0 after n1 has answered, and n2 and n3 have not.
+/// Returns a restarted n0 that cannot yet tell whether its disk is an old backup. n1 has answered
+/// its query for the rollback counter, but n2 and n3 have not.
 fn in_doubt() -> Host {
     let mut n0 = restarted(used());
     n0.hear(1, knows(0));
@@ -90,7 +93,8 @@ fn it_goes_on_without_the_silent_but_in_doubt() {
     let object = n0.copy().expect("it is stored");
     let is_new = |(dot, by): (Dot, RequestId)| by == id(1) && dot.actor.incarnation == LIFE;
     assert!(object.dots().any(is_new), "an old disk has forgotten dots of its own life");
-    // A silent neighbour gets no copy. It may have had a reason to forget it.
+    // n0 sends no copy to a neighbour that has not answered yet. That neighbour may have removed
+    // the copy on purpose.
     let told = sent(&effects);
     assert_eq!((told.len(), &told[1]), (2, &(2, ask())));
     assert_eq!(sent(&n0.hear(2, read_for(5))), [(2, ask())]);
@@ -100,7 +104,8 @@ fn it_goes_on_without_the_silent_but_in_doubt() {
     assert!(n0.node.is_refilling());
 }
 
-/// A node of an earlier version sends everything except `KnownMark`.
+/// A node that runs an older release never answers the query for a rollback counter (`KnownMark`).
+/// If a neighbour keeps sending other messages, n0 stops waiting for its answer.
 #[test]
 fn who_talks_and_cannot_answer_is_believed() {
     let mut n0 = in_doubt();
@@ -111,8 +116,8 @@ fn who_talks_and_cannot_answer_is_believed() {
     assert_eq!(sent(&n0.hear(3, read_for(8))), [(3, ask())], "n3 has said nothing before");
 }
 
-/// A neighbour that has told a mark can answer. Its answer is late, or it does not hear the
-/// question.
+/// A neighbour that has sent its own rollback counter can also answer a query for n0's counter. So
+/// n0 keeps waiting: the answer is only late, or the query was lost.
 #[test]
 fn a_neighbour_with_marks_is_waited_for() {
     let mut n0 = in_doubt();
@@ -124,7 +129,8 @@ fn a_neighbour_with_marks_is_waited_for() {
     assert!(n0.hear(2, knows(9)).contains(&Effect::Note(Note::OldDisk)));
 }
 
-/// n3 is down while n0 refills and restarts, so n3 knows a mark of the lost disk.
+/// n3 was down while n0 lost its disk, refilled and restarted. n3 therefore still knows a rollback
+/// counter from the lost disk. That value must not make n0 treat its new disk as a backup.
 #[test]
 fn a_neighbour_that_missed_a_new_disk_does_not_take_it_for_old() {
     let (mut n0, _) = USUAL.amnesiac(0, LIFE.0);
@@ -137,7 +143,8 @@ fn a_neighbour_that_missed_a_new_disk_does_not_take_it_for_old() {
     assert_eq!(sent(&effects), [(3, marked(6))]);
 }
 
-/// What the node does in doubt must not hide that its disk is old.
+/// A node may raise its rollback counter and restart before all neighbours have answered its query.
+/// It must still be able to detect that its disk is an old backup.
 #[test]
 fn doubt_outlives_a_restart() {
     let mut n0 = in_doubt();
@@ -150,8 +157,8 @@ fn doubt_outlives_a_restart() {
     assert!(n0.hear(3, knows(1)).contains(&Effect::Note(Note::OldDisk)));
 }
 
-/// A member that was removed while it was down gets `News` from every node that it asks. Another
-/// question for each would never end.
+/// A member that was removed while it was down receives `News` in reply to each query for its
+/// rollback counter. It must not answer `News` with another query, or the exchange would never end.
 #[test]
 fn news_bring_no_further_question() {
     let mut town = Town::new((2, 2, 2), 2, 2);
@@ -188,13 +195,14 @@ fn a_new_life_serves_at_once_and_takes_higher_marks() {
     assert!(!effects.contains(&Effect::Note(Note::OldDisk)), "it knows that already");
     assert_eq!(sent(&effects), [(1, marked(8))]);
     assert_eq!(sent(&n0.hear(2, knows(9))), [(2, marked(10))]);
-    // Later starts do not take it for old.
+    // After later restarts, the node does not treat its disk as an old backup.
     let mut n0 = restarted(n0.node.store().crashed());
     assert!(!n0.hear(1, knows(8)).contains(&Effect::Note(Note::OldDisk)));
     assert!(!n0.hear(2, knows(10)).contains(&Effect::Note(Note::OldDisk)));
 }
 
-/// Its folder was deleted, and the operator takes it for a new node.
+/// A node's folder was deleted, and the operator starts it as a new node. A neighbour still knows
+/// the node's rollback counter, so the node detects the loss and refills.
 #[test]
 fn a_founded_node_that_others_know_has_lost_its_disk() {
     let mut n0 = USUAL.node(0);
@@ -207,7 +215,8 @@ fn a_founded_node_that_others_know_has_lost_its_disk() {
     assert!(n0.node.is_refilling());
 }
 
-/// With N = 1 no other node has a copy, but each can tell.
+/// With N=1 a node shares no keys with any neighbour, so it asks all members for its rollback
+/// counter.
 #[test]
 fn without_neighbours_it_asks_all_members() {
     let setup = Setup { nodes: 3, n: 1, r: 1, w: 1, ..USUAL };
@@ -215,7 +224,8 @@ fn without_neighbours_it_asks_all_members() {
     assert_eq!(sent(&n0.take(verify())), [(1, ask()), (2, ask())]);
 }
 
-/// Old objects could bring deleted values back.
+/// If tombstones are reaped, a node refuses to run on an old backup. The backup's objects could
+/// bring deleted values back.
 #[test]
 fn with_reaping_an_old_disk_is_not_used() {
     let setup = Setup { settings: Settings { reap: true, ..PLAIN }, ..USUAL };
@@ -226,7 +236,7 @@ fn with_reaping_an_old_disk_is_not_used() {
     assert_eq!(n0.ask(get(1)), ignored(Ignored::NotStarted));
 }
 
-/// Lets the nodes handle these effects of one of them, and all that follows.
+/// Delivers the messages in `effects`, which node `from` produced, and then all resulting messages.
 fn deliver(hosts: &mut [Host], from: usize, effects: &[Effect]) {
     let mut network: Vec<_> = sent(effects).into_iter().map(|sent| (from, sent)).collect();
     while let Some((from, (to, message))) = network.pop() {
@@ -235,8 +245,8 @@ fn deliver(hosts: &mut [Host], from: usize, effects: &[Effect]) {
     }
 }
 
-/// A version has a name of its own for each life, and nobody forgets a name. So a start must not
-/// begin a life.
+/// A normal restart must not start a new incarnation. Each incarnation adds an actor to the version
+/// vectors, and actors are never removed.
 #[test]
 fn contexts_do_not_grow_in_a_month_of_daily_restarts() {
     let setup = Setup { nodes: 3, ..USUAL };

@@ -120,7 +120,8 @@ fn a_stranger_that_is_behind_is_told_and_no_other() {
     assert_eq!(town.hear(0, 0, old.view(), read_for(7)), ignored(Ignored::Stranger), "itself");
 }
 
-/// All members that it knows may have been replaced while it was away.
+/// A member accepts news of a later layout even from a non-member. All members that it knows may
+/// have been replaced while it was away.
 #[test]
 fn a_member_hears_from_strangers_about_later_layouts() {
     let mut town = two();
@@ -172,7 +173,8 @@ fn news_of_another_n_or_strategy_are_not_believed() {
     }
 }
 
-/// F5: one message with a huge version must not use up the version numbers.
+/// Guards against museum bug F5: one message with a huge layout version must not use up the version
+/// numbers.
 #[test]
 fn news_of_the_far_future_are_not_believed() {
     let mut town = two();
@@ -190,7 +192,8 @@ fn news_of_the_far_future_are_not_believed() {
     assert_eq!(town.membership(0), farther, "from where it is now");
 }
 
-/// Lets all nodes gossip with each other until they know the same.
+/// Lets all nodes gossip with each other until their memberships agree. With `restarts`, all nodes
+/// restart before each round.
 fn settle(town: &mut Town, restarts: bool) {
     let count = town.hosts.len() as u64;
     for _ in 0..6 {

@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 
 const SETTLE: (Timer, Delay) = (Timer::Settle, Delay::Settle);
 
-/// A cluster of n0 and n1 that n2 joins, with a key whose owners change, and the membership at each
-/// stage.
+/// A cluster in which n2 joins n0 and n1. It includes a key whose owners change, and the membership
+/// at each stage of the change.
 struct Scene {
     town: Town,
     key: Key,
@@ -69,7 +69,7 @@ impl Scene {
         self.object(at, &RecordKey::Hint { home: NodeId(home), key: self.key.clone() })
     }
 
-    /// Sends `to` the only page of a refill, with these objects.
+    /// Delivers a refill that consists of one page with `objects`, from node `from` to node `to`.
     fn page(&mut self, to: u64, from: u64, objects: Vec<(Key, Object)>) -> Vec<Effect> {
         let (after, next) = (None, None);
         let refill = RefillId { life: Incarnation(to), losses: 0 };
@@ -83,7 +83,8 @@ impl Scene {
         self.town.hear_here(to, from, page)
     }
 
-    /// Sends `to` the key's object, as `from` does for a put.
+    /// Delivers a `Replicate` message for the scene's key, from the coordinator `from` to node
+    /// `to`.
     fn replicate(&mut self, to: u64, from: u64, home: Option<u64>) {
         let object = object_of(USUAL, 0, 90, "milk");
         let (key, home, durability) = (self.key.clone(), home.map(NodeId), Durability::Durable);
@@ -106,7 +107,7 @@ fn exchanges(effects: &[Effect]) -> Vec<u64> {
     peers.collect()
 }
 
-/// The receivers of an object to store.
+/// Returns the nodes to which `effects` send a `Replicate` message.
 fn replicas_asked(effects: &[Effect]) -> Vec<u64> {
     let asked = |(_, message): &(u64, Message)| {
         matches!(message, Message::SameLayout(SameLayout::Replicate { .. }))
@@ -182,7 +183,8 @@ fn a_get_under_way_begins_anew_in_other_layouts() {
     assert_eq!(answers(&scene.town.hear_here(0, 2, copy_for(1, None))).len(), 1);
 }
 
-/// n1 does not know the new layouts when n0 asks it. n0 asks again when n1 does.
+/// n1 does not know the new layout when the coordinator n0 sends it a put. n0 must send the put
+/// again after n1 has learned the layout.
 #[test]
 fn whoever_was_behind_is_asked_again() {
     let mut scene = usual();
@@ -275,7 +277,8 @@ fn whoever_gains_nothing_is_whole_all_the_time() {
     assert!(!scene.town.node(1).is_refilling() && scene.town.node(1).has_done());
 }
 
-/// E3 (CASSANDRA-15439): the change did not wait for n2, so n2 owns keys that it does not hold.
+/// The layout change ended without n2, so n2 owns keys that it does not hold. It must refill before
+/// it answers reads (museum bug E3, CASSANDRA-15439).
 #[test]
 fn whoever_has_missed_a_change_fetches_everything() {
     let mut scene = usual();
@@ -316,7 +319,8 @@ fn a_copy_for_an_owner_that_is_absent_is_kept_as_a_hint() {
     assert_eq!((scene.copy(0), scene.hint(0, 2)), (None, held));
 }
 
-/// B12: the key may have been deleted, and its tombstone reaped, while n0 did not own it.
+/// n0 loses a key in one layout change and regains it in the next. n0 must drop its old copy: the
+/// key may have been deleted and its tombstone reaped in between (museum bug B12).
 #[test]
 fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_waited_for() {
     let mut scene = usual();
@@ -331,8 +335,8 @@ fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_wa
     assert!(scene.town.node(0).is_refilling(), "it is to fetch the key");
 }
 
-/// In the last stage, too, a node may have to fetch copies: it has lost its disk, or was declared
-/// down and up again.
+/// A layout change must wait for refills even in its last stage. A node may still need copies then,
+/// because it has lost its disk or was declared down and up again.
 #[test]
 fn a_change_does_not_end_before_everybody_that_it_waits_for_is_whole() {
     let mut scene = usual();
@@ -359,7 +363,8 @@ fn a_copy_that_a_put_under_way_needs_stays_for_so_long() {
     assert_eq!(scene.copy(0), None);
 }
 
-/// D5: n2 owns the key now.
+/// n0 holds a hint for n1, but a layout change moves the key to n2. The hint must go to n2 (guards
+/// against museum bug D5).
 #[test]
 fn a_hint_for_a_node_that_owns_the_key_no_longer_goes_to_those_that_do() {
     let mut scene = scene_of((1, 1, 1), Quorum::Sloppy, &[1], &[2]);
@@ -373,7 +378,8 @@ fn a_hint_for_a_node_that_owns_the_key_no_longer_goes_to_those_that_do() {
     assert_eq!((scene.hint(0, 1), scene.hint(0, 2)), (None, hint));
 }
 
-/// D5: the fallback owns the key now.
+/// A layout change makes the fallback an owner of the key, so its hint must become its own copy
+/// (guards against museum bug D5).
 #[test]
 fn a_hint_of_a_key_that_the_fallback_owns_becomes_its_copy() {
     let mut scene = scene_of((1, 1, 1), Quorum::Sloppy, &[1], &[1]);

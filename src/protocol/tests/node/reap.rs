@@ -1,5 +1,5 @@
-//! Removal of tombstones: three rounds of questions to every node, which must hold nothing else of
-//! the key (bugs B1 to B12).
+//! Tests the removal (reaping) of tombstones. Every node must confirm in three rounds that it holds
+//! no other version of the key (museum bugs B1 to B12).
 
 use crate::common::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
@@ -66,7 +66,8 @@ fn owner(id: usize) -> Host {
     cluster(reaping()).swap_remove(id)
 }
 
-/// Whether `host` says yes to n0's question.
+/// Asks `host`, on behalf of n0, to confirm one round of a tombstone's removal. Returns whether
+/// `host` confirms.
 fn agrees(host: &mut Host, round: Round) -> bool {
     let answer = sent(&host.hear(0, ask(round)));
     assert!(answer.is_empty() || answer == [(0, yes(round))], "{answer:?}");
@@ -183,7 +184,8 @@ fn an_owner_says_yes_only_if_it_holds_exactly_this() {
     assert!(!agrees(&mut n1, First));
 }
 
-/// Bugs B1, B3 and B6.
+/// A node that holds a hint for the key does not agree to remove the tombstone (guards against
+/// museum bugs B1, B3 and B6).
 #[test]
 fn a_hint_prevents_it() {
     let (older, _) = deleted();
@@ -301,7 +303,8 @@ fn a_put_before_the_end_keeps_what_it_has_written() {
     assert_eq!(hosts[0].values(), ["-", "b"]);
 }
 
-/// Bug B1: a late copy of the tombstone must not cover the new put.
+/// A put after the removal of a tombstone uses a new epoch. Otherwise a late copy of the tombstone
+/// could cover the new put (museum bug B1).
 #[test]
 fn a_put_after_reaping_takes_a_fresh_epoch() {
     let setup = reaping();
@@ -366,7 +369,8 @@ fn a_cluster_that_does_not_reap_watches_nothing() {
     assert_eq!(n3.hear(0, reap()), ignored(Ignored::Stale));
 }
 
-/// A yes is a promise, so a crash must not undo the writes that it depends on.
+/// When a node agrees to remove a tombstone, the writes that its answer depends on must be durable.
+/// A crash must not undo them, even in a buffered mode.
 #[test]
 fn in_a_buffered_mode_a_yes_is_durable() {
     let (older, tombstone) = deleted();
@@ -409,9 +413,9 @@ fn to(effects: &[Effect], to: u64) -> Message {
     all.remove(0).1
 }
 
-/// After a repeated question of the first round, a node must not forget that an object has passed
-/// through it since its first answer. No message in this test lives longer than the delay of
-/// reaping.
+/// A node must remember that an object has passed through it since it confirmed the first round of
+/// a tombstone's removal. A duplicate of the first round's request must not clear that memory. No
+/// message in this test is delayed longer than the reaping delay.
 #[test]
 fn a_repeated_question_does_not_hide_what_has_moved() {
     let settings = Settings { quorum: Quorum::Sloppy, ..reaping().settings };

@@ -22,7 +22,7 @@ fn numbered(number: usize) -> Key {
     Key(format!("{number:06}").into_bytes())
 }
 
-/// A question about `count` tombstones that the receiver does not hold.
+/// Builds a first-round request to remove `count` tombstones that the receiver does not hold.
 fn many(from: usize, count: usize) -> Message {
     let tombstones = (from..from + count).map(|number| (numbered(number), Hash([1; 16])));
     Message::SameLayout(SameLayout::ReapAsk { round: First, tombstones: tombstones.collect() })
@@ -43,7 +43,8 @@ fn so_many_tombstones_are_asked_about_at_a_time() {
     assert_eq!(n3.hear(0, many(0, REAP_BATCH + 1)), ignored(Ignored::Stale));
 }
 
-/// n0 with this number of tombstones, and the sizes of its first questions.
+/// Gives n0 `tombstones` tombstones. Returns n0, and the number of tombstones in each of its first
+/// removal requests.
 fn asked(tombstones: usize) -> (Host, Vec<usize>) {
     let mut n0 = reaping().node(0);
     for number in 0..tombstones {
@@ -99,8 +100,8 @@ fn when_all_tombstones_are_gone_no_turn_is_remembered() {
     assert!(n0.is_at_rest(), "{:?}", n0.node);
 }
 
-/// More reapers ask at the same time than one node can watch tombstones for. Each key has another
-/// owner, and n0 owns none.
+/// A node tracks at most `MAX_WATCHED` tombstones that other nodes want to remove. Here many owners
+/// ask n0 at the same time, about more tombstones than that. n0 owns none of the keys.
 #[test]
 fn so_many_tombstones_are_watched_at_a_time() {
     let reapers = MAX_WATCHED / REAP_BATCH + 2;

@@ -27,7 +27,7 @@ fn pull(after: Option<Key>) -> Message {
     Message::SameLayout(SameLayout::RefillAsk { refill: REFILL, after })
 }
 
-/// The only page of a node that holds these objects.
+/// Builds a refill page that holds `objects` and is the sender's only page.
 fn page(objects: &[(&str, Object)]) -> Message {
     let objects = objects.iter().map(|(key, object)| (Key::from(*key), object.clone())).collect();
     Message::SameLayout(SameLayout::RefillPage {
@@ -54,8 +54,8 @@ fn exchange(peer: u64) -> Timer {
     Timer::Exchange(NodeId(peer))
 }
 
-/// `Refilling` answers the read of a blocking get, not its later question whether the node holds
-/// the result.
+/// A get with blocking read repair has two phases: read, then confirm. A node's `Refilling` answer
+/// applies only to the read. The get must still wait for that node's confirmation.
 #[test]
 fn a_blocking_get_waits_until_a_refilling_node_confirms() {
     let blocking = dynamo_protocol::config::ReadRepair::Blocking;
@@ -139,7 +139,8 @@ fn with_w_2_it_counts_after_both_others() {
     assert_eq!(timers(&n0.started_on(n0.node.store().clone()).1), []);
 }
 
-/// All other owners include the coordinator of each open put. N-W+1 owners may not.
+/// A node that lost its disk must merge the copies of all other owners before it counts towards
+/// reads. N-W+1 owners are not enough: they may not include the coordinator of an unfinished put.
 #[test]
 fn all_other_owners_are_merged_before_copies_count() {
     for (n, w) in [(3, 3), (3, 2), (3, 1), (5, 3), (5, 5), (2, 1)] {
@@ -296,8 +297,9 @@ fn in_refill(losses: u32, page: Message) -> Message {
     })
 }
 
-/// Suppose n0 and n1 held a put, and n2 got it only after its page for n0. Then only n2 holds it
-/// now, so n0 must ask n2 again.
+/// A refilling node must fetch everything again when it learns of another lost disk. Suppose that
+/// n0 and n1 held a put, and n2 received it only after sending its page to n0. After both disks are
+/// lost, only n2 holds the put.
 #[test]
 fn whoever_hears_of_another_lost_disk_fetches_from_all_others_again() {
     let mut n0 = lost(3);
@@ -343,7 +345,8 @@ fn one_that_is_whole_again_is_merged_like_any_other() {
     assert!(!n0.node.is_refilling());
 }
 
-/// Earlier pages of n2 no longer count, and n0 asks n2 for its first page again.
+/// When the refilling node n0 learns that n1 has lost its disk too, n2's earlier pages no longer
+/// count. n0 asks n2 for its first page again.
 #[test]
 fn pages_begin_anew_after_another_lost_disk() {
     let mut n0 = lost(3);
@@ -433,7 +436,8 @@ fn so_many_bytes_make_a_page() {
     assert_eq!(pages(&mut holding(3, 2, MAX_PAGE_BYTES + 1), 0), two, "one may exceed it");
 }
 
-/// n4 and n1 own no key together, so the pages are empty.
+/// A node scans at most `MAX_PAGE_RECORDS` records for one refill page, even if the page stays
+/// empty. The pages here are empty because n4 and n1 share no key.
 #[test]
 fn so_many_records_are_looked_at_for_a_page() {
     let full = MAX_PAGE_RECORDS;
@@ -441,7 +445,8 @@ fn so_many_records_are_looked_at_for_a_page() {
     assert_eq!(pages(&mut holding(5, full + 1, 1), 4), [(0, Some(name(full - 1))), (0, None)]);
 }
 
-/// In its new life the node counts from 1 again, and the dots of its old life are still in use.
+/// After a disk loss a node counts its dots from 1 again. These dots must differ from the dots of
+/// its previous incarnation, which are still in use.
 #[test]
 fn a_new_life_never_gives_an_old_dot() {
     let mut before = Setup { w: 1, nodes: 3, ..USUAL }.node(0);

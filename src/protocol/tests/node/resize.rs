@@ -13,8 +13,8 @@ const fn nrw(n: u8, r: u8, w: u8) -> Replication {
     Replication { n, r, w }
 }
 
-/// Three nodes that all own every key, and the membership when data moves, when gets move, and at
-/// the end.
+/// Builds a cluster with N=3 on three nodes, and a change of (R, W) from `from` to `to`. Also
+/// returns the membership at three stages: data moves, gets move, and the change has ended.
 fn resized(from: (u8, u8), to: (u8, u8)) -> (Town, [Membership; 3]) {
     let town = Town::new((3, from.0, from.1), 3, 3);
     let next = town.founding().current().replicate(nrw(3, to.0, to.1)).unwrap();
@@ -65,7 +65,8 @@ fn a_put_needs_the_w_of_each_live_layout() {
     }
 }
 
-/// The put begins with W = 2 of three owners, and goes on with W = 3 of four as well.
+/// A put starts with N=3 and W=2. Then a layout change to N=4 and W=3 begins, so the put must reach
+/// both quorums.
 #[test]
 fn a_put_under_way_takes_the_new_w_and_keeps_it_in_a_journal() {
     let mut town = Town::new((3, 2, 2), 4, 4);

@@ -1,4 +1,5 @@
-//! The nodes that a request acts on when some are silent (paper §4.6), and whose answers count.
+//! Tests which nodes a request is sent to when some nodes do not answer, and whose answers count
+//! towards the quorum (paper §4.6).
 
 use crate::common::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
@@ -72,8 +73,8 @@ fn where_too_few_are_healthy_suspects_are_asked_after_all() {
     assert_eq!(homes(&n0.ask(put(1, "a"))), [(3, Some(1)), (2, None)]);
 }
 
-/// An owner and the fallback in its place count as one replica. If both were asked, another replica
-/// would be missing.
+/// An owner and its fallback count as one replica. So the coordinator must not send the request to
+/// both: that would leave a different owner without any request.
 #[test]
 fn suspicion_alone_does_not_fail_a_request() {
     let setup = Setup { nodes: 4, w: 3, r: 3, ..USUAL }.sloppy();
@@ -117,7 +118,8 @@ fn the_answer_names_primaries_and_fallbacks() {
     assert_eq!(named, &replicas(&[0], &[3]));
 }
 
-/// A sloppy quorum cannot prevent bug C5, but the answer shows it.
+/// In a sloppy get, a fallback without a copy counts towards R (museum bug C5). The protocol cannot
+/// prevent this, but the answer tells the client that a fallback was counted.
 #[test]
 fn a_fallback_that_holds_nothing_counts_in_a_sloppy_get_and_the_answer_says_so() {
     let setup = Setup { r: 1, ..SLOPPY }.sloppy();
@@ -198,7 +200,8 @@ fn a_node_that_answers_twice_as_what_it_stands_in_for_counts_once() {
     assert_eq!(answers(&n0.hear(4, replicated(1))).len(), 1);
 }
 
-/// n0 asks n3 and n4 in place of n1 and n2, but they are silent, too.
+/// At each timeout, the coordinator asks one new fallback for each missing owner. Here n0 asks n3
+/// and n4 in place of n1 and n2, and these fallbacks do not answer either.
 #[test]
 fn each_missing_replica_is_asked_for_once_each_time() {
     let mut n0 = Setup { w: 3, ..SLOPPY }.sloppy().node(0);
@@ -242,8 +245,8 @@ fn suspects_are_not_asked_again() {
     assert_eq!(homes(&n0.fire(timer(2))), [(5, Some(1)), (6, Some(2))]);
 }
 
-/// The put's hint has gone home to n0. A node that then gets another object must not count as a
-/// holder of the put.
+/// The fallback n2 coordinates a put, and hands its hint off to n0 before the put ends. If n2 then
+/// sends a node an object without the put, that node must not count towards W.
 #[test]
 fn a_put_whose_hint_has_gone_home_is_not_counted_where_it_is_not() {
     let setup = Setup { n: 2, nodes: 6, w: 2, ..USUAL }.sloppy();
@@ -293,7 +296,8 @@ fn a_fallback_coordinates_and_keeps_a_hint_for_the_primary_it_stands_in_for() {
     assert_eq!(answers(&n3.hear(0, replicated(1))), [stored]);
 }
 
-/// n3 suspects no node, but the node that forwards to it has found no owner that answers.
+/// A fallback coordinates a put that is forwarded to it, even if it suspects no owner itself. The
+/// forwarding node has already found that no owner answers.
 #[test]
 fn a_fallback_coordinates_what_is_forwarded_to_it() {
     let mut n3 = node(3);
@@ -332,7 +336,8 @@ fn a_put_is_forwarded_to_a_healthy_fallback_rather_than_to_a_suspect() {
     );
 }
 
-/// Bugs A9 and A10 at a fallback.
+/// A fallback ignores duplicates of a put that it has coordinated (guards against museum bugs A9
+/// and A10).
 #[test]
 fn a_fallback_coordinates_a_put_once() {
     let mut n3 = node(3);

@@ -97,7 +97,8 @@ fn is_done(host: &mut Host, session: u64) -> bool {
     }
 }
 
-/// Bug A9: a second copy of a put may still be on its way to a node that has forgotten the first.
+/// After losing its disk or its buffered writes, a node refuses puts of older sessions. A duplicate
+/// of a put that the node has forgotten may still be in flight (museum bug A9).
 #[test]
 fn sessions_from_before_a_disk_or_its_buffer_was_lost_are_forgotten() {
     let setup = Setup { w: 1, ..USUAL };
@@ -121,7 +122,8 @@ fn sessions_from_before_a_disk_or_its_buffer_was_lost_are_forgotten() {
     }
 }
 
-/// A node with other owners or quorums than its peers would miss writes that they have stored.
+/// A node refuses to start with a different layout or different quorums than its cluster was
+/// founded with. It would otherwise miss writes that its peers have stored.
 #[test]
 fn a_node_starts_only_with_what_its_cluster_was_founded_on() {
     let member = town::member;

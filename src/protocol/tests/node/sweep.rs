@@ -52,7 +52,8 @@ fn restart(host: &Host) -> (Host, Vec<Effect>) {
     host.started_after(host.node.store().crashed(), ClientId(1))
 }
 
-/// Fires the timer of the sweep until the sweep is done. Returns how often.
+/// Fires the timer that drives the startup sweep over the records, until the sweep is done. Returns
+/// how often the timer fired.
 fn finish(host: &mut Host) -> usize {
     let mut turns = 0;
     while host.node.is_sweeping() {
@@ -121,7 +122,7 @@ fn a_sweep_that_a_crash_ends_begins_again() {
         assert_indexed(&crashed);
         host.fire(Timer::Settle);
     }
-    // A run with another configuration may come between the two.
+    // Between two restarts, the node may also run once with a different configuration.
     let (other, _) = restart(&full());
     let without = Setup { settings: Settings { reap: false, ..BUFFERED.settings }, ..BUFFERED };
     let mut without = Host::new(without, 0, other.node.store().crashed());
@@ -164,7 +165,7 @@ fn no_trees_are_compared_that_lack_most_keys() {
     assert_ne!(sent(&host.hear(1, roots)), []);
 }
 
-/// The number of session records: as the node counts them, and as they are in the store.
+/// Returns the node's stored session counter, and the actual number of session records.
 fn sessions(host: &Host) -> (u64, u64) {
     let store = host.node.store();
     let records = store.seen.keys().filter(|name| matches!(name, RecordKey::Session(_)));

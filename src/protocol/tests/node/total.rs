@@ -1,5 +1,5 @@
-//! No input makes a node panic, and a node that is made from the memory and the disk of another
-//! does the same.
+//! Tests that no input makes a node panic. Also tests that a node rebuilt from another node's
+//! memory and disk behaves exactly like the original.
 
 use super::any::*;
 use crate::common::*;
@@ -39,8 +39,8 @@ fn run(running: &mut BTreeSet<Timer>, effects: &[Effect]) {
     }
 }
 
-/// The timers that should run but do not. Without them the work that they belong to would never
-/// end.
+/// Returns the timers that `host` needs but that are missing from `running`. Without its timer, a
+/// task would never finish.
 fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     let is_waiting = |id| {
         let timers = [Timer::Request(id), Timer::Straggler(id)];
@@ -48,9 +48,9 @@ fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     };
     let requests = host.node.pending().filter(|&id| !is_waiting(id)).map(Timer::Request);
     let suspects = host.node.suspects().map(Timer::Retry);
-    // Of two nodes the one with the lower id begins their exchanges. A refilling node also
-    // exchanges with the nodes that it still has to fetch from. The test does not know which these
-    // are, but there must be at least one.
+    // In each pair of nodes, the node with the lower id starts the anti-entropy exchanges. A
+    // refilling node also starts exchanges with the nodes that it must still fetch from. The test
+    // does not know those nodes, but there must be at least one.
     let me = host.node.id();
     let begins = |peer: &NodeId| host.setup.settings.anti_entropy && me < *peer;
     let config = host.setup.config();
@@ -64,7 +64,7 @@ fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     requests.chain(others.filter(|timer| !running.contains(timer))).collect()
 }
 
-/// The timers that the node's records require.
+/// Returns the timers that the node needs for its stored hints and tombstones.
 fn kept(host: &Host) -> impl Iterator<Item = Timer> {
     let handoff = host.setup.settings.handoff;
     let names = host.node.store().seen.keys();
@@ -90,8 +90,8 @@ fn without_reason(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     running.iter().filter(is_idle).copied().collect()
 }
 
-/// Whether the input leaves it certain that the disk is the latest. A node in doubt remembers whom
-/// it asks, and sets its timers later.
+/// Returns false for `Verify`, which makes the node ask its neighbours whether its disk is an old
+/// backup. While the node waits, it keeps extra state in memory and delays its timers.
 fn is_certain(input: &Input) -> bool {
     !matches!(input, Input::Verify { .. })
 }

@@ -28,7 +28,7 @@ pub(crate) fn layout(n: u8, count: u64) -> Layout {
     Layout::new(STRATEGY, n, (0..count).map(member).collect()).expect("a valid layout")
 }
 
-/// A key that has the given owners in each of the layouts.
+/// Returns a key whose owners are as given in `lists`, for each of the layouts.
 pub(crate) fn key_of(lists: &[(&Layout, &[u64])]) -> Key {
     let is_it = |key: &Key| {
         let fits = |(layout, owners): &(&Layout, &[u64])| {
@@ -39,7 +39,7 @@ pub(crate) fn key_of(lists: &[(&Layout, &[u64])]) -> Key {
     (0..2000).map(|i| Key::from(&*format!("key-{i}"))).find(is_it).expect("there is such a key")
 }
 
-/// A membership with any content, which no cluster needs to reach.
+/// Builds a membership directly from its fields. No real cluster needs to be able to reach it.
 pub(crate) fn made_up(cluster: LayoutHash, version: u64, current: &Layout) -> Membership {
     let (absent, change): (BTreeSet<NodeId>, Option<Change>) = (BTreeSet::new(), None);
     let plain = (cluster, version, current, absent, change);
@@ -138,7 +138,7 @@ impl Town {
         self.hear(id, from, self.node(id).view(), message)
     }
 
-    /// Tells a node a membership, as another node would.
+    /// Delivers `membership` to node `id`, as a `News` message from node `from`.
     pub(crate) fn tell(&mut self, id: u64, from: u64, membership: &Membership) -> Vec<Effect> {
         let news = Message::AnyLayout(AnyLayout::News(Arc::new(membership.clone())));
         self.hear(id, from, membership.view(), news)

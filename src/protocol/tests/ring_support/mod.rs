@@ -18,8 +18,8 @@ pub(crate) fn members(count: u64) -> Vec<Member> {
     (0..count).map(|id| member(id, 1, None)).collect()
 }
 
-/// Strategies with these numbers. The number of partitions is a power of two, so that a partition
-/// is a prefix of the position.
+/// Generates one of the paper's partitioning strategies 1 to 3, chosen from `numbers`. The number
+/// of partitions is a power of two, so that a position's leading bits identify its partition.
 fn partitioning(numbers: RangeInclusive<u32>) -> impl Strategy<Value = Partitioning> {
     (numbers, 1u32..=6, 4u32..=7).prop_map(|(number, tokens, bits)| match number {
         1 => Partitioning::RandomTokens { tokens },
@@ -78,7 +78,7 @@ pub(crate) fn oracle(layout: &Layout, position: u128) -> Vec<NodeId> {
     spread(layout, distinct)
 }
 
-/// The members of all tokens, from the first token after `position` on.
+/// Walks the ring from the first token after `position`, and returns the owner of each token.
 fn walk_tokens(layout: &Layout, tokens: u32, position: u128) -> Vec<NodeId> {
     let mut ring = BTreeMap::new();
     for member in layout.members() {
@@ -91,8 +91,8 @@ fn walk_tokens(layout: &Layout, tokens: u32, position: u128) -> Vec<NodeId> {
     beyond.into_iter().chain(before).map(|(_, node)| node).collect()
 }
 
-/// Spreads the first N nodes over zones: takes N times the first node of an unused zone, or the
-/// first node if there is none.
+/// Reorders `walk` so that its first N nodes are in different zones where possible. Each of the N
+/// picks takes the first remaining node in an unused zone, or else the first remaining node.
 fn spread(layout: &Layout, mut walk: Vec<NodeId>) -> Vec<NodeId> {
     let zone_of = |id: NodeId| {
         let found = layout.members().iter().find(|member| member.id == id).expect("a member");
@@ -110,8 +110,8 @@ fn spread(layout: &Layout, mut walk: Vec<NodeId>) -> Vec<NodeId> {
     chosen
 }
 
-/// Strategy 3: whether every member owns a partition, and no transfer of one partition would make
-/// two members more equal for their weights.
+/// Returns whether a layout of strategy 3 divides its partitions fairly. Every member must own a
+/// partition, and moving one partition must not bring two members closer to their weighted shares.
 pub(crate) fn webster_is_fair(layout: &Layout) -> bool {
     let held = |member: &Member| -> (f64, f64) {
         let owned = layout.owners().iter().filter(|owner| **owner == member.id).count();
