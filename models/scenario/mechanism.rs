@@ -1,9 +1,7 @@
 //! The protocol mechanisms that a scenario can require in `reaches`. They guard against vacuous
 //! results: `holds` means little if no run exercised the mechanism in question.
 //!
-//! To add a mechanism:
-//! 1. Add a variant to [`Mechanism`]. The compiler then makes you state, for [`Mechanism::check`],
-//! X
+//! To add a mechanism, follow these steps.
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
 //! (`world/kind.rs`).

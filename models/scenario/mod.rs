@@ -301,9 +301,10 @@ impl Scenario {
         print::file(self, Style::Bare)
     }
 
-    /// The scenario's BLAKE3 hash in hexadecimal. It covers [`Self::to_toml`] without comments, and
-    /// without newer keys that have their implied value. Saved traces identify their scenario by
-    /// it, so neither a reworded comment nor a new key may change it.
+    /// Returns the scenario's BLAKE3 hash in hexadecimal. Saved traces identify their scenario by
+    /// this hash, so it must not change when a comment is reworded or the file format gains a key.
+    /// It therefore covers [`Self::to_toml`] without comments, and without the newer keys that have
+    /// the value that older files imply.
     pub fn content_hash(&self) -> String {
         blake3::hash(print::file(self, Style::Hashed).as_bytes()).to_hex().to_string()
     }
@@ -340,13 +341,14 @@ impl Scenario {
     /// while another one reads it twice. It checks all properties that it can violate, with no
     /// expectation.
     ///
-    /// The reader first asks the coordinator of the put, which has the value first, and then any
-    /// node. So it finds every stale copy. All other requests go to fixed nodes, to keep the state
-    /// space small.
+    /// The reader first asks the put's coordinator, which is the first node to have the value. Its
+    /// second get may go to any node, so the search finds every stale copy. All other requests go
+    /// to fixed nodes, to keep the state space small.
     ///
     /// Properties that [need several writes](Scenario::needs_writes) are left out.
     pub fn standard(cluster: Cluster, faults: Faults) -> Self {
-        // A key with one owner is also read through another node, if there is one.
+        // Spread the requests over the N owners. If N is 1, also use a second node, if the cluster
+        // has one.
         let contacts = cluster.n.max(cluster.nodes.min(2)).max(1);
         let step = |op, node: u8| Step::at(op, Some(node % contacts));
         let clients = vec![
@@ -365,7 +367,8 @@ impl Scenario {
         Scenario { note: Some(note.into()), expect: scenario.ask_all(), ..scenario }
     }
 
-    /// All properties that this scenario can violate, with no expectation.
+    /// Returns the properties to check when a scenario has no `[expect]` table: those that the
+    /// scenario could violate. None of them has an expected verdict.
     fn ask_all(&self) -> Vec<(Property, Option<Expectation>)> {
         let writes = self.clients.iter().flatten().filter(|step| step.op != Op::Get).count();
         let is_asked = |&property: &Property| {

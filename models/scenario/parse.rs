@@ -38,7 +38,8 @@ pub(super) const ROOT_KEYS: &[&str] = &[
 const CLIENT_KEYS: &[&str] = &["steps"];
 const MEMBERSHIP_KEYS: &[&str] = &["founders", "operators", "gossips"];
 
-/// The table that each key belongs to. The error for a misplaced key names the right place.
+/// Lists the keys of a scenario file by the place where they belong. The error for a misplaced key
+/// uses this list to name the right place.
 pub(super) const SCHEMA: &[(&str, &[&str])] = &[
     ("at the top of the file, above the first table", ROOT_KEYS),
     ("in a file of models/museum/", exhibit::KEYS),
@@ -65,8 +66,8 @@ pub(super) fn document<T>(
     read(&Table::root(source, document.get_ref()))
 }
 
-/// Reads the scenario of a whole file. Settings and decisions in `above` take precedence over those
-/// of the file; the museum passes its `[unsafe]` table here.
+/// Builds a scenario from a file's root table. The settings and `[policy]` choices in the table
+/// `above` override those of the file. The museum uses this to apply its `[unsafe]` table.
 pub(super) fn of_root<'t>(
     root: &Table<'t>,
     above: Option<&Table<'t>>,
@@ -173,7 +174,8 @@ fn cluster<'t>(
     Ok((cluster, Placement::of(&own, nodes)?))
 }
 
-/// The decisions of `[policy]`. Those in `above` take precedence.
+/// Parses `[policy]`, the protocol decisions that can be changed to re-create known bugs. Entries
+/// of the table `above` override those of `[policy]`.
 fn policy<'t>(root: &Table<'t>, above: Option<&Table<'t>>) -> Result<Policy, ScenarioError> {
     let names: Vec<&str> = Policy::DECISIONS.iter().map(|(decision, _)| *decision).collect();
     let own = root.table("[policy]")?;

@@ -9,9 +9,11 @@ use std::{fmt, str::FromStr};
 pub enum Part {
     /// A client with all its steps: `c1`.
     Client(u8),
-    /// One step of a client, from 0. It is displayed from 1: the second step of client 1 is `c1.2`.
+    /// One step of a client: the client's index and the step's index, both from 0. The text form
+    /// counts steps from 1, so the second step of client 1 is `c1.2`.
     Step(u8, u8),
-    /// One fault of the budget of its kind: `crash`.
+    /// One unit of the budget for this kind of fault. It is displayed as the fault's name, such as
+    /// `crash`.
     Fault(Fault),
     Feature(Feature),
 }
@@ -40,10 +42,12 @@ named! {
 }
 
 impl Scenario {
-    /// All parts that can be left out. A fault appears as often as its budget allows. Even if all
-    /// parts are left out, one step remains: the first that writes, or else the first.
+    /// Returns all parts that can be left out of the scenario. A fault is listed once for each unit
+    /// of its budget. One client step is never listed, so that it always remains: the first write,
+    /// or the first step if there is no write.
     ///
-    /// Empty for a scenario with a setup or a past, which may need any part.
+    /// The list is empty if the scenario has a `setup` or a `[past]`, because those may depend on
+    /// any part.
     #[doc(hidden)]
     pub fn parts(&self) -> Vec<Part> {
         if !self.begins_empty() {
@@ -107,7 +111,8 @@ impl Scenario {
             let (client, index) = (client as u8, index as u8);
             !parts.contains(&Part::Client(client)) && !parts.contains(&Part::Step(client, index))
         };
-        // `parts` numbers the steps as in the whole scenario, so count the removed ones too.
+        // The step numbers in `parts` refer to the original scenario, so `index` also counts the
+        // steps that are removed.
         for (client, steps) in smaller.clients.iter_mut().enumerate() {
             let mut index = 0..;
             steps.retain(|_| index.next().is_some_and(|index| is_left(client, index)));

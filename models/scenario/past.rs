@@ -17,9 +17,9 @@
 //! | `on 0 1` | these owners hold it, or a version that has replaced it |
 //! | `hint 3-2` | node 3 keeps it as a hint for node 2 |
 //!
-//! Past writes are the first steps of their clients. No request is pending and no message is in
-//! flight when the search begins. Under last-writer-wins each has a later timestamp than those
-//! before it.
+//! Past writes must be the first steps in their clients' scripts. When the search begins, no
+//! request is pending and no message is in flight. Under last-writer-wins, each past write has a
+//! later timestamp than the writes listed before it.
 
 use super::table::Table;
 use super::{Problem, Scenario, ScenarioError, Versioning};
@@ -30,15 +30,17 @@ pub(super) const KEYS: &[&str] = &["writes"];
 /// A write that was made before the search begins, such as `v2 over v1 on 0 1`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PastWrite {
-    /// The number of its value, from 1, as in [`super::Put::value`].
+    /// The number of the value that this write stores, such as 2 for `v2`. See
+    /// [`super::Put::value`].
     pub value: u8,
-    /// The earlier writes that it has replaced.
+    /// The value numbers of the earlier writes that this write has replaced.
     pub over: Vec<u8>,
     /// Whether the client got no answer. The write may then be lost without violating a property.
     pub unanswered: bool,
-    /// The owners that hold it, or a version that has replaced it.
+    /// The owners that hold this write, or a version that has replaced it.
     pub on: Vec<u8>,
-    /// The nodes that keep it as a hint, each with the owner that the hint is for.
+    /// The hints that hold this write, as pairs of the fallback that stores the hint and the owner
+    /// that it is for.
     pub hints: Vec<(u8, u8)>,
 }
 
@@ -121,8 +123,9 @@ fn check(write: &PastWrite, before: &[PastWrite], scenario: &Scenario) -> Result
         let help = "number the puts and deletes of all scripts from v1";
         return wrong(format!("no client writes v{}", write.value), help);
     };
-    // No get may precede a past write: a later put of that client could need its context, which a
-    // scenario cannot express.
+    // A past write may follow only other past writes in its client's script. In particular no get
+    // may come before it: a later put could need that get's context, and `[past]` cannot express
+    // contexts.
     let of_client = before
         .iter()
         .filter(|other| puts.iter().any(|it| it.value == other.value && it.client == put.client));

@@ -9,9 +9,9 @@ pub const MAX_WEIGHT: u8 = 8;
 
 /// The weights and zones of the nodes.
 ///
-/// If all nodes have the same weight, they are numbered in ring order, starting at the first key.
-/// So without weights and zones the key's preference list is n0, n1, and so on. With them the ring
-/// has several placements of a key, and `dynamo check` tries each.
+/// Without weights and zones, the nodes are numbered in ring order, so that the first key's
+/// preference list is n0, n1, and so on. With weights or zones, a key's position on the ring can
+/// change the verdicts, so `dynamo check` tries each distinct position (*placement*).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Placement {
     /// The weight of each node, from n0; empty if all nodes weigh 1.

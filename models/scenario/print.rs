@@ -9,7 +9,8 @@ use std::fmt::Write;
 struct Line {
     text: String,
     comment: String,
-    /// Whether this line is a newer key with its implied value, which the content hash omits.
+    /// Whether the content hash omits this line. It omits keys that older scenario files lack, as
+    /// long as they have the value that those files imply.
     implied: bool,
 }
 
@@ -18,7 +19,8 @@ pub(super) enum Style {
     /// Comments, aligned within each block.
     Commented,
     Bare,
-    /// Neither comments nor implied lines: the input of the content hash.
+    /// The text from which the content hash is computed. It omits comments, and the lines marked as
+    /// `Line::implied`.
     Hashed,
 }
 
@@ -107,8 +109,8 @@ fn cluster(scenario: &Scenario) -> Vec<Line> {
             Given::Text(text) | Given::Other(text) => format!("{} = \"{text}\"", setting.key),
         };
         let implied = match setting.key {
-            // These are the implied values: every scenario used them before the format had these
-            // keys.
+            // Scenario files without these two keys were hashed with 64 equal partitions. Omit that
+            // value from the content hash, so that their hashes stay the same.
             "strategy" | "partitions" => {
                 scenario.cluster.strategy == Strategy::EqualPartitions { partitions: 64 }
             }
@@ -206,7 +208,8 @@ fn expect(scenario: &Scenario) -> Vec<Line> {
     under(plain("[expect]"), expected)
 }
 
-/// A table of `head` and its entries; empty if there are no entries.
+/// Returns the lines of a TOML table: the header `head`, then the entries. Returns no lines if
+/// there are no entries.
 fn under(head: Line, entries: impl Iterator<Item = Line>) -> Vec<Line> {
     let mut entries = entries.peekable();
     let head = entries.peek().map(|_| head);

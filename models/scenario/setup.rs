@@ -39,8 +39,8 @@ pub enum SetupStep {
         of: Option<u8>,
         /// The other node that the action concerns; `None` if any node matches.
         towards: Option<u8>,
-        /// The nodes to which this step's messages are delayed: they are still in flight when the
-        /// search begins.
+        /// The nodes that receive this step's messages late. Messages to them are not delivered
+        /// now, and are still in flight when the search begins.
         late: Vec<u8>,
     },
     /// Runs a layout change until all members are in this phase.

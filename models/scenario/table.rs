@@ -109,7 +109,7 @@ impl<'t> Table<'t> {
         Table::of(self.source, name, self.required(name.trim_matches(['[', ']']), name)?)
     }
 
-    /// The same table, but the entries of `above` take precedence.
+    /// Returns a view of this table in which the entries of `above` override its own.
     pub(super) fn under(self, above: Option<&Table<'t>>) -> Self {
         Table { above: above.map(|table| table.entries), ..self }
     }

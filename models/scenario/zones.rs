@@ -11,16 +11,16 @@ use dynamo_protocol::names::unknown;
 pub(super) const CUTS: &str = "zone-cuts";
 pub(super) const LOSS: &str = "zone-loss";
 
-/// Limits on where partitions and lost disks occur.
+/// Restricts partitions and disk losses to follow the cluster's zones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ZoneFaults {
-    /// Whether partitions run only between zones.
+    /// If true, a network partition may only cut between zones, and never splits a zone.
     pub(crate) cuts: bool,
-    /// The first node of the only zone that loses disks.
+    /// If set, only one zone loses disks. The value is the index of that zone's first node.
     pub(crate) lost: Option<u8>,
 }
 
-/// Reads the two keys into the scenario's faults.
+/// Parses `zone-cuts` and `zone-loss` from `[faults]`, and stores them in `scenario.faults`.
 pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
     let Some(table) = root.table("[faults]")? else { return Ok(()) };
     let (Placement { zones, .. }, faults) = (&scenario.placement, &mut scenario.faults);

@@ -27,7 +27,7 @@ impl<T> Hashed<T> {
         Hashed(Arc::new(Content { hash: Default::default(), value }))
     }
 
-    /// Whether both point to the same value in memory.
+    /// Whether `self` and `other` point to the same value in memory.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }

@@ -1,4 +1,5 @@
-//! The placements of a scenario's keys: the preference lists that its ring has, up to symmetry.
+//! Enumerates the *placements* of a scenario's keys. A placement is a preference list that a key
+//! can have, depending on its position on the ring. Symmetric lists count once.
 //!
 //! Without zones and weights all nodes are interchangeable, and they are numbered along the first
 //! key's preference list. With zones or weights a verdict can depend on where the key lies on the
@@ -6,9 +7,10 @@
 //! such as `k~7` that hashes there. The result is an ordinary scenario whose traces replay. A key
 //! with a `~` is not moved again.
 //!
-//! Two lists are the same placement if a renaming of nodes turns one into the other. The renaming
-//! keeps the nodes that the scenario names. For `durable-f` and `available-*` it also keeps which
-//! nodes share a zone. Of several keys, one moves at a time.
+//! Two preference lists count as the same placement if renaming the nodes turns one into the other.
+//! The renaming must not change nodes that the scenario refers to by number. For `durable-f` and
+//! `available-*` it must also preserve which nodes share a zone. If the scenario has several keys,
+//! only one key is moved at a time.
 
 use crate::scenario::{Durability, Placement, Property, Scenario};
 use crate::world::{ClusterModel, ModelError};
@@ -16,21 +18,21 @@ use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{PreferenceList, Ring};
 use std::collections::BTreeSet;
 
-/// How many key names are tried to find one for each placement. A placement that covers a tiny part
-/// of the ring may be missed.
+/// The maximum number of key names (`k~1`, `k~2`, ...) that are hashed to find a key for each
+/// preference list. A list that covers only a tiny part of the ring may be missed.
 const MAX_KEYS_TRIED: u32 = 1 << 22;
 
 /// The scenarios that together cover all placements.
 pub(crate) struct Placements {
-    /// The original scenario first. Each other one checks only the properties for which its
-    /// placement makes a difference.
+    /// One scenario for each placement, starting with the original scenario. Each later scenario
+    /// checks only the properties whose verdict its placement could change.
     pub(crate) scenarios: Vec<Scenario>,
     /// The number of placements for which no key was found.
     pub(crate) missed: usize,
 }
 
-/// A preference list up to symmetry. For each node: its id if the scenario refers to it, and the
-/// index of its zone.
+/// A preference list in a form that is equal for symmetric lists. Each entry describes one node:
+/// its id, if the scenario refers to that node, and a number that identifies its zone.
 type Shape = Vec<(Option<NodeId>, usize)>;
 
 impl Placements {
@@ -46,7 +48,8 @@ impl Placements {
         Ok(all)
     }
 
-    /// Adds the other placements of one key.
+    /// Adds a scenario for each further placement of `key` on the ring. The key is renamed (`k~7`),
+    /// so that it hashes to that placement.
     fn add(&mut self, scenario: &Scenario, ring: &Ring, key: &str) {
         let has_zones = scenario.expect.iter().any(|(property, _)| counts_zones(*property));
         let shapes = ring.ranges().map(|(_, list)| shape(scenario, list, has_zones));
@@ -64,7 +67,8 @@ impl Placements {
             let is_new = without_zones.insert(shape(scenario, ring.preference_list(&bytes), false));
             let mut moved = moved(scenario, key, &name);
             moved.expect.retain(|(property, _)| is_new || counts_zones(*property));
-            // A past or a setup fixes where copies lie, which rules out some placements.
+            // Skip a placement that contradicts the scenario's `[past]` or `setup`, which fix the
+            // nodes that hold copies.
             if name != key && (scenario.begins_empty() || ClusterModel::new(&moved).is_ok()) {
                 self.scenarios.push(moved);
             }
@@ -82,13 +86,14 @@ pub(crate) fn stem(key: &str) -> &str {
     key.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(key, |(stem, _)| stem)
 }
 
-/// Whether the property is about `f` failing zones.
+/// Whether the property assumes `f` failures. In a cluster with zones, each failure is a whole
+/// zone.
 fn counts_zones(property: Property) -> bool {
     matches!(property, Property::DurableF | Property::AvailableWrites | Property::AvailableReads)
 }
 
-/// The scenario with one key renamed. It drops `reaches`, which applies to the first placement
-/// only.
+/// Returns a copy of the scenario in which `key` is renamed to `name`, which moves it on the ring.
+/// The copy requires no mechanisms (`reaches`): only the original placement must exercise them.
 fn moved(scenario: &Scenario, key: &str, name: &str) -> Scenario {
     let mut moved = Scenario { reaches: Vec::new(), ..scenario.clone() };
     let steps = moved.clients.iter_mut().flatten();
@@ -114,8 +119,9 @@ fn shape(scenario: &Scenario, list: PreferenceList<'_>, has_zones: bool) -> Shap
     let has_fallbacks = has_others && scenario.asks_sloppily();
     let forwards = steps().any(|it| it.is_put() && !it.contact.map_or(!has_others, is_owner));
     let (mut owners, mut others) = (list.primaries().to_vec(), Vec::from_iter(list.fallbacks()));
-    // Sort the nodes only where their order is irrelevant. The order decides which owner gets a
-    // forwarded put, which one writes durably, and which fallback stands in for which owner.
+    // Sorting makes lists that differ only in order count as one, so sort only if the order has no
+    // effect. The order can decide which owner gets a forwarded put, which owner writes durably,
+    // and which fallback stands in for which owner.
     if !(has_fallbacks || forwards || cluster.durability == Durability::OneDurable) {
         owners.sort_by_key(|node| (name(*node), zone(*node)));
     }

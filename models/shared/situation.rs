@@ -19,8 +19,8 @@ pub struct Situation {
 }
 
 impl Situation {
-    /// The situation of one step of a node. `None` for inputs from the clock, the operator, an
-    /// import or the rollback check.
+    /// Classifies one step of a node by the kinds of its input and effects. Returns `None` for
+    /// inputs from the clock, the operator, an import, or the check for a restored backup.
     pub fn of(input: &Input, effects: &Effects) -> Option<Situation> {
         let input = match input {
             Input::Start(Start::Bootstrap { .. }) => "first start".into(),
@@ -54,7 +54,8 @@ impl fmt::Display for Situation {
     }
 }
 
-/// The kind of an effect; `None` for timers, and for notes that show no mechanism.
+/// Names the kind of an effect, such as `sends copy`. Returns `None` for timers, and for notes that
+/// do not report a protocol mechanism.
 fn kind(effect: &Effect) -> Option<String> {
     match effect {
         Effect::Send { message, .. } => Some(format!("sends {}", first_word(message))),

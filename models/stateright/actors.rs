@@ -47,24 +47,27 @@ pub enum Saved {
     Answers(Vec<Answer>),
 }
 
-/// A timer with the node that set it. Stateright 0.31 hashes the timers of all actors together.
-/// Without the owner, two states that differ only in whose timer is set would count as one.
+/// A timer together with the node that set it. Stateright 0.31 hashes the timers of all actors
+/// together. Without the node's id, two states that differ only in which node set a timer would
+/// count as one state.
 pub type OwnedTimer = (NodeId, Timer);
 
-/// An actor of the cluster: a node or a client. All actors of a Stateright model have the same
-/// type, and Stateright's own `Choice` drops `on_random` and is shown badly by the Explorer.
+/// An actor of the cluster: a node or a client. One enum covers both, because all actors of a
+/// Stateright model must have the same type. Stateright's `Choice` is not used for this: it does
+/// not forward `on_random`, and the Explorer displays it badly.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Participant {
     /// Runs the protocol's own [`Node`] and turns its effects into commands.
     ///
-    /// There is no clock: every [`Ambient`] has the stamp 0, so the versioning must not need one.
-    /// Each node numbers its epochs 0, 1, and so on; the disk shows which one is next.
+    /// This actor has no clock: it passes timestamp 0 in every [`Ambient`]. So the versioning
+    /// scheme must not need timestamps. Each node numbers its epochs 0, 1, and so on, and computes
+    /// the next one from its disk.
     Node { config: Arc<Config>, id: NodeId, nodes: usize, has_timers: bool },
-    /// Follows its script in a scenario. Each step must name the node that it asks.
+    /// A client that follows its script in the scenario. Each step must name the node that it asks.
     ///
-    /// It has no timeout, so it waits for ever if the node has lost the request. It never repeats a
-    /// request, even after its own crash.
+    /// The client has no timeout, so it waits for ever if the node has lost the request. It never
+    /// repeats a request, even after its own crash.
     Client { model: ClusterModel, client: usize },
 }
 
@@ -128,8 +131,9 @@ fn peer(node: NodeId) -> Id {
     Id::from(node.0 as usize)
 }
 
-/// The next epoch is one above the highest on the disk, because epochs are used in order and saved
-/// at once.
+/// Returns the timestamp (always 0) and the fresh epoch to pass to a node. The fresh epoch is one
+/// above the highest on the disk. That is safe, because a node uses epochs in order and saves each
+/// one at once.
 fn ambient(disk: &Disk) -> Ambient {
     let epochs = disk.records().filter_map(|(_, record)| match record {
         Record::Counter { epoch, .. } => Some(epoch.0 + 1),

@@ -43,8 +43,8 @@ pub trait Judged:
         self.next_state(state, action)
     }
 
-    /// Whether `marks` show that a premise of the model is violated. Its state space may then be
-    /// infinite.
+    /// Whether the flags in `marks` show that a step violated an assumption of the model, such as
+    /// `only-merges`. The state space may then be infinite.
     fn has_broken_premise(&self, _marks: Marks) -> bool {
         false
     }
@@ -98,9 +98,9 @@ pub(super) enum Until {
     Decided,
 }
 
-/// A model that can be stopped, and that keeps the first discovery for each property. Stateright
-/// 0.31 ignores a time limit when it runs with one thread, has no limit on unique states, and
-/// replaces a discovery by each later one.
+/// Wraps a model so that its search can be stopped, and keeps the first counterexample or example
+/// of each property. This works around Stateright 0.31, which ignores time limits on one thread,
+/// cannot limit unique states, and overwrites each discovery with later ones.
 struct Watched<M: Model> {
     model: M,
     properties: Vec<Property<M>>,
@@ -114,7 +114,7 @@ struct Signals {
     has_ended: AtomicBool,
     marks: AtomicU32,
     is_broken: AtomicBool,
-    /// One bit for each property that has a discovery.
+    /// One bit for each property, set once a counterexample or example of it has been found.
     discovered: AtomicU64,
 }
 
@@ -205,7 +205,8 @@ pub fn run<M: Judged + Send + Sync + 'static>(
 
 /// The result of one of Stateright's checkers.
 pub(super) struct Searched<A> {
-    /// Counts, marks and the reason to stop. Its list of counterexamples is empty.
+    /// The search's statistics, the mechanisms that it exercised, and the reason why it stopped.
+    /// The counterexamples are not stored here, but in `runs`.
     effort: Exploration<A>,
     /// The first counterexample or example of each property, by its name.
     pub(super) runs: HashMap<&'static str, Vec<A>>,
@@ -266,7 +267,8 @@ fn follow<M: Judged>(
         handle.join().unwrap_or_else(|panic| resume_unwind(panic));
     }
     let progress = progress(&checker);
-    // Allow actions again: Stateright rebuilds the traces by walking their paths once more.
+    // Clear the stop flag, so that states have actions again. Stateright needs them to rebuild the
+    // traces, which it does by walking their paths once more.
     let is_decided = has_ended.swap(false, Relaxed).then_some(Stopped::AllRefuted);
     let stopped = stopped.or_else(|| watch(&progress, true)).or(is_decided);
     let runs = checker.discoveries().into_iter().map(|(name, path)| (name, path.into_actions()));
@@ -276,15 +278,16 @@ fn follow<M: Judged>(
     }
 }
 
-/// The state limit once a premise is violated. It is enough to find short counterexamples.
+/// The state limit that applies once a step has violated `only-merges`, because the state space may
+/// then be infinite. It is enough to find short counterexamples.
 const STATES_WHEN_BROKEN: u64 = 20_000;
 
-/// The bounds of the interval at which a checker's progress is polled.
+/// The shortest interval between two polls of a checker's progress. `LONGEST_LOOK` is the longest.
 const SHORTEST_LOOK: Duration = Duration::from_micros(50);
 const LONGEST_LOOK: Duration = Duration::from_millis(20);
 
-/// Converts Stateright's counts to ours, in which the initial state is not generated and has depth
-/// 0.
+/// Converts Stateright's statistics to ours. Unlike Stateright, we do not count the initial state
+/// as generated, and we give it depth 0.
 fn progress<M: Model>(checker: &impl Checker<M>) -> Progress {
     Progress {
         unique: checker.unique_state_count() as u64,

@@ -124,8 +124,8 @@ impl ActorEncoding {
         refuse(scenario.membership.is_some(), "change of the layout", cluster)?;
         refuse(scenario.expiry.is_on(), "expiry", cluster)?;
         refuse(scenario.cluster.reap, "wait that messages do not outlive", cluster)?;
-        // Background work never ends: its timers fire for ever, and the network keeps every message
-        // that they send.
+        // Refuse anti-entropy and handoff, because the search would never end: their timers fire
+        // for ever, and the network keeps every message that they send.
         let exchanges = scenario.cluster.anti_entropy;
         let hands_off = scenario.asks_sloppily() && scenario.cluster.handoff;
         refuse(exchanges || hands_off, "end of work that is done in the background", cluster)?;
@@ -161,9 +161,9 @@ impl ActorEncoding {
     }
 }
 
-/// The answers and the pending request of each client, as the cluster model would see them. There,
-/// sending and receiving an answer are one step, so an answer in flight counts as received. A
-/// request in flight counts as not yet sent.
+/// Returns each client's answers and whether it has a pending request, in the form that the cluster
+/// model uses. That model has no client messages in flight. So an answer in flight counts as
+/// received, and a request in flight counts as not yet sent.
 #[doc(hidden)]
 pub fn seen(state: &EncodedState) -> Vec<Seen> {
     let clients = state.actor_states.iter().filter_map(|actor| match &**actor {
@@ -176,7 +176,7 @@ pub fn seen(state: &EncodedState) -> Vec<Seen> {
         };
         let mut answers = received.clone();
         match answer_in_flight(state, &open) {
-            // The client calls its next step only when this answer arrives.
+            // The answer is still in flight, so the client has not sent its next request yet.
             Some(answer) => {
                 answers.push(answer);
                 Seen { answers, has_called: false }
@@ -247,7 +247,7 @@ impl Space for Encoded {
         actions
     }
 
-    /// An action that Stateright ignores leads back to the same state.
+    /// Applies an action. If Stateright ignores the action, returns the unchanged state.
     fn step(&self, state: &EncodedState, action: &EncodedAction, _: &mut Marks) -> EncodedState {
         self.next_state(state, action.clone()).unwrap_or_else(|| state.clone())
     }

@@ -24,8 +24,8 @@ pub(super) struct History {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Operations {
-    /// The tester sees each request as a separate thread, because a request may stay pending for
-    /// ever.
+    /// Checks the history for linearizability. Each request is given to the tester as a separate
+    /// thread, because a request may stay pending for ever.
     tester: LinearizabilityTester<RequestId, Siblings>,
     open: BTreeMap<RequestId, Key>,
     /// For each write, the writes that it replaces, directly or through others.
@@ -53,7 +53,8 @@ enum Ret {
     Stored,
     /// The operation has no effect.
     Refused,
-    /// A get need not show the tombstones that were reaped before it answered.
+    /// The result of a get: the `writes` that it returned. `reaped` lists the deletes whose
+    /// tombstones were garbage-collected before it answered; the get need not return those.
     Found {
         writes: Writes,
         reaped: Writes,
@@ -92,8 +93,9 @@ impl SequentialSpec for Siblings {
     }
 }
 
-/// The request ids of all deletes whose tombstones were reaped. An id depends on its session, which
-/// is unknown here, so every possible session is included.
+/// Returns the request ids of all deletes whose tombstones were garbage-collected. A request id
+/// includes the client's session, which is unknown here. So the result has an id for every possible
+/// session.
 pub(super) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
     let names = |(client, step)| (0..=step as u8).map(move |first| request_id(client, first, step));
     state
@@ -107,7 +109,8 @@ pub(super) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
 }
 
 impl History {
-    /// The history before the first step: the scenario's past.
+    /// Creates the history before the first step. It contains only the writes of the scenario's
+    /// `[past]`.
     pub(super) fn of(cluster: &ClusterModel) -> History {
         let operations = cluster.has_history().then(|| Operations::of(cluster));
         History { answers: None, operations, is_linearizable: true }
@@ -184,7 +187,8 @@ impl Operations {
         self.tester.on_invoke(id, Op::Put { key, id, replaces }).expect("a new request");
     }
 
-    /// After a failure the operation stays open: it may take effect at any later time, or never.
+    /// Records the answer to request `id`. After a timeout or a similar failure, the operation
+    /// stays pending in the tester: it may take effect at any later time, or never.
     fn answer(&mut self, id: RequestId, answer: &Answer, reaped: &Writes) {
         let Some(key) = self.open.remove(&id) else { return };
         let mut found = |writes: Writes| {

@@ -5,10 +5,10 @@
 //! | actor | [`ActorCluster`], of [`NodeActor`]s | Stateright's `ActorModel` |
 //! | cluster | [`ClusterModel`](crate::world::ClusterModel) | the model itself, with a cache |
 //!
-//! [`ActorEncoding`] is a third, smaller model: a bare `ActorModel` without the wrapper, in which
-//! clients are actors too. It supports only strict quorums without background work. It takes no
-//! bounds from the other two, so `models/tests/encodings.rs` uses it as an independent check of
-//! their reachable states.
+//! [`ActorEncoding`] is a third, smaller model. It is a plain `ActorModel` in which clients are
+//! actors too, and it supports only strict quorums without background work. It does not use the
+//! other two encodings to bound its runs. So `models/tests/encodings.rs` uses it as an independent
+//! check of their reachable states.
 
 #[path = "../actor.rs"]
 mod actor;

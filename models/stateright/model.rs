@@ -6,8 +6,9 @@ use crate::trace::{Trace, svg};
 use crate::world::{Action, ClusterModel, State};
 use ::stateright::{Model, Path, Property};
 
-/// The name of a dummy property that is always true. Stateright stops once every property has a
-/// discovery; this one never gets any, so the search continues.
+/// The name of a dummy property that is always true. Stateright stops once it has found a
+/// counterexample or example for every property. This property never gets one, so the search
+/// continues.
 #[doc(hidden)]
 pub const EXPLORE_EVERYTHING: &str = "explore everything";
 
@@ -53,7 +54,8 @@ pub(super) fn properties<M: Judged>(asked: impl Iterator<Item = Question>) -> Ve
     asked.filter_map(|asked| Some(Property::always(asked.name(), condition(asked)?))).collect()
 }
 
-/// Adds [`EXPLORE_EVERYTHING`].
+/// Appends the always-true property [`EXPLORE_EVERYTHING`], which keeps Stateright from stopping
+/// its search early.
 pub(super) fn with_dummy<M: Model>(mut properties: Vec<Property<M>>) -> Vec<Property<M>> {
     properties.push(Property::always(EXPLORE_EVERYTHING, |_, _| true));
     properties

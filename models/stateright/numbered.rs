@@ -11,7 +11,8 @@ pub(super) trait Numbered: Model {
 /// The maximum number of properties in one model.
 pub(super) const MAX_PROPERTIES: usize = 64;
 
-/// Builds a property for each heading. The n-th one calls [`Numbered::is_true`] with n.
+/// Builds a Stateright property for each pair of expectation and name in `headings`. The condition
+/// of the n-th property calls [`Numbered::is_true`] with n.
 ///
 /// # Panics
 /// If there are more than [`MAX_PROPERTIES`].

@@ -35,8 +35,9 @@ pub(crate) fn on_actors(
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
     let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
     first.refuted.append(&mut second.refuted);
-    // A search stops early once it has found every run that it looks for. `holds` needs only one of
-    // the two to be exhaustive.
+    // Each of the two searches stops early once it has found every run that it looks for. A `holds`
+    // verdict needs only one exhaustive search, so report an early stop only if both stopped, or if
+    // the second hit a limit.
     let is_early = first.stopped.is_some() && second.stopped.is_some();
     Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),

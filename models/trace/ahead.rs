@@ -56,13 +56,15 @@ impl Trace {
         Some(format!("{down}, whatever else happens, no fresh client that {request}"))
     }
 
-    /// The first step, counted from 1, after which the violation is unavoidable: every run without
-    /// further faults that finishes all scripts and messages violates the property. 0 if this is so
-    /// from the start. `None` if the trace refutes nothing or the search is too large.
+    /// Returns the first step, counted from 1, after which the violation is unavoidable.
+    /// Unavoidable means that every complete run from there without further faults violates the
+    /// property. A run is complete when all scripts have ended and no message is left. Returns 0 if
+    /// the violation is unavoidable from the start, and `None` if the trace refutes nothing or the
+    /// search is too large.
     ///
-    /// For `can-converge` and `available-*` this is the last step: their shortest counterexamples
-    /// end in the first state from which no good run is left. A lasso has such a step only if no
-    /// run leads out of it to agreement.
+    /// For `can-converge` and `available-*` the result is the last step, because their shortest
+    /// counterexamples end as soon as the violation is unavoidable. A counterexample of `converges`
+    /// has such a step only if no continuation of it lets the replicas agree.
     pub fn point_of_no_return(&self) -> Option<usize> {
         let property = self.property.filter(|_| self.refutes())?;
         if property == Property::Converges {
@@ -72,16 +74,17 @@ impl Trace {
             };
             let setup = self.model.setup().len();
             let first = (setup..=self.steps.len()).rev().take_while(is_cut_off).last();
-            // Start no earlier than the last fault: before it, agreement may be unreachable for an
-            // unrelated reason.
+            // Report no step before the last fault. Before that fault, the replicas may be unable
+            // to agree for an unrelated reason.
             let last_fault = self.steps.iter().rposition(|step| step.action.is_fault());
             return first.map(|first| first.max(last_fault.map_or(0, |step| step + 1)));
         }
         if property.is_about_continuations() {
             return Some(self.steps.len());
         }
-        // Go backwards, because late states have few successors. Do not stop at the first avoidable
-        // state: a fault may enable runs that were impossible before it.
+        // Examine the states from last to first, because late states have few successors. Continue
+        // even past a state in which the violation is avoidable: a fault may enable new runs, so
+        // the violation can still be unavoidable in an earlier state.
         let mut first = self.steps.len();
         for step in (0..self.steps.len()).rev() {
             if !self.is_avoidable(self.before(step), property)? {

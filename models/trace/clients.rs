@@ -20,9 +20,9 @@ impl Trace {
         }
     }
 
-    /// All calls and answers since the cluster was founded. An event's `line` is its step number.
-    /// `is_final` says whether the final read counts as made in a quiescent store, so that a write
-    /// it misses is lost.
+    /// Returns all client calls and answers since the cluster was created. An event's `line` is its
+    /// step number. If `is_final` is true, the final read is marked as made in a quiescent store.
+    /// The history checker then counts any write that this read misses as lost.
     pub fn history(&self, is_final: bool) -> Vec<clients::Event> {
         let (mut events, mut contexts) = (Vec::new(), Contexts::new());
         for place in 0..self.steps.len() {

@@ -57,7 +57,8 @@ pub enum Event {
         /// The suspected node.
         peer: NodeId,
     },
-    /// A client has received its answer. `client` is the index of its script, whatever its session.
+    /// A client has received its answer. `client` is the index of the client's script in the
+    /// scenario, and stays the same when the client starts a new session.
     Answers {
         /// The node that answered.
         node: NodeId,
@@ -141,7 +142,7 @@ fn effect_event(node: NodeId, effect: Effect, before: &State, after: &State) -> 
             }
             Event::Answers { node, client: client_of(id.client), answer }
         }
-        // Other timers are not worth a line.
+        // Show only the timer that waits for late replicas. Other timers would clutter the trace.
         Effect::SetTimer { timer: timer @ Timer::Straggler(_), .. } => {
             Event::Other(format!("{node} sets {timer}"))
         }

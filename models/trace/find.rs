@@ -20,9 +20,10 @@ pub enum Found {
     Inconclusive,
 }
 
-/// Searches for a counterexample of `property`. If `property` is `None`, it tries the first
-/// property that the scenario expects to be refuted; if there is none or it holds, it tries all
-/// properties of the scenario. A search for a single property stops at the first violation.
+/// Searches for a counterexample of `property`, and stops at the first violation.
+///
+/// If `property` is `None`, it first tries the first property that the scenario expects to be
+/// refuted. If there is no such property, or if it holds, it tries all properties of the scenario.
 pub fn counterexample(
     scenario: &Scenario,
     property: Option<Property>,
@@ -32,7 +33,7 @@ pub fn counterexample(
     counterexample_in(Encoding::Cluster, scenario, property, limits, report)
 }
 
-/// [`counterexample`] in a given encoding.
+/// Like [`counterexample`], but searches the given encoding: the cluster model or the actors.
 #[doc(hidden)]
 pub fn counterexample_in(
     encoding: Encoding,
@@ -75,7 +76,7 @@ pub fn example(
     example_in(Encoding::Cluster, scenario, mechanisms, limits, report)
 }
 
-/// [`example`] in a given encoding.
+/// Like [`example`], but searches the given encoding: the cluster model or the actors.
 #[doc(hidden)]
 pub fn example_in(
     encoding: Encoding,
@@ -94,10 +95,12 @@ pub fn example_in(
     })
 }
 
-/// Searches for the shortest continuation of `run` from `step` that violates `property`. Without a
-/// property, it tries all of the scenario's that are not yet violated. `faults` allows this many
-/// more faults, of the usual kinds and the scenario's; by default the rest of the scenario's budget
-/// applies. The result is the run up to `step`, followed by the continuation.
+/// Searches for the shortest continuation of `run` from `step` that violates `property`. Returns
+/// the run up to `step`, followed by that continuation.
+///
+/// If `property` is `None`, it tries all of the scenario's properties that are not yet violated.
+/// `faults` is the number of further faults to allow, of the kinds in `Fault::USUAL` and those that
+/// the scenario enables. If it is `None`, the rest of the scenario's budget applies.
 pub fn continuation(
     run: &Trace,
     step: usize,
@@ -131,7 +134,7 @@ pub fn continuation(
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }
 
-/// Decides all of `properties`, in each placement of the keys.
+/// Searches for a counterexample of any of `properties`, in each placement of the keys on the ring.
 fn look(
     encoding: Encoding,
     scenario: &Scenario,

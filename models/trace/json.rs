@@ -26,7 +26,8 @@ pub struct TraceFile {
     pub core_version: String,
     /// The property that is false at the end, if the trace is a counterexample.
     pub property: Option<String>,
-    /// Only in a counterexample of `converges`.
+    /// Where the run's endless cycle starts, and how long it is. Present only in a counterexample
+    /// of `converges`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasso: Option<Lasso>,
     /// The mechanisms that the run reaches, if the trace is an example of them.
@@ -52,7 +53,8 @@ pub struct ScenarioCopy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StepRecord {
-    /// The action in structured form, which replay matches.
+    /// The action in structured form. A replay uses it to find the same action among the possible
+    /// ones.
     pub action: ActionName,
     /// The action as text.
     pub text: String,
@@ -102,7 +104,8 @@ pub struct MessageName {
     pub message: String,
     /// The complete message: its canonical encoding (postcard) in hexadecimal.
     pub content: String,
-    /// The sender's view of the layout, in the same encoding. Omitted for the founding layout.
+    /// The sender's view of the layout, postcard-encoded and in hexadecimal. Omitted while the
+    /// cluster has its initial layout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<String>,
     /// Whether the sender has crashed since it sent the message.

@@ -17,7 +17,8 @@ pub struct Lasso {
 }
 
 impl Trace {
-    /// The lasso, if the trace is one.
+    /// Returns the lengths of the stem and the cycle, if this trace is a counterexample of
+    /// `converges` that ends in a cycle or in a final state.
     pub fn lasso(&self) -> Option<Lasso> {
         self.property.filter(|property| *property == Property::Converges)?;
         let states = Vec::from_iter((0..=self.steps.len()).map(|step| self.before(step)));
@@ -42,7 +43,8 @@ impl Trace {
         Some((lasso.stem, format!("cycle: {} for ever", lasso.repeats())))
     }
 
-    /// Why `converges` is false at the end of the trace; `None` if it is not known to be.
+    /// Explains why `converges` is false at the end of the trace. Returns `None` if no violation
+    /// can be shown.
     pub(super) fn never_settles(&self) -> Option<String> {
         let apart = |states: &[usize]| {
             let all = states.iter().filter_map(|&step| self.model.disagreement(self.before(step)));

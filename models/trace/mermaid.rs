@@ -58,8 +58,9 @@ fn begin(trace: &Trace, number: usize, step: &Step) -> String {
     format!("Note over {place}: {number} {}", escaped(&step.text))
 }
 
-/// The diagram line for a new copy, a new suspect, an answer to a client, or a reached mechanism.
-/// `all` is the span of all participants.
+/// Returns the diagram line for an event: a changed copy, a new suspect, an answer to a client, or
+/// a reached mechanism. Other events give `None`. `all` names the first and last participant, for
+/// notes that span the whole diagram.
 fn consequence(event: &Event, all: &str) -> Option<String> {
     match event {
         Event::Holds { node, key, object } => {

@@ -53,7 +53,7 @@ pub struct Trace {
     pub model: ClusterModel,
     /// The property that the trace refutes or was recorded for.
     pub property: Option<Property>,
-    /// The founded cluster, before the scenario's setup.
+    /// The state of the newly created cluster, before the scenario's setup.
     pub initial: State,
     /// All steps, including those of the scenario's setup.
     pub steps: Vec<Step>,
@@ -166,7 +166,8 @@ impl Trace {
         trace
     }
 
-    /// A trace without steps: the founded cluster before the scenario's setup.
+    /// Creates a trace without steps. Its state is the newly created cluster, before the scenario's
+    /// setup.
     fn founded(model: &ClusterModel, property: Option<Property>) -> Trace {
         Trace {
             model: model.clone(),
@@ -180,8 +181,8 @@ impl Trace {
         }
     }
 
-    /// Sets the state after the setup to the model's initial state, which includes the violations
-    /// of all setup steps.
+    /// Replaces the state after the last setup step with the model's initial state. That state also
+    /// records the properties that earlier setup steps violated.
     fn end_setup(&mut self) {
         if let Some(last) = self.steps.last_mut() {
             last.after = self.model.initial();
@@ -271,7 +272,7 @@ impl Trace {
         })
     }
 
-    /// Whether the violation is the trace's last answer to a client.
+    /// Whether the trace violates its property through a wrong answer: the last answer to a client.
     #[doc(hidden)]
     pub fn breaks_an_answer(&self) -> bool {
         let is_answer = |property: Property| {
@@ -308,7 +309,7 @@ impl Step {
     }
 }
 
-/// The digest of a node: of its process, or of its disk while it is down.
+/// Returns a hash of a node's state: of the running node, or of its disk while the node is down.
 pub fn digest(host: &Host) -> [u8; 32] {
     match &host.process {
         Process::Up(node) => node.digest(),

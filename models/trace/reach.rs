@@ -11,8 +11,8 @@ use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::{Mechanism, Property};
 use crate::world::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
 
-/// A stand-in property. The engine only searches for violations, so [`Reaching`] reports this
-/// property as violated once its goal is reached.
+/// An arbitrary property that stands for "the goal is not reached yet". The engine searches only
+/// for violations, so [`Reaching`] reports this property as violated once its goal is reached.
 const GOAL: Property = Property::NoLostWrite;
 
 /// The packed model, with each state extended by the mechanisms of `goal` that the run has reached.

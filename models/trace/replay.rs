@@ -66,8 +66,8 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
         }
         Ok(trace)
     };
-    // If the replay fails, try other pruning rules: the file may come from a search without
-    // reductions, or from an earlier version that pruned more.
+    // If the replay fails, retry with different rules for pruning messages. The file may come from
+    // a search without reductions, or from an earlier version that pruned more messages.
     let others = [model.clone().without_pruning(), model.clone().pruning_unchecked()];
     let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
         others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)

@@ -171,8 +171,8 @@ fn arrival(from: NodeId, to: NodeId, message: &Message) -> String {
     }
 }
 
-/// Sentences on the copies that the acting node changes, and on the nodes that it then writes to or
-/// reads from.
+/// Returns sentences that say which copies the step changes, and to which nodes it sends writes or
+/// read requests.
 fn changes(step: &Step) -> impl Iterator<Item = String> {
     let stored = step.events.iter().filter_map(|event| match event {
         Event::Holds { node, .. } => Some(format!("{node} stores the value.")),
@@ -191,8 +191,9 @@ fn changes(step: &Step) -> impl Iterator<Item = String> {
     stored.chain(writes).chain(reads)
 }
 
-/// A sentence such as `n1 asks for a copy from n0 and n3 (in place of n2).` `home` selects the
-/// messages, and returns the owner that the receiver stands in for, if any.
+/// Returns a sentence that lists the receivers of a step's messages, such as `n1 asks for a copy
+/// from n0 and n3 (in place of n2).` The closure `home` returns `None` for a message to ignore.
+/// Otherwise it returns the owner that the receiver stands in for, if any.
 fn asked(
     step: &Step,
     verb: &str,

@@ -56,10 +56,12 @@ pub fn diagram(trace: &Trace) -> String {
     Picture::new(trace, false).draw()
 }
 
-/// Like [`diagram`] but without the step texts, for the web page's player. Symbols and messages are
-/// in groups with `data-step`, the step in which they happen, counted from 1. Messages also have
-/// `data-sent`, the step that sent them. Each step has a rectangle of class `row`. The page must
+/// Like [`diagram`], but without the step texts, for the web page's trace player. The page must
 /// supply the styles and the arrow [`heads`].
+///
+/// Each symbol and message is in an SVG group whose `data-step` is the step in which it happens,
+/// counted from 1. For a message, `data-sent` is the step that sent it. Each step also has a
+/// rectangle of class `row`.
 #[doc(hidden)]
 pub fn played(trace: &Trace) -> String {
     Picture::new(trace, true).draw()
@@ -84,7 +86,8 @@ struct Picture<'t> {
     rows: Vec<f64>,
     ending: Vec<String>,
     width: f64,
-    /// Whether this is the picture of [`played`].
+    /// Whether the picture is for the web page's trace player (see [`played`]), not a standalone
+    /// file.
     is_played: bool,
     sizes: &'static Sizes,
 }
@@ -229,7 +232,8 @@ impl<'t> Picture<'t> {
         }
     }
 
-    /// Calls `draw`. For the player, wraps its output in a group tagged with the steps.
+    /// Calls `draw`. For the web page's player, wraps the output in an SVG group that is tagged
+    /// with the step that sent the message (`sent`) and the step in which it is shown (`step`).
     fn group(&mut self, sent: usize, step: usize, draw: impl FnOnce(&mut Self)) {
         if !self.is_played {
             return draw(self);
@@ -381,14 +385,15 @@ impl<'t> Picture<'t> {
     }
 }
 
-/// The text of a step, and its events that the arrows do not show.
+/// Returns the lines to print beside a step: its text, then the events that no arrow shows.
 fn lines(step: &Step) -> Vec<String> {
     let is_shown = |event: &&Event| !matches!(event, Event::Sends { .. } | Event::Coordinates(_));
     let events = step.events.iter().filter(is_shown).map(Event::to_string);
     std::iter::once(step.text.clone()).chain(events).collect()
 }
 
-/// The answer that a step gives: the node, the client, and the first word.
+/// If the step answers a client, returns the answering node, the client's index, and a short label
+/// for the answer.
 fn answer(step: &Step) -> Option<(NodeId, usize, String)> {
     step.events.iter().find_map(|event| match event {
         Event::Answers { node, client, answer } => {

@@ -80,7 +80,8 @@ impl Trace {
         }
     }
 
-    /// Says what happened to the item of an add, and what its cart holds at the end.
+    /// Explains a cart violation: the item of put number `add` was added or removed (`fate`), but
+    /// the merged cart contradicts that. The sentence lists the cart's final items.
     fn item(&self, add: usize, fate: &str) -> Option<String> {
         let item = self.model.plan().step_of(add).edit.as_ref()?.item();
         let cart = self.model.cart_of(self.last(), add);

@@ -15,11 +15,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
-/// How often to retry connecting while Stateright's server starts, and the pause between tries.
+/// The number of times to retry connecting while Stateright's server starts. `PAUSE` is the time
+/// between two tries.
 const CALLS: u32 = 500;
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// The page sends no bodies, and the relay ignores them.
+/// The size limit for a request's body. The Explorer's page sends no bodies, and the proxy does not
+/// forward them.
 const MAX_BODY_BYTES: usize = 64 << 10;
 
 /// Changes to the responses of Stateright's server.
@@ -32,8 +34,9 @@ pub(super) trait Corrections: Sync {
     /// Corrects the response to `/.status`.
     fn status(&self, status: &mut Value);
 
-    /// Corrects the view of one state. `path` is the index of an initial state, then the index of
-    /// each action. `None` if the path leads to no state.
+    /// Corrects Stateright's JSON description of one state. `path` identifies the state: the index
+    /// of an initial state, then the index of each action taken. Returns `None` if the path leads
+    /// to no state.
     fn state(&self, path: &[usize], view: &mut Value) -> Option<()>;
 }
 
@@ -60,7 +63,8 @@ where
             let serve = || drop(model.checker().serve(port.address));
             let served = catch_unwind(AssertUnwindSafe(serve));
             is_over.store(true, Ordering::Relaxed);
-            // The front server checks the flag at its next connection.
+            // Connect to the proxy to wake it up: it checks `is_over` only when a connection
+            // arrives.
             drop(TcpStream::connect(front));
             served
         });

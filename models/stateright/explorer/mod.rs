@@ -96,7 +96,8 @@ pub struct Opening {
     pub stopped: Option<Stopped>,
     /// The property with the shortest counterexample, and its length.
     pub refuted: Option<(Property, usize)>,
-    /// The path of the page for the end of that counterexample, or for the initial state.
+    /// The URL path at which to open the Explorer. It shows the end of the shortest counterexample,
+    /// or the initial state if there is none.
     pub path: String,
 }
 
@@ -165,9 +166,9 @@ impl<M: Explorable> Corrections for OnDemand<M> {
         hide_the_dummy(status);
     }
 
-    /// Shows a warning exactly in the states where the property is false. Stateright 0.31 would
-    /// flag the states before, at and after its own counterexample, and show every other state as
-    /// safe.
+    /// Marks a property with a warning only in the states where it is false. Without this
+    /// correction, Stateright 0.31 marks the states before, at and after its own counterexample,
+    /// and shows every other state as safe.
     fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
         hide_the_dummy(view);
         let violated = self.0.violated(&follow(&self.0, &path[1..])?.1);
@@ -197,8 +198,8 @@ pub fn explorer_path<M: Explorable>(model: &M, actions: &[<M as Model>::Action])
     }
 }
 
-/// The index of each action among the possible ones. The list ends before an action that is not
-/// possible.
+/// Converts a run to indexes: for each action, its position among the actions that are possible at
+/// that point. Stops at the first action that is not possible.
 fn indexes<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> Vec<usize> {
     let mut state = model.initial();
     let index = |action| {

@@ -19,8 +19,8 @@ pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
     listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })
 }
 
-/// A reserved port for Stateright's server, which accepts no listener and does not report the port
-/// that it binds.
+/// A port that is reserved for Stateright's server. That server cannot take an already bound
+/// listener, and does not report which port it binds, so we must choose the port in advance.
 ///
 /// An open connection keeps the port in use, so the system does not hand it out as a free one. A
 /// listener that asks for the port by its number still gets it (`SO_REUSEADDR`).

@@ -1,9 +1,10 @@
-//! The model that Stateright's server gets. It has one initial state for the scenario, and one for
-//! each run that the page links to.
+//! The model that Stateright's Explorer serves. It has several initial states: one for exploring
+//! the scenario freely, and one for each counterexample or example that the page links to.
 //!
-//! The runs of one scenario can belong to different models: `linearizable` needs the history in the
-//! state, and a counterexample may need another placement of the keys. The initial state also
-//! selects what the diagram highlights.
+//! Each run needs its own initial state, because the runs of one scenario can belong to different
+//! models. For example, `linearizable` needs the history in the state, and a counterexample may
+//! need a different placement of the keys. The initial state also selects what the diagram
+//! highlights.
 
 use super::{Encodes, follow};
 use crate::explore::{Marks, Space};
@@ -33,10 +34,10 @@ pub(super) enum Purpose {
 pub(super) struct Start<M> {
     pub(super) purpose: Purpose,
     pub(super) model: M,
-    /// The model that `model` encodes. It draws the diagrams.
+    /// The cluster model from which `model` was built. It is used to draw the diagrams.
     pub(super) cluster: ClusterModel,
     pub(super) run: Vec<Action>,
-    /// The index of each action of the run among the possible ones.
+    /// For each action in `run`, its position among the actions that are possible at that point.
     pub(super) indexes: Vec<usize>,
     /// The mechanisms that the run is an example of.
     pub(super) mechanisms: Vec<Mechanism>,
@@ -102,8 +103,8 @@ impl<M: Encodes> Start<M> {
         let (actions, state) = follow(&self.model, indexes)?;
         let action = actions.last().map_or(self.purpose.label(), Action::to_string);
         view["action"] = self.cluster.readable(&action).into();
-        // Append the fingerprint: the page treats states with equal text as equal, and the text
-        // omits details.
+        // Append the state's fingerprint. The page treats states with equal text as the same state,
+        // but the text omits details, so different states could otherwise look equal.
         let text = format!("{state:?}\nfingerprint: {:016x}", fingerprint(&state));
         view["state"] = self.cluster.readable(text.trim_start()).into();
         view["outcome"] = Value::Null;
@@ -114,9 +115,9 @@ impl<M: Encodes> Start<M> {
         Some(())
     }
 
-    /// The truth of each property after `actions`, starting with the one that this run refutes.
-    /// Liveness and availability are known only at the end of their counterexample, and are omitted
-    /// elsewhere.
+    /// Returns whether each property is true after `actions`. The property that this run refutes
+    /// comes first. Liveness and availability properties are listed only at the end of their own
+    /// counterexample, because their value is unknown in other states.
     fn truths(&self, actions: &[Action], state: &<M as Model>::State) -> Vec<(Property, bool)> {
         let (own, violated) = (self.purpose.refuted(), self.model.violated(state));
         let others = self.cluster.asked().filter(|&property| Some(property) != own);
@@ -141,8 +142,9 @@ impl<M: Encodes> Start<M> {
         Purpose::Refutes(property).entry(None, more)
     }
 
-    /// The extra entry at the end of the run, for mechanisms and user-defined properties, which the
-    /// state does not record.
+    /// Returns an extra entry for the page's property list, shown in the run's last state. It
+    /// reports the mechanism, goal or user-defined property that the run demonstrates, because the
+    /// state itself does not record these.
     fn last_entry(&self) -> Option<Value> {
         let (icon, summary, verb) = match self.purpose {
             Purpose::Reaches(_) | Purpose::ReachesOwn(_) => ("✓", "Reached here", "reached"),
