@@ -50,7 +50,7 @@ named! {
         NoLostWrite = "no-lost-write",
         /// An acknowledged write is not lost, even if one more disk is.
         DurableF = "durable-f",
-        /// Of two writes at the same time none is lost.
+        /// If two clients write a key at the same time, neither write is lost.
         ConcurrentWrites = "concurrent-writes",
         /// A client reads its own writes.
         ReadYourWrites = "read-your-writes",
@@ -60,7 +60,7 @@ named! {
         MonotonicReads = "monotonic-reads",
         /// Clients cannot tell the replicas from a single copy.
         Linearizable = "linearizable",
-        /// The replicas can agree again, whatever has happened.
+        /// The replicas eventually agree again after faults.
         Converges = "converges",
     }
 }

@@ -55,10 +55,11 @@ pub const PROPERTIES: [Property; 8] = [
 named! {
     /// The number of gets in the scenarios that are searched.
     pub enum Gets: "number of gets" {
-        /// At most two, in the standard scenarios. Where fallbacks answer reads, one example of a
-        /// fault that breaks them is enough.
+        /// At most two gets, in the standard scenarios. If fallbacks can answer reads, the search
+        /// stops at the first fault that breaks a property of reads.
         Two = "2",
-        /// Three, in one larger scenario, and every set of faults. This takes ten times as long.
+        /// Three gets, in one larger scenario. The search finds every minimal set of faults. This
+        /// takes ten times as long.
         Three = "3",
     }
 }

@@ -23,7 +23,8 @@ use std::str::FromStr;
 named! {
     /// A kind of fault that has a budget.
     pub enum Fault: "fault" {
-        /// A node loses everything but its disk. Recovery is free.
+        /// A node crashes and loses everything except its disk. The restart does not count as a
+        /// fault.
         Crash = "crash",
         /// A message is lost.
         Drop = "drop",
@@ -31,23 +32,24 @@ named! {
         Duplicate = "duplicate",
         /// A request times out although an answer could still arrive.
         Timeout = "timeout",
-        /// A node loses its disk, and its process with it. Recovery is free.
+        /// A node crashes and loses its disk. The restart does not count as a fault.
         DiskLoss = "disk-loss",
-        /// The nodes are split in two sides that do not hear each other. Healing is free.
+        /// The network splits into two sides that cannot reach each other. Healing the split does
+        /// not count as a fault.
         Partition = "partition",
-        /// A disk has no room for more data, until room is made or the node starts again. Both are
-        /// free.
+        /// A disk is full until space is freed or the node restarts. Neither of those counts as a
+        /// fault.
         FullDisk = "full-disk",
         /// A client's put reaches its node once more, while the client waits for the answer.
         RepeatedPut = "repeated-put",
-        /// The messages of some nodes do not reach the others, but they hear the others. Healing is
-        /// free.
+        /// Messages from some nodes do not reach the other nodes, but the opposite direction works.
+        /// Healing this does not count as a fault.
         OneWayPartition = "one-way-partition",
-        /// The answer to a request does not reach its client. The request goes on, and so does the
-        /// client.
+        /// The answer to a request does not reach its client. The cluster still processes the
+        /// request, and the client continues with its next step.
         LostAnswer = "lost-answer",
-        /// The failure detector of a node suspects another node, rightly or not, without a request
-        /// that has timed out.
+        /// A node's failure detector suspects another node, rightly or not, although no request has
+        /// timed out.
         Suspicion = "suspicion",
     }
 }

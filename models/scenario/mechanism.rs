@@ -1,7 +1,13 @@
 //! The protocol mechanisms that a scenario can require in `reaches`. They guard against vacuous
 //! results: `holds` means little if no run exercised the mechanism in question.
 //!
-//! To add a mechanism, follow these steps.
+//! To add a mechanism:
+//! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it
+//!    out.
+//! 2. Let the core note it (`Note` in `src/protocol/door.rs`). Follow the compiler to `reached` in
+//!    `world/space.rs`, which maps notes to mechanisms.
+//! 3. Demand it with `reaches` in two scenarios: a test names every mechanism that fewer demand.
+//! 4. Add its row to the table in `docs/scenarios.md`.
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
 //! (`world/kind.rs`).
@@ -18,7 +24,7 @@ named! {
         Siblings = "siblings",
         /// A get wrote to a stale replica.
         ReadRepair = "read-repair",
-        /// A node sent a request on to one of the key's owners.
+        /// A node forwarded a request to one of the key's owners.
         Forwarded = "forwarded",
         /// A node found that a peer did not answer in time.
         Suspected = "suspected",
@@ -46,9 +52,9 @@ named! {
         BufferLost = "buffer-lost",
         /// Data began to move to new owners.
         LayoutMoves = "layout-moves",
-        /// A change of the layout came to its end.
+        /// A layout change finished.
         LayoutChanged = "layout-changed",
-        /// A node did not serve a request that was made under other layouts.
+        /// A node refused a request whose sender used a different layout.
         OtherViewRefused = "other-view-refused",
         /// An old owner removed a copy that its successors hold.
         CopyDropped = "copy-dropped",
@@ -56,7 +62,7 @@ named! {
         HintRehomed = "hint-rehomed",
         /// A change went on without a node that was declared down.
         DeclaredDown = "declared-down",
-        /// A change that was proposed came to nothing.
+        /// A proposed layout change was withdrawn.
         Withdrawn = "withdrawn",
         /// A node learned from another one that its disk was an old backup.
         OldDisk = "old-disk",

@@ -132,7 +132,7 @@ pub const MAX_FILE_BYTES: usize = 64 * 1024;
 named! {
     /// How the clients' scripts interleave.
     pub enum Schedule: "schedule" {
-        /// In every way.
+        /// The clients run concurrently, and the search tries every interleaving.
         Concurrent = "concurrent",
         /// A client starts when the one before it has finished.
         Sequential = "sequential",
@@ -142,19 +142,22 @@ named! {
 named! {
     /// When a scenario is checked.
     pub enum Tier: "tier" {
-        /// Always.
+        /// `dynamo check` always includes the scenario.
         Default = "default",
-        /// Only when all scenarios are asked for.
+        /// `dynamo check` includes the scenario only if all scenarios are asked for.
         Long = "long",
     }
 }
 
 named! {
-    /// The sizes of a refill's pages, of batches, and of the leaves of Merkle trees.
+    /// How many items fit into one page of a data transfer (refill), one batch, and one leaf of a
+    /// Merkle tree.
     pub enum Batches: "size of batches" {
-        /// Those of a real node. The few keys of a scenario fit into one.
+        /// The sizes that a real node uses. All keys of a scenario fit into one page, batch or
+        /// leaf.
         Shipped = "shipped",
-        /// One item each, so that two keys take several pages, and a tree has branches.
+        /// One item per page, batch and leaf. Two keys then need several pages, and a Merkle tree
+        /// has branches.
         Small = "small",
     }
 }

@@ -21,12 +21,12 @@ pub enum Part {
 named! {
     /// A removable part other than a client step or a fault. `node` removes one node at a time.
     pub enum Feature: "part" {
-        /// Steps that may ask any node; without it client 0 asks node 0, client 1 node 1, and so on
-        /// up to N.
+        /// Steps that may ask any node. If this is left out, such steps of client `c` ask node `c`
+        /// modulo N.
         AnyContact = "any-contact",
-        /// One node, the last.
+        /// The cluster's last node.
         Node = "node",
-        /// Sloppy quorums; without them all are strict.
+        /// Sloppy quorums. If they are left out, all quorums are strict.
         Sloppy = "sloppy",
         /// Anti-entropy.
         AntiEntropy = "anti-entropy",
@@ -34,7 +34,7 @@ named! {
         ReadRepair = "read-repair",
         /// The removal of tombstones.
         Reap = "reap",
-        /// Buffered writes; without them all are durable.
+        /// Buffered writes. If they are left out, all writes are durable.
         Buffered = "buffered",
         /// The property `linearizable`, whose states carry the whole history.
         Linearizable = "linearizable",

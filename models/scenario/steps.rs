@@ -9,13 +9,13 @@ use std::{fmt, str::FromStr};
 named! {
     /// An operation that a client asks for.
     pub enum Op: "operation" {
-        /// Reads the key; the answer's context is what the client's next put of the key knows.
+        /// Reads the key. The client keeps the returned context for its next put of the key.
         Get = "get",
-        /// Writes a new value over all that the client has read of the key.
+        /// Writes a new value that replaces the versions of the key that the client has read.
         Put = "put",
         /// Writes a new value without a context, whatever the client has read.
         PutBlind = "put-blind",
-        /// Writes a tombstone over all that the client has read of the key.
+        /// Writes a tombstone that replaces the versions of the key that the client has read.
         Delete = "delete",
     }
 }
