@@ -52,7 +52,7 @@ named! {
         BufferLost = "buffer-lost",
         /// Data began to move to new owners.
         LayoutMoves = "layout-moves",
-        /// A layout change finished.
+        /// A change of the layout came to its end.
         LayoutChanged = "layout-changed",
         /// A node refused a request whose sender used a different layout.
         OtherViewRefused = "other-view-refused",
