@@ -16,7 +16,7 @@ pub struct Remedy {
     pub changes: Vec<(&'static str, Given)>,
     /// The sets of faults that still break the guarantee after the change. Empty if it then holds.
     pub broken_by: Vec<FaultCounts>,
-    /// Whether other faults may still break it, too.
+    /// Whether faults that `broken_by` does not list may also break the guarantee after the change.
     pub is_example: bool,
 }
 
@@ -45,10 +45,12 @@ fn cost(key: &str, value: &Given) -> Option<&'static str> {
     })
 }
 
-/// Up to two suggested changes. The first makes the guarantee hold, and tolerates the most nodes
-/// being down. The second applies if the guarantee now breaks without any fault: it keeps R and W,
-/// and makes a violation need a fault. No suggestion breaks a guarantee that the cluster already
-/// has.
+/// Suggests up to two changes of settings for a guarantee that the cluster lacks. `now` lists the
+/// sets of faults that break the guarantee at present.
+///
+/// The first suggestion makes the guarantee hold, while tolerating as many down nodes as possible.
+/// The second is made only if the guarantee breaks even without faults. It keeps R and W, and
+/// ensures that a violation needs a fault. No suggestion breaks a guarantee that the cluster has.
 pub fn remedies(
     cluster: &Cluster,
     promise: Promise,
@@ -57,8 +59,8 @@ pub fn remedies(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Vec<Remedy> {
     let holds = |cluster: &Cluster, promise| Some(settled(cluster, promise)?.by.is_empty());
-    // One exception: for linearizability, suggest last-writer-wins although it loses concurrent
-    // writes.
+    // A suggestion must keep the cluster's other guarantees, with one exception: for
+    // linearizability we may suggest last-writer-wins, although it loses concurrent writes.
     let is_cost = |other| promise == Promise::Linearizable && other == Promise::ConcurrentWrites;
     let kept = Promise::ALL.iter().copied();
     let kept = kept.filter(|other| !is_cost(*other) && holds(cluster, *other) == Some(true));
@@ -70,7 +72,8 @@ pub fn remedies(
         }
         let (broken_by, is_example) = broken_by(&other, promise, limits, report)?;
         let sizes = other.r.abs_diff(cluster.r) + other.w.abs_diff(cluster.w);
-        // With W = N a single node that is down stops all writes: majorities are better advice.
+        // Rank suggestions by how many nodes must answer, so that majorities come first. With W =
+        // N, a single node that is down would stop all writes.
         let answering = other.r.max(other.w);
         Some(((answering, changes.len(), sizes), Remedy { changes, broken_by, is_example }))
     };
@@ -87,8 +90,9 @@ pub fn remedies(
     whole.into_iter().chain(partly).map(|(_, remedy)| remedy.clone()).collect()
 }
 
-/// All combinations of the settings that can affect the guarantee, none weaker than now. A weaker
-/// setting could break another guarantee without the table of theorems showing it.
+/// Returns variants of `cluster` with every combination of the settings that can affect the
+/// guarantee. No setting is made weaker than it is now, because that could break another guarantee
+/// without the table of theorems showing it.
 fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
     let mut all = vec![*cluster];
     match promise {
@@ -141,8 +145,9 @@ pub fn changes(from: &Settings, to: &Settings) -> Vec<(&'static str, Given)> {
     to.filter(|entry| !from.contains(entry)).collect()
 }
 
-/// The sets of faults that break the guarantee in a neighbour, and whether that list may be
-/// incomplete. `None` if it is neither known nor quickly found.
+/// Returns the sets of faults that break the guarantee in the changed cluster `other`, and whether
+/// that list may be incomplete. Returns `None` if the answer is not known and a brief search cannot
+/// find it.
 fn broken_by(
     other: &Cluster,
     promise: Promise,

@@ -24,7 +24,7 @@ named! {
         Siblings = "siblings",
         /// A get wrote to a stale replica.
         ReadRepair = "read-repair",
-        /// A node sent a request on to one of the key's owners.
+        /// A node forwarded a request to one of the key's owners.
         Forwarded = "forwarded",
         /// A node found that a peer did not answer in time.
         Suspected = "suspected",
@@ -54,7 +54,7 @@ named! {
         LayoutMoves = "layout-moves",
         /// A change of the layout came to its end.
         LayoutChanged = "layout-changed",
-        /// A node did not serve a request that was made under other layouts.
+        /// A node refused a request whose sender used a different layout.
         OtherViewRefused = "other-view-refused",
         /// An old owner removed a copy that its successors hold.
         CopyDropped = "copy-dropped",
@@ -62,7 +62,7 @@ named! {
         HintRehomed = "hint-rehomed",
         /// A change went on without a node that was declared down.
         DeclaredDown = "declared-down",
-        /// A change that was proposed came to nothing.
+        /// A proposed layout change was withdrawn.
         Withdrawn = "withdrawn",
         /// A node learned from another one that its disk was an old backup.
         OldDisk = "old-disk",

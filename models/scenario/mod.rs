@@ -132,7 +132,7 @@ pub const MAX_FILE_BYTES: usize = 64 * 1024;
 named! {
     /// How the clients' scripts interleave.
     pub enum Schedule: "schedule" {
-        /// In every way.
+        /// The clients run concurrently, and the search tries every interleaving.
         Concurrent = "concurrent",
         /// A client starts when the one before it has finished.
         Sequential = "sequential",
@@ -142,19 +142,22 @@ named! {
 named! {
     /// When a scenario is checked.
     pub enum Tier: "tier" {
-        /// Always.
+        /// `dynamo check` always includes the scenario.
         Default = "default",
-        /// Only when all scenarios are asked for.
+        /// `dynamo check` includes the scenario only if all scenarios are asked for.
         Long = "long",
     }
 }
 
 named! {
-    /// The sizes of a refill's pages, of batches, and of the leaves of Merkle trees.
+    /// How many items fit into one page of a data transfer (refill), one batch, and one leaf of a
+    /// Merkle tree.
     pub enum Batches: "size of batches" {
-        /// Those of a real node. The few keys of a scenario fit into one.
+        /// The sizes that a real node uses. All keys of a scenario fit into one page, batch or
+        /// leaf.
         Shipped = "shipped",
-        /// One item each, so that two keys take several pages, and a tree has branches.
+        /// One item per page, batch and leaf. Two keys then need several pages, and a Merkle tree
+        /// has branches.
         Small = "small",
     }
 }
@@ -200,14 +203,15 @@ pub struct Scenario {
     /// Writes that were made before the search begins. They are the first steps of their clients'
     /// scripts.
     pub past: Vec<PastWrite>,
-    /// Changes of the layout. Without it all nodes are members and stay members.
+    /// The founding members and the operators' membership changes. With `None`, all nodes are
+    /// members and stay members.
     pub membership: Option<Membership>,
     /// The fault budgets.
     pub faults: Faults,
     /// The data that expires.
     pub expiry: Expiry,
-    /// The mechanisms that the search must exercise, so that `holds` is not vacuous. Sorted as in
-    /// [`Mechanism::ALL`], without duplicates.
+    /// The protocol mechanisms that some run must exercise, so that a `holds` verdict is not
+    /// vacuous. Sorted as in [`Mechanism::ALL`], without duplicates.
     pub reaches: Vec<Mechanism>,
     /// The properties to check, sorted as in [`Property::ALL`], each with the expected verdict.
     /// Without `[expect]` in the file: all properties, with no expectation.
@@ -300,9 +304,10 @@ impl Scenario {
         print::file(self, Style::Bare)
     }
 
-    /// The scenario's BLAKE3 hash in hexadecimal. It covers [`Self::to_toml`] without comments, and
-    /// without newer keys that have their implied value. Saved traces identify their scenario by
-    /// it, so neither a reworded comment nor a new key may change it.
+    /// Returns the scenario's BLAKE3 hash in hexadecimal. Saved traces identify their scenario by
+    /// this hash, so it must not change when a comment is reworded or the file format gains a key.
+    /// It therefore covers [`Self::to_toml`] without comments, and without the newer keys that have
+    /// the value that older files imply.
     pub fn content_hash(&self) -> String {
         blake3::hash(print::file(self, Style::Hashed).as_bytes()).to_hex().to_string()
     }
@@ -339,13 +344,14 @@ impl Scenario {
     /// while another one reads it twice. It checks all properties that it can violate, with no
     /// expectation.
     ///
-    /// The reader first asks the coordinator of the put, which has the value first, and then any
-    /// node. So it finds every stale copy. All other requests go to fixed nodes, to keep the state
-    /// space small.
+    /// The reader first asks the put's coordinator, which is the first node to have the value. Its
+    /// second get may go to any node, so the search finds every stale copy. All other requests go
+    /// to fixed nodes, to keep the state space small.
     ///
     /// Properties that [need several writes](Scenario::needs_writes) are left out.
     pub fn standard(cluster: Cluster, faults: Faults) -> Self {
-        // A key with one owner is also read through another node, if there is one.
+        // Spread the requests over the N owners. If N is 1, also use a second node, if the cluster
+        // has one.
         let contacts = cluster.n.max(cluster.nodes.min(2)).max(1);
         let step = |op, node: u8| Step::at(op, Some(node % contacts));
         let clients = vec![
@@ -364,7 +370,8 @@ impl Scenario {
         Scenario { note: Some(note.into()), expect: scenario.ask_all(), ..scenario }
     }
 
-    /// All properties that this scenario can violate, with no expectation.
+    /// Returns the properties to check when a scenario has no `[expect]` table: those that the
+    /// scenario could violate. None of them has an expected verdict.
     fn ask_all(&self) -> Vec<(Property, Option<Expectation>)> {
         let writes = self.clients.iter().flatten().filter(|step| step.op != Op::Get).count();
         let is_asked = |&property: &Property| {
