@@ -1,4 +1,5 @@
-//! Only the model lets tombstones and hints expire. Real nodes refuse it.
+//! Tests that real nodes refuse settings that let tombstones and hints expire. Only the model
+//! supports expiry.
 
 #![cfg(feature = "lab")]
 

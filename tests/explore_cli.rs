@@ -34,7 +34,7 @@ fn file(name: &str, text: &str) -> PathBuf {
     path
 }
 
-/// The command for a scenario; without one if `file` is empty.
+/// Builds a `dynamo explore` command for the scenario `file`. An empty `file` means no scenario.
 fn explore(file: &Path, arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
     command.arg("explore").args(Some(file).filter(|file| *file != Path::new("")));
@@ -94,13 +94,14 @@ impl Page {
         serde_json::from_str(&self.get(path)).expect("JSON")
     }
 
-    /// The view of the state at a path such as `/1/0/2`.
+    /// Fetches the Explorer's JSON for the state at `path`, such as `/1/0/2`.
     fn view(&self, path: &str) -> Value {
         let (before, last) = path.rsplit_once('/').expect("a path");
         self.json(&format!("/.states{before}"))[last.parse::<usize>().expect("a number")].take()
     }
 
-    /// The verdict that the page lists for a property, and the view behind its link.
+    /// Returns the verdict that the page lists for a property, and the JSON of the state that the
+    /// verdict links to.
     fn verdict(&self, name: &str) -> (String, Option<Value>) {
         let status = self.json("/.status");
         let mut lines = status["properties"].as_array().expect("a list").iter();
@@ -156,8 +157,8 @@ fn the_page_opens_at_the_bad_step() {
     page.interrupt();
 }
 
-/// In the whole space, a state has a warning beside a property exactly if its text says that the
-/// property is false.
+/// Visits every state in the Explorer. A property must have a warning icon exactly if the state's
+/// text says that the property is false.
 #[test]
 fn the_icons_are_true_at_every_state() {
     let page = Page::open(&file("stale-icons.toml", STALE), "");
@@ -190,7 +191,8 @@ fn the_actors_can_be_explored() {
     page.interrupt();
 }
 
-/// After its first put has timed out, c0 continues in the session that the protocol calls c16.
+/// The Explorer labels a request with its client, not with its session. After c0's first put times
+/// out, c0 continues in a new session, which the protocol calls c16.
 #[test]
 fn a_request_has_the_name_of_its_client() {
     let deletes = STALE.replace("w = 1", "w = 2").replace("put k@0", "put k@0\", \"delete k@0");
@@ -250,8 +252,8 @@ fn a_mechanism_links_to_its_example_or_is_never_reached() {
     assert!(text(&view.expect("a link")["svg"]).contains("reached: fresh-epoch"));
 }
 
-/// The first placement of the key has two copies in each zone. Only another one has three in zone
-/// a.
+/// The Explorer must try every placement of the key. The first placement has two copies in each
+/// zone. The counterexample needs a different one, with three copies in zone a.
 #[test]
 fn a_counterexample_may_need_another_placement_of_the_key() {
     let zoned = r#"
@@ -285,7 +287,7 @@ fn a_bug_of_the_museum_opens_at_its_counterexample() {
     page.counterexample("no-lost-write");
 }
 
-/// The file of the run that `dynamo trace` shows for a scenario.
+/// Saves the trace that `dynamo trace` finds for `scenario`, and returns the path of the file.
 fn saved(name: &str, scenario: &str) -> PathBuf {
     let saved = file(name, "");
     let mut trace = Command::new(env!("CARGO_BIN_EXE_dynamo"));
@@ -311,8 +313,8 @@ fn a_saved_run_opens_at_its_end_and_decides_its_property() {
     assert!(page.counterexample("converges").contains("class=\"cycle\""));
 }
 
-/// A page of another site can make a browser ask, under a name of its own (DNS rebinding) or from
-/// its own origin.
+/// The Explorer refuses requests that another website triggers in the user's browser. Such a
+/// request has a foreign `Host` header (DNS rebinding) or a foreign `Origin` header.
 #[test]
 fn other_sites_get_nothing() {
     let page = Page::open(&file("guarded.toml", STALE), "");

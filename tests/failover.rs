@@ -18,8 +18,8 @@ use std::net::{Shutdown, SocketAddr};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Longer than a client trusts a node after its last answer, and longer than a write that counts as
-/// fast.
+/// A pause that exceeds two time limits: how long a client trusts a node after its last answer, and
+/// how long a write may take to count as fast.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A node that answers only while the test lets it.
@@ -55,7 +55,7 @@ impl Mock {
         self.request_within(PATIENCE).expect("a request")
     }
 
-    /// Stores a put, and finds the value "v" for a get.
+    /// Answers a request: a put with `Stored`, and a get with the value "v".
     fn answer(&mut self, (from, request): &Asked) {
         let (context, replicas) = (Versioning::Dotted.empty_context(), Default::default());
         let by = RequestId { client: ClientId(1), sequence: 1 };
@@ -79,12 +79,13 @@ impl Mock {
         })
     }
 
-    /// The requests that have come while this node was silent.
+    /// Collects the requests that arrived while this mock node was not answering.
     fn missed(&mut self) -> Vec<Asked> {
         std::iter::from_fn(|| self.request_within(PAUSE)).collect()
     }
 
-    /// A connection that has heard from this node, so the gateway waits its whole timeout for it.
+    /// Opens a connection to the gateway, and answers one get on it. The gateway then trusts this
+    /// mock node, and waits the full timeout for its later answers.
     fn line(&mut self, gateway: SocketAddr) -> Line {
         let mut line = Line::to(gateway);
         self.serves(|| wait_until("a value", || line.ask("GET other") == "v"));
@@ -98,7 +99,8 @@ impl Mock {
     }
 }
 
-/// A client that has heard from the first node, and would wait for an answer longer than any test.
+/// Returns a client of both mock nodes that has already had an answer from `first`. The client's
+/// timeout is longer than any test.
 fn client_of(first: &mut Mock, second: &Mock) -> Client {
     let nodes = [first.address(), second.address()];
     let mut client = Client::connect(&nodes).unwrap().with_timeout(100 * PATIENCE);
@@ -187,7 +189,8 @@ fn an_abandoned_set_does_not_create_its_key() {
     assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
 }
 
-/// Sends commands and the end of the connection in one segment, as `nc -N` nearly does.
+/// Sends `commands` and closes the sending side of the connection, all in one TCP segment. `nc -N`
+/// behaves almost like this.
 fn send_and_half_close(line: &mut Line, commands: &str) {
     SockRef::from(&line.0).set_tcp_cork(true).unwrap();
     line.0.write_all(commands.as_bytes()).unwrap();
@@ -198,7 +201,7 @@ fn send_and_half_close(line: &mut Line, commands: &str) {
 fn a_client_that_half_closes_at_once_is_served_by_slow_nodes_too() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
-    // Retry: the gateway refuses the writes if the machine has just stalled it.
+    // Retry, because the gateway refuses the writes if a busy machine has just paused the gateway.
     wait_until("both writes", || {
         let mut line = node.line(address);
         send_and_half_close(&mut line, "SET k v\r\nDEL k\r\n");
@@ -236,8 +239,8 @@ fn a_set_that_has_ended_during_a_pause_of_the_gateway_is_abandoned() {
     assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
 }
 
-/// The second `SET` waits for the first, or has overtaken it: that depends on the speed of this
-/// machine.
+/// A `SET` on a half-closed connection must not replace a later `SET` on another connection. The
+/// later `SET` may wait for the first or overtake it, depending on the machine's speed.
 #[test]
 fn a_half_closed_set_replaces_no_later_set() {
     let mut node = Mock::new();

@@ -118,7 +118,8 @@ fn a_cluster_is_not_whole_until_a_node_has_the_writes_that_it_missed() {
     cluster.kill(2);
     cluster.client(0).put(&"k".into(), "v".into(), None).unwrap();
     assert_eq!(status(&cluster, "--timeout-ms 200").0, 1);
-    // No node begins an exchange, so the write stays missing.
+    // With a very long exchange interval, no node starts anti-entropy, so the missed write is not
+    // repaired.
     let restart_all = |cluster: &mut Cluster, exchange_ms| {
         for node in 0..3 {
             cluster.configs[node].exchange_ms = exchange_ms;

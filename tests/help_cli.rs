@@ -14,7 +14,8 @@ fn help(words: &str) -> String {
     String::from_utf8(output.stdout).expect("text is UTF-8")
 }
 
-/// The verbs that a help text lists. Each stands after two spaces and before its description.
+/// Returns the subcommands that a help text lists. Each is the first word of a line that is
+/// indented by two spaces.
 fn verbs(help: &str) -> Vec<String> {
     let indented = help.lines().filter_map(|line| line.strip_prefix("  "));
     let verbs = indented.filter(|line| line.starts_with(|c: char| c.is_ascii_lowercase()));

@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::fs;
 use std::process::Command;
 
-/// A register, a write under way, and a read that returns it.
+/// A history of one register: a write, and a concurrent read that returns the written value.
 const EVENTS: [&str; 4] = [
     r#"{"process": 0, "type": "invoke", "f": "write", "key": "x", "value": 3, "time": 1000}"#,
     r#"{"process": 1, "type": "invoke", "f": "read", "key": "x", "time": 1200}"#,
@@ -28,7 +28,8 @@ fn run(history: impl AsRef<[u8]>, flags: &str) -> (Option<i32>, String, String) 
     (output.status.code(), text(output.stdout), text(output.stderr))
 }
 
-/// The output, and how often each property is violated.
+/// Audits `history`. Returns the JSON output, and each violated property with its number of
+/// violations.
 fn judged(history: impl AsRef<[u8]>, flags: &str) -> (Value, Vec<(String, u64)>) {
     let (code, out, errors) = audit(history, flags);
     assert!(matches!(code, Some(0 | 1)), "{out}{errors}");
@@ -40,7 +41,8 @@ fn judged(history: impl AsRef<[u8]>, flags: &str) -> (Value, Vec<(String, u64)>)
     (said, counts)
 }
 
-/// An EDN history: each operation with its value at the call and at the answer.
+/// Builds a history in EDN format. Each operation is a function name, its value at the invocation,
+/// and its value at the completion.
 fn edn(operations: &[(&str, &str, &str)]) -> String {
     let events = operations.iter().map(|(f, call, answer)| {
         format!(
@@ -58,7 +60,7 @@ fn the_same_events_are_read_however_they_are_saved() {
     let indented = serde_json::to_string_pretty(&indented).unwrap();
     let wide: Vec<u8> =
         [0xFEFF].into_iter().chain(lines.encode_utf16()).flat_map(u16::to_le_bytes).collect();
-    // The log of each client, one after the other.
+    // The same events grouped by client, as if the clients' logs were concatenated.
     let logs = [0, 2, 1, 3].map(|place| EVENTS[place]).join("\n");
     let half = format!("{lines}\n{}", &EVENTS[0][..30]);
     for history in [
@@ -100,8 +102,9 @@ fn the_answers_decide_what_the_store_is() {
     assert!(!judged(&overwritten, "--store siblings").1.is_empty());
 }
 
-/// An EDN history from events such as `0 invoke add 1`, with `;` between them. `do` is a call and
-/// its answer `ok`, and `final` is such a final read.
+/// Builds a history in EDN format from events such as `0 invoke add 1`, separated by `;`. The type
+/// `do` stands for an `invoke` followed by its `ok`. The type `final` is like `do`, but marks a
+/// final read.
 fn events(short: &str) -> String {
     let event = |short: &str| {
         let [process, kind, f, value] = short.trim().splitn(4, ' ').collect::<Vec<_>>()[..] else {
@@ -120,7 +123,8 @@ fn events(short: &str) -> String {
     short.split(';').map(event).collect()
 }
 
-/// Asserts which properties a history refutes, and that the output has these words.
+/// Asserts that the history `short` refutes exactly `properties`, and that the output contains
+/// `words`.
 #[track_caller]
 fn refutes(short: &str, properties: &str, words: &str) {
     let (said, violations) = judged(events(short), "");
@@ -169,7 +173,7 @@ fn a_remove_without_an_answer_may_take_effect_once() {
 
 #[test]
 fn a_counter_ends_too_low_too_high_or_right() {
-    // The stale read refutes `regular` and `linearizable`, whatever the end is.
+    // The stale read refutes `regular` and `linearizable`, whatever the final read returns.
     let ends = |sum| format!("0 do add 4; 1 do read 0; 0 do add 6; 1 final read {sum}");
     refutes(&ends(10), "regular linearizable", r#""no-lost-write","verdict":"holds""#);
     refutes(&ends(4), "no-lost-write regular linearizable", "6 too low");

@@ -1,4 +1,4 @@
-//! Sends datagrams to nodes that no correct peer or client sends.
+//! Tests that nodes withstand datagrams that no correct peer or client would send.
 
 use crate::support::{Cluster, PATIENCE, wait_until};
 use dynamo_node::client::Read;
@@ -126,8 +126,8 @@ fn garbage_is_counted_and_the_node_goes_on() {
     }
 }
 
-/// Sends first pieces of frames that never become complete, from more senders than there is room
-/// for.
+/// Sends only the first fragment of many large frames, from more senders than the node has buffer
+/// space for.
 #[test]
 fn a_flood_of_first_pieces_fills_no_memory_and_is_answered_with_less() {
     let mut cluster = Cluster::start(1, 1, 1, 1);
@@ -199,7 +199,8 @@ fn forged(versioning: Versioning) -> Object {
     versioning.put(&empty, &versioning.empty_context(), NodeId(3), new, written)
 }
 
-/// Background messages about an existing `key` that would do harm if they were believed.
+/// Returns background messages (such as anti-entropy and refill) about an existing `key`. They
+/// would damage the data of a node that accepted them.
 fn background(key: &Key, object: &Object) -> Vec<Message> {
     let (key, object) = (key.clone(), object.clone());
     let hash = Hash([7; 16]);
@@ -290,7 +291,8 @@ fn send(
     from: NodeId,
     messages: Vec<Message>,
 ) {
-    // Reusing the name of a frame would make a frame of several pieces a duplicate.
+    // Give each frame its own number. The node would treat a fragmented frame with a reused number
+    // as a duplicate.
     for (message, name) in messages.into_iter().zip(1000 * from.0..) {
         for datagram in codec::encode(&Frame::Peer { from, view, message }, name).unwrap() {
             socket.send_to(&datagram, node).unwrap();
@@ -298,8 +300,8 @@ fn send(
     }
 }
 
-/// A member is only recognised by its address. From there a node accepts what members may send, but
-/// nothing that no member would send. From other addresses it accepts nothing.
+/// A node recognises a member only by its address. From a member's address, the node accepts only
+/// messages that a correct member could send. From other addresses it accepts none.
 #[test]
 fn forged_background_messages_do_no_harm() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -325,8 +327,8 @@ fn forged_background_messages_do_no_harm() {
     });
     assert_eq!(cluster.status(0).ranges, before.ranges);
 
-    // From a member's address: objects of another versioning scheme, answers without a request,
-    // messages beyond the limits.
+    // Now send invalid messages from a member's address: objects of a different versioning scheme,
+    // answers without a request, and messages beyond the limits.
     cluster.kill(1);
     let member = UdpSocket::bind(cluster.address(1)).unwrap();
     let received = cluster.status(0).counters["received"];

@@ -1,6 +1,6 @@
-//! Compares two independent oracles: the checker's ghost state, which has a set of puts in each
-//! state, and the simulator's history. Both watch the same runs of the same scenarios and must
-//! reach the same verdicts.
+//! Compares two independent ways to evaluate properties (oracles). One is the model checker's ghost
+//! state, which tracks the puts in each state. The other is the simulator's history checker. Both
+//! watch the same runs and must reach the same verdicts.
 
 #![cfg(feature = "lab")]
 
@@ -26,12 +26,12 @@ const PROPERTIES: [Property; 6] = [
     Property::NoResurrection,
 ];
 
-/// Number of random runs of each scenario, and of actions in each.
+/// The number of random runs of each scenario.
 const RUNS: u64 = 12;
 const MOST_ACTIONS: usize = 120;
 
-/// Withholds one kind of information from the history. The comparison must then fail, which shows
-/// that it can fail.
+/// A kind of event that a test hides from the history checker. The two oracles must then disagree,
+/// which shows that the comparison can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Withheld {
     Nothing,
@@ -45,18 +45,18 @@ enum Withheld {
 /// A run that both oracles watch.
 struct Watched {
     model: ClusterModel,
-    /// The same model, which also records the phases of all operations.
+    /// A copy of `model` that also records the phase of each operation.
     phases: ClusterModel,
     withheld: Withheld,
 }
 
-/// The history, and what is needed to keep it informed.
+/// The simulator's history checker, with the bookkeeping that feeds it the events of a model run.
 struct HistoryFeed {
     history: History,
     /// The number that the history gave each put.
     writes: BTreeMap<usize, Write>,
-    /// For each client, when its request began, and for each key its own writes and its latest
-    /// read.
+    /// The session of each client: when its current request began, and its own writes and latest
+    /// read of each key.
     clients: Vec<Session>,
 }
 
@@ -104,8 +104,8 @@ impl Watched {
             for property in PROPERTIES {
                 let (model, history) = (after.violated.has(property), says.contains(&property));
                 let agree = match property {
-                    // Only the model can remove a tombstone too early, so only it watches gets for
-                    // that.
+                    // Only the model can remove a tombstone too early. So only the model's oracle
+                    // checks gets for the resulting revived values.
                     Property::NoResurrection if !after.run.ghost.revived.is_empty() => model,
                     // The oracles may report a resurrected value several times. They must agree on
                     // whether it has been resurrected so far.
@@ -113,8 +113,9 @@ impl Watched {
                         is_back = [is_back[0] | model, is_back[1] | history];
                         is_back[0] == is_back[1]
                     }
-                    // The history counts the copies of writes; the model merges them. The results
-                    // only agree if no merge drops a write that is not covered.
+                    // The history checker counts the copies of each write, while the model merges
+                    // the copies. If a merge can drop a write that nothing has replaced, the model
+                    // may report more losses.
                     Property::NoLostWrite if !self.merges_well() => model || !history,
                     _ => model == history,
                 };
@@ -133,7 +134,8 @@ impl Watched {
         cluster.versioning == Versioning::Dotted && cluster.policy == Policy::default()
     }
 
-    /// The names of all objects and hints on a node, and the number of their siblings.
+    /// Returns the record key of each object and hint on `host`, with the numbers of the puts that
+    /// wrote its siblings.
     fn held(&self, host: &Host) -> BTreeMap<RecordKey, Vec<usize>> {
         let objects = host.disk().records().filter_map(|(name, record)| match record {
             Record::Object(object) => Some((name.clone(), object)),
@@ -301,7 +303,7 @@ impl HistoryFeed {
     }
 }
 
-/// The client that makes a request with this action, and the key.
+/// If `action` starts a client request, returns the index of the client and the index of the key.
 fn asks(model: &ClusterModel, before: &State, action: &Action) -> Option<(usize, usize)> {
     let plan = model.plan();
     match action {
@@ -316,7 +318,7 @@ fn asks(model: &ClusterModel, before: &State, action: &Action) -> Option<(usize,
     }
 }
 
-/// Whether a node has left the cluster. Nobody reads there any more.
+/// Returns whether the node has left the cluster, so that no get reads its copies any more.
 fn is_outside(host: &Host) -> bool {
     host.up().is_some_and(|node: &Node<_>| !node.is_member())
 }

@@ -13,7 +13,8 @@ use std::time::Duration;
 /// The default of `net.core.rmem_default`.
 const DEFAULT_BUFFER: usize = 212_992;
 
-/// Three nodes with small socket buffers that lose this share of received datagrams.
+/// Starts three nodes with small socket buffers. Each node drops the fraction `loss` of the
+/// datagrams that it receives.
 fn cluster(loss: f64) -> Cluster {
     cluster_of(3, loss)
 }
@@ -60,8 +61,8 @@ fn values_up_to_the_limit_are_stored_and_read_at_every_node() {
     }
 }
 
-/// A put may fail where the machine stalls for longer than a transfer may take, so each has three
-/// tries. If lost pieces were not sent again, about one try in twenty would succeed.
+/// Each put gets three attempts, because a stalled machine can make a transfer time out. Without
+/// retransmission of lost fragments, only about one attempt in twenty would succeed.
 #[test]
 fn large_values_are_stored_although_a_hundredth_of_all_datagrams_is_lost() {
     let cluster = cluster(0.01);
@@ -73,7 +74,8 @@ fn large_values_are_stored_although_a_hundredth_of_all_datagrams_is_lost() {
     }
 }
 
-/// Three tries here too. A failed put may be applied, so each takes another key.
+/// Fills a key with siblings of the maximum size, in up to three attempts. A failed put may still
+/// be applied, so each attempt uses a new key.
 #[test]
 fn a_key_with_large_siblings_can_be_read_and_overwritten() {
     let (cluster, siblings) = (cluster(0.0), MAX_OBJECT_BYTES / MAX_VALUE_BYTES);

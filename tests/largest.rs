@@ -12,12 +12,14 @@ use dynamo_protocol::ring::{
 };
 use std::sync::Arc;
 
-/// Assigning the maximum of partitions to the maximum of members takes half a minute. So the test
-/// uses fewer partitions, and extrapolates from two sizes.
+/// The reduced number of partitions that the test uses. Assigning the maximum number of partitions
+/// to the maximum number of members takes half a minute, so the test extrapolates from two smaller
+/// sizes.
 const FEW: u32 = MAX_MEMBERS as u32;
 
-/// Layouts are sent whole. The largest one must fit into a frame: a change between two layouts with
-/// the most members and partitions and the longest names, with a hash for every range.
+/// A layout is always sent in one frame, so the largest case must fit. That case is a change
+/// between two layouts with the most members, the most partitions and the longest names. It also
+/// carries a hash for every range.
 #[test]
 fn the_largest_layouts_fit_a_frame() {
     let ids = || (0..MAX_MEMBERS as u64).map(|i| NodeId(!i));

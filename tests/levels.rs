@@ -56,7 +56,8 @@ fn a_put_that_needs_a_suspected_owner_is_not_applied() {
     });
 }
 
-/// Seven nodes, of which the first four are in the east. The zones hear nothing of each other.
+/// Starts seven nodes, four in zone east and three in zone west. A network partition separates the
+/// two zones.
 fn cut_zones() -> Cluster {
     let strategy = Strategy::EvenZones { partitions: 64 };
     let plan = Plan { cluster: Settings { strategy, ..Settings::new(6, 4, 4) }, ..patient(7) };
@@ -106,7 +107,8 @@ fn local_quorum_goes_on_while_the_other_zone_is_cut_off_and_a_node_is_dead() {
     assert!(matches!(each, Err(PutError::MaybeApplied(_))), "{each:?}");
 }
 
-/// `DYNAMO_RELEASED` names the command of a release without levels.
+/// Needs the environment variable `DYNAMO_RELEASED`: the path of a released `dynamo` binary that
+/// has no consistency levels.
 #[test]
 #[ignore = "needs the released program"]
 fn installed_release_refuses_levels_and_serves_as_a_replica() {

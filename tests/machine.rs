@@ -119,7 +119,8 @@ fn node_and_client_warn_of_secrets_that_all_users_can_read() {
     }
 }
 
-/// The kernel would send all these datagrams from 127.0.0.1.
+/// A node that listens on all addresses must send from its configured address. By default, the
+/// kernel would send all datagrams of this test from 127.0.0.1.
 #[test]
 fn nodes_that_listen_on_all_addresses_send_from_the_right_one() {
     let plan = Plan { cluster: Settings::new(2, 2, 2), ..patient(2) };
@@ -145,7 +146,8 @@ fn nodes_that_listen_on_all_addresses_send_from_the_right_one() {
     }
 }
 
-/// Gives each founder this text as its address in the file of `node`.
+/// Rewrites the configuration file of `node`, so that the three founding members have the given
+/// `addresses`.
 fn write_addresses(cluster: &Cluster, node: usize, addresses: [&str; 3]) {
     let file = cluster.write_config(&cluster.configs[node]);
     let mut text = fs::read_to_string(&file).unwrap();
@@ -158,7 +160,8 @@ fn write_addresses(cluster: &Cluster, node: usize, addresses: [&str; 3]) {
     fs::write(file, text).unwrap();
 }
 
-/// A name with an empty label fails without a query to any name server.
+/// A host name that never resolves. Its empty label makes the lookup fail without a query to any
+/// name server.
 const NO_HOST: &str = "not..there:7400";
 
 #[test]
@@ -171,7 +174,7 @@ fn founders_agree_on_their_layout_although_their_names_resolve_differently() {
     write_addresses(&cluster, 2, [&a, &b, NO_HOST]);
     cluster.spawn(2, &[]);
     assert_eq!(cluster.ended(2), Some(1), "without its own address, but worth another start");
-    // Neither node can ask the other before its start.
+    // Pause n0 while n1 starts, so that neither node can query the other during its own start.
     cluster.restart(0);
     cluster.signal(0, Signal::STOP);
     cluster.restart(1);

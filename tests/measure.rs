@@ -36,7 +36,8 @@ fn quorums_that_overlap_are_never_stale() {
     }
 }
 
-/// Shows that the test above can fail.
+/// Shows that the measurement can detect stale reads: with R=W=1 and slow writes, some gets are
+/// stale.
 #[test]
 fn one_replica_of_three_is_sometimes_stale() {
     let at_once = measured((1, 1), slow_writes(), &[0.0], 400).probes[0];

@@ -38,7 +38,7 @@ fn await_layout(cluster: &Cluster, nodes: &[usize], version: u64) {
     wait_until(&format!("layout {version} at {nodes:?}"), || cluster.are_in_layout(nodes, version));
 }
 
-/// The writes of a client, and its reads without an answer.
+/// The results of one client: its writes, its number of reads, and the reads that got no answer.
 #[derive(Default)]
 struct Done {
     writes: Vec<Write>,
@@ -46,8 +46,8 @@ struct Done {
     unanswered: Vec<String>,
 }
 
-/// Reads and writes keys at one node after the other, until `stop` is set and at least
-/// [`LEAST_TURNS`] turns are done.
+/// Runs one client that reads and writes keys, and regularly switches to the next node. The client
+/// ends when `stop` is set and it has done at least [`LEAST_TURNS`] rounds.
 fn work(me: usize, mut nodes: Vec<SocketAddr>, stop: &AtomicBool) -> Done {
     let count = nodes.len();
     nodes.rotate_left(me % count);
@@ -181,7 +181,7 @@ fn grow_and_shrink(cluster: &mut Cluster, joiners: &[usize]) {
     );
     assert_even(cluster, 3);
 
-    // Two nodes leave. The operator gives the orders to a node that stays, and to one that joined.
+    // Two nodes leave. The operator sends the commands to n4, a node that has joined and will stay.
     cluster.obeyed(4, &["leave", "n0"]);
     cluster.obeyed(4, &["leave", "n3"]);
     let started = Instant::now();
@@ -444,7 +444,8 @@ fn bad_commands_are_refused_in_one_sentence() {
     assert!(cluster.obeyed(0, &["clear"]).contains("the plan is dropped"));
     assert_eq!(cluster.obeyed(0, &["clear"]), "nothing is staged\n");
     assert_eq!(cluster.admin(0, &["commit"]).0, Some(1));
-    // A node whose file names another founder belongs to another cluster.
+    // A node belongs to a different cluster if its configuration file lists different founding
+    // members.
     let mut config = cluster.configs[joiner].clone();
     let mine = config.joiner.take().unwrap();
     let (name, address) = (mine.name, mine.address);
@@ -462,7 +463,8 @@ fn bad_commands_are_refused_in_one_sentence() {
     }
 }
 
-/// Runs `count` clients against all nodes while `what` is done.
+/// Runs `count` clients against all nodes while the closure `what` runs. Returns the clients'
+/// results.
 fn under_load(cluster: &mut Cluster, count: usize, what: impl FnOnce(&mut Cluster)) -> Vec<Done> {
     let stop = Arc::new(AtomicBool::new(false));
     let clients: Vec<_> = (0..count)
@@ -497,7 +499,7 @@ fn storm(rounds: u64, faults: Option<FaultConfig>) {
         let mut version = 0;
         for round in 0..rounds {
             for victim in 0..5 {
-                // Ask a node that is up and stays.
+                // Send the command to a member that is not killed in this round and does not leave.
                 let asked = if victim == 0 { 1 } else { 0 };
                 match version % 2 {
                     0 => cluster.obeyed(asked, &["join", "n4", &address]),
@@ -535,7 +537,8 @@ fn no_write_is_lost_during_changes_over_a_bad_network() {
     storm(1, Some(some));
 }
 
-/// With strategies 1 and 2, tokens decide who owns a key.
+/// Tests a join under the paper's partitioning strategies 1 and 2, in which random tokens decide
+/// who owns a key.
 #[test]
 fn clusters_with_random_tokens_grow() {
     let (tokens, partitions) = (8, 64);

@@ -45,7 +45,7 @@ fn what_was_found_is_kept() {
     let arguments = ["museum", "D1", "A1", "--json", "--resume", file.to_str().unwrap()];
     let first = out(&dynamo(&arguments));
     assert_eq!(first.matches("\"outcome\":\"as-catalogued\"").count(), 2, "{first}");
-    // The output repeats the times of the first run.
+    // The second run reuses the saved results, so even the timings in its output are equal.
     assert_eq!(out(&dynamo(&arguments)), first);
 }
 

@@ -128,8 +128,9 @@ fn installed_release_serves_beside_this_version() {
         if upgraded < 3 {
             cluster.stop(upgraded);
             cluster.restart(upgraded);
-            // A starting node drops a neighbour's messages until that neighbour has confirmed its
-            // disk. A get with R = N needs all nodes.
+            // After a start, a node drops a neighbour's messages until that neighbour has confirmed
+            // that the node's disk is not an old backup. A get with R=N succeeds only when no node
+            // drops messages any more.
             let reads =
                 |node| matches!(cluster.client(node).get(&"0-0".into()), Ok(Read::Found { .. }));
             wait_until("all nodes hear each other", || (0..3).all(reads));

@@ -47,7 +47,8 @@ fn json_has_quantiles_and_shares_each_with_an_interval() {
     assert_eq!(found["distribution"], "lnkd-disk");
     assert_eq!([&found["n"], &found["r"], &found["w"]], [3, 1, 1]);
     assert_eq!((&found["samples"], &found["seed"]), (&200_000.into(), &5.into()));
-    // Table 4 of the PBS paper. Its values of t are too small (`reports/pbs.md`).
+    // The expected values come from Table 4 of the PBS paper (Probabilistically Bounded Staleness).
+    // The paper's t-visibility values are too small; see `reports/pbs.md`.
     for (name, expected) in
         [("read-p999", 0.66), ("write-p999", 10.99), ("t-visibility-p999", 51.7)]
     {

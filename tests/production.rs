@@ -37,7 +37,8 @@ fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
         assert!(!has(&node, name), "{name}");
     }
     assert!(has(&node, "dynamo-node"));
-    // The planted mistakes are a feature of packages that a production node has.
+    // The museum's bugs are a Cargo feature of packages that a production node also uses. So check
+    // that the feature is off, not only that packages are absent.
     let features = ["--format", "{p} {f}"];
     assert!(packages(&features).contains("museum"));
     assert!(!packages(&[&["--no-default-features"], &features[..]].concat()).contains("museum"));

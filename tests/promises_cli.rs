@@ -17,7 +17,7 @@ fn said(arguments: &str) -> String {
     String::from_utf8(output.stdout).expect("text")
 }
 
-/// The part of a sentence that names this fault.
+/// Returns the words with which `dynamo promises` describes `fault`.
 fn clause(fault: Fault) -> &'static str {
     match fault {
         Fault::Crash => "a node crashes",
@@ -107,7 +107,8 @@ fn json(arguments: &str) -> Value {
     serde_json::from_str(&said(&format!("{arguments} --json"))).expect("JSON")
 }
 
-/// The names of the answers that have this basis.
+/// Runs `dynamo promises`, and returns the names of the properties whose answer has the given
+/// `basis`, such as `rule` or `proof`.
 fn with_basis(arguments: &str, basis: &str) -> Vec<String> {
     let answers = json(arguments);
     let answers = answers["promises"].as_array().expect("a list").iter();

@@ -22,7 +22,8 @@ fn everywhere(trace: &Trace, name: &str) {
     }
 }
 
-/// `dynamo trace SCENARIO --save tests/traces/NAME.json` adds one.
+/// Replays every trace in `tests/traces/` on the core, in the simulator and on real nodes. To add a
+/// trace, run `dynamo trace SCENARIO --save tests/traces/NAME.json`.
 #[test]
 fn saved_traces_are_the_same_everywhere() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traces");
@@ -61,7 +62,8 @@ fn random_runs_are_the_same_everywhere() {
     }
 }
 
-/// A node whose disk makes a mistake is found at the step of the mistake.
+/// Injects a disk bug into a real node. The replay must report a difference at the step where the
+/// bug takes effect.
 #[test]
 fn planted_mistakes_are_found_at_their_step() {
     let scenario = "format = 1\ntitle = 'Two puts, then a crash'\n[cluster]\nnodes = 2\nn = 2\nr = 1\nw = 2\n\
@@ -82,8 +84,8 @@ fn planted_mistakes_are_found_at_their_step() {
     }
     for (mistake, found_at) in [
         (None, None),
-        // The first merge of n1, its second one, and its death, which shows what was not on the
-        // disk.
+        // The three bugs show at n1's first merge, at its second merge, and at its crash. The crash
+        // reveals the write that was not yet on disk.
         (Some(Sabotage::ForgetObject), Some("step 2, ")),
         (Some(Sabotage::SkipMerge), Some("step 5, ")),
         (Some(Sabotage::LateCommit), Some("step 6, ")),

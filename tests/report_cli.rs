@@ -17,8 +17,8 @@ fn complaint(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).expect("text")
 }
 
-/// A folder with two small scenarios, one of which has a refuted property, for the reports to be
-/// written to.
+/// A temporary folder to which reports are written. It contains two small scenarios, one of which
+/// has a refuted property.
 struct ReportFolder(TempDir);
 
 impl ReportFolder {

@@ -1,5 +1,5 @@
-//! The commands that `reports/` name exist: their verbs, flags, packages, tests and benches. They
-//! are not run, because some take hours.
+//! Tests that the commands quoted in `reports/` are valid: their subcommands, flags, packages,
+//! tests and benchmarks must exist. The commands are not run, because some take hours.
 #![cfg(feature = "lab")]
 
 use std::fs;
@@ -10,8 +10,8 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The command lines in backquotes, in fenced blocks and in indented lines. One command may take
-/// several lines in backquotes.
+/// Extracts the commands from a Markdown page: from inline code, fenced blocks and indented lines.
+/// A command in inline code may span several lines.
 fn commands(page: &str) -> Vec<String> {
     let mut texts = Vec::new();
     for (index, text) in page.split('`').enumerate() {

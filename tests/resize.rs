@@ -16,14 +16,16 @@ use std::thread;
 const NODES: [usize; 5] = [0, 1, 2, 3, 4];
 const CLIENTS: usize = 3;
 
-/// The keys that the clients write all the time. The others are written once, while nodes are down.
+/// The numbers of the keys that the clients write continuously. The other (cold) keys are written
+/// once, while nodes are down.
 const HOT: Range<usize> = 0..12;
 const COLD_AT_THREE: Range<usize> = 12..72;
 const COLD_AT_FIVE: Range<usize> = 72..132;
 const KEYS: usize = COLD_AT_FIVE.end;
 
-/// Each key holds a number that its only writer raises. A get must return at least the number that
-/// was acknowledged before the get began.
+/// Tracks the acknowledged value of each key, to detect stale reads. Each key holds a counter that
+/// a single writer increments. A get must return at least the value that was acknowledged before
+/// the get began.
 struct Ledger {
     acknowledged: [AtomicU64; KEYS],
     stale: Mutex<Vec<String>>,
@@ -41,7 +43,8 @@ impl Ledger {
         Ledger { acknowledged: std::array::from_fn(|_| AtomicU64::new(0)), stale, puts, stop }
     }
 
-    /// The key's number and context; `None` if the get fails.
+    /// Reads key `number`, and records a stale result. Returns the key's counter and context, or
+    /// `None` if the get fails.
     fn get(&self, client: &mut Client, number: usize) -> Option<(u64, Context)> {
         let least = self.acknowledged[number].load(SeqCst);
         let (siblings, context) = match client.get(&key(number)).ok()? {
@@ -57,7 +60,7 @@ impl Ledger {
         Some((found, context))
     }
 
-    /// Raises the key's number. Returns whether the put was acknowledged.
+    /// Increments the counter in key `number`. Returns whether the put was acknowledged.
     fn raise(&self, client: &mut Client, number: usize) -> bool {
         let Some((found, context)) = self.get(client, number) else { return false };
         let value = (found + 1).to_string();
@@ -132,7 +135,7 @@ fn copies(cluster: &Cluster) -> usize {
 
 #[test]
 fn n_goes_from_three_to_five_and_back_under_load() {
-    // Nothing but the change itself repairs a replica.
+    // Turn off all repair mechanisms, so that only the layout change itself can repair a replica.
     let (quorum, read_repair, anti_entropy) = (Quorum::Strict, ReadRepair::Off, false);
     let settings = Settings { quorum, read_repair, anti_entropy, ..Settings::new(3, 2, 2) };
     let journal = Some("journals".into());
@@ -185,7 +188,8 @@ fn new_quorums_outlast_restarts_lost_disks_and_joins() {
     cluster.succeeds("admin commit --wait");
     wait_until("the change ends", || cluster.are_in_layout(&[0, 1, 2], 1));
 
-    // The files still say W = 2. With W = 3 a put fails, and an export needs only one node.
+    // The configuration files still say W=2, but the nodes must use the new W=3. So a put on two
+    // nodes fails, and listing the keys needs only one node.
     (0..3).for_each(|node| cluster.kill(node));
     cluster.restart(0);
     assert!(cluster.succeeds("keys").starts_with("cart\n"));
@@ -223,7 +227,8 @@ fn installed_release_keeps_n_r_and_w_from_changing() {
     cluster.succeeds(stage);
     assert!(cluster.exits(1, "admin commit").contains("n2 runs a version that cannot change"));
 
-    // A program that skips this check gets a proposal that waits for n2, and can withdraw it.
+    // Send the commit directly, without the check that `dynamo admin commit` makes first. The
+    // resulting proposal waits for n2, and can still be withdrawn.
     let known = cluster.members(0);
     let next =
         dynamo_protocol::membership::plan(known.membership.current(), &known.staged).unwrap();

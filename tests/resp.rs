@@ -28,7 +28,7 @@ impl Line {
         Line(socket)
     }
 
-    /// The strings of the reply, with spaces between them.
+    /// Sends a Redis command, and returns the strings of the reply, joined by spaces.
     pub(crate) fn ask(&mut self, command: &str) -> String {
         fn flat(frame: &OwnedFrame) -> String {
             match frame {
@@ -47,7 +47,7 @@ impl Line {
         "closed".into()
     }
 
-    /// All that comes until the gateway closes the connection.
+    /// Reads and returns everything until the gateway closes the connection.
     pub(crate) fn rest(mut self) -> String {
         let mut text = String::new();
         self.0.read_to_string(&mut text).unwrap();
@@ -117,7 +117,8 @@ fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
     let (_gateway, address) = gateway(&cluster, "");
     let mut pool: Vec<Line> = (0..70).map(|_| Line::to(address)).collect();
     pool.iter_mut().for_each(|line| assert_eq!(line.ask("GET k"), "nil"));
-    // The oldest session writes last, and the limit of 64 siblings is met.
+    // Write in reverse order, so that the oldest session writes last. The writes also reach the
+    // limit of 64 siblings.
     for (line, number) in pool.iter_mut().rev().zip(1..) {
         assert_eq!(line.ask(&format!("SET k {number}")), "OK");
         assert_eq!(line.ask("GET k"), number.to_string());
@@ -221,7 +222,8 @@ fn shell(cluster: &Cluster, address: SocketAddr, script: &str) -> Command {
     command
 }
 
-/// Each writes and reads until the key `stop` is there, and fails at the first wrong answer.
+/// Scripts for real Redis clients. Each script writes and reads until the key `stop` exists, and
+/// fails at the first wrong answer.
 const CLIENTS: [(&str, &str); 4] = [
     (
         "cli",

@@ -139,7 +139,8 @@ fn help_has_examples_that_work() {
     assert_eq!(circles, 31, "ten of the paper's for each strategy, and one in the legend");
 }
 
-/// A value of `--balance` for strategies 1, 2 and 3 at each metadata size.
+/// Runs `dynamo ring --balance`. For each metadata size, returns the JSON field `what` of the
+/// paper's strategies 1, 2 and 3.
 fn balance(arguments: &str, what: &str) -> Vec<[f64; 3]> {
     let answer = json(&format!("--balance {arguments}"));
     let points = answer["points"].as_array().expect("a list");

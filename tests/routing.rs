@@ -52,7 +52,8 @@ fn many_requests_for_the_layout_are_answered_in_one_turn() {
     let cluster = Cluster::start(1, 1, 1, 1);
     let node = cluster.address(0);
     let mut caller = Caller::towards(node).unwrap();
-    // The answer says that the node reads shared datagrams, so the requests arrive together.
+    // The answer to a ping tells the caller that the node accepts several frames in one datagram.
+    // The queued requests below then arrive together.
     wait_until("an answer", || caller.ping(node, PING_TIMEOUT).unwrap().is_some());
     let mut open: BTreeSet<u64> = (0..50).collect();
     for &nonce in &open {

@@ -76,7 +76,8 @@ fn no_wrong_datagram_gets_in_and_each_costs_its_counter() {
         assert_eq!(receive(socket), None);
         socket.set_nonblocking(false).unwrap();
     }
-    // Replay a datagram that was never delivered: from another address, and after a restart.
+    // Send a captured datagram that the node has never received: first from a different address,
+    // then after a restart of the node. The node must refuse it both times.
     for socket in [&stranger, &line] {
         socket.send(&third).unwrap();
         assert!(receive(socket).unwrap().len() <= third.len());

@@ -50,7 +50,8 @@ fn a_client_with_a_clock_far_ahead_gets_a_session_that_is_served() {
     assert!(matches!(answer, Answer::Stored { .. }), "{answer}");
 }
 
-/// A client whose clock is behind must not begin a session that the node has long forgotten.
+/// A client whose clock is behind must take its session id from the node's clock. Otherwise it
+/// would start a session that the node treats as long expired.
 #[test]
 fn a_client_with_a_clock_far_behind_uses_the_nodes() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -90,7 +91,8 @@ fn send(socket: &UdpSocket, to: SocketAddr, frame: &Frame) {
     }
 }
 
-/// Answers pings, and every put with "timed out": it may have been applied.
+/// Acts as a node that answers pings, and answers every put with `TimedOut`. The client then cannot
+/// know whether the put was applied.
 fn doubtful_node(socket: &UdpSocket) {
     loop {
         let (frame, client) = receive(socket);

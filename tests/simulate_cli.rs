@@ -75,7 +75,8 @@ fn a_step_that_the_proved_model_forbids_is_named_and_fails_the_sweep() {
     fs::write(folder.path().join("s.toml"), SMALL).unwrap();
     assert!(text(folder.path(), "simulate s.toml", 0).contains("The code follows the model"));
     assert!(!text(folder.path(), "simulate s.toml --refine off", 0).contains("dynamo prove"));
-    // The command has no flag for a wrong core, so its result comes from a file.
+    // `dynamo simulate` has no flag that plants a bug in the core. So run the buggy core through
+    // the library, and pass its result to `dynamo merge` in a file.
     let setup = dynamo_sim::Setup::read(&folder.path().join("s.toml")).unwrap();
     let mut policy = dynamo_protocol::policy::Policy::default();
     assert!(policy.choose("replaces", "nothing-read"));
@@ -161,7 +162,8 @@ fn all_setups_of_the_project_are_read() {
     assert!(read.filter(|setup| !setup.title.is_empty()).count() >= 2);
 }
 
-/// W = 1 and a lost disk lose a write. The model needs one put and one fault to show it.
+/// With W=1, one lost disk can lose a write. `--minimise` must reduce the simulated failure to a
+/// model run with one put and one fault.
 #[test]
 fn a_broken_promise_is_traced_to_its_shortest_run() {
     let folder = folder();

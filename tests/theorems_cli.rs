@@ -23,7 +23,7 @@ fn results_are_kept_and_not_computed_again() {
     assert_eq!(first.status.code(), Some(0));
     let found = out(&first);
     assert!(found.contains("\"property\":\"no-lost-write\",\"verdict\":\"refuted\""), "{found}");
-    // The output repeats the times of the first run.
+    // The second run reuses the saved results, so even the timings in its output are equal.
     assert_eq!(out(&theorems(&arguments)), found);
     assert_eq!(lines(&file), 1);
     // A truncated line is computed again, and the file is complete afterwards.
@@ -33,7 +33,7 @@ fn results_are_kept_and_not_computed_again() {
     assert_eq!(lines(&file), 2);
     let kept = std::fs::read_to_string(&file).unwrap();
     assert_eq!(out(&theorems(&arguments)).trim(), kept.lines().last().unwrap());
-    // With more faults the results do not apply.
+    // Saved results do not apply to a different number of faults, so the command adds a new line.
     assert_eq!(
         theorems(&["211-strict-off", "--faults", "0", "--resume", path]).status.code(),
         Some(0)

@@ -188,7 +188,8 @@ fn files_and_functions_are_short() {
     demand_none(all.iter().flat_map(too_long).collect());
 }
 
-/// A package holds only the files of its own folder, so some files have copies.
+/// A published crate contains only the files of its own folder, so some files, such as the
+/// licences, are copied. Each copy must equal its original.
 #[test]
 fn copies_equal_their_originals() {
     let read = |path: &str| fs::read(root().join(path)).unwrap_or_default();

@@ -15,7 +15,8 @@ const LONGEST: Duration = Duration::from_secs(60);
 
 const BINARY: &str = env!("CARGO_BIN_EXE_dynamo");
 
-/// On a slow disk the nodes take longer to start. Then the load lasts longer.
+/// Runs one fault-injection test with real nodes. If the load ends too early because a slow disk
+/// delays the nodes' starts, retries with a longer load.
 fn torture(seed: u64, change: impl Fn(&mut Options)) -> Report {
     let mut more = Duration::ZERO;
     loop {

@@ -27,7 +27,8 @@ fn end(child: Child) -> (Option<i32>, String, String) {
     (status.code(), String::from_utf8(stdout).unwrap(), String::from_utf8(stderr).unwrap())
 }
 
-/// The objects of a check that ends as expected, without what depends on the engine.
+/// Waits for a `dynamo check` that must succeed. Returns its JSON objects, without the fields that
+/// depend on the search engine.
 fn results(child: Child) -> Vec<Value> {
     let (code, stdout, stderr) = end(child);
     assert_eq!((code, &*stderr), (Some(0), ""), "{stdout}");
@@ -47,7 +48,8 @@ fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
-/// Writes a file with free ports of this machine. Returns the flag for it, and the first address.
+/// Writes a hosts file with `count` free local addresses. Returns the `--workers` flag for the
+/// file, and the first address.
 fn hosts(folder: &Path, count: usize) -> (String, String) {
     let listeners: Vec<_> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
     let lines: Vec<_> = listeners.iter().map(|it| it.local_addr().unwrap().to_string()).collect();
@@ -82,7 +84,8 @@ fn a_search_goes_on_after_a_worker_was_killed() {
         start(&format!("{question} {workers} --worker {index} --resume {}", spill.display()))
     };
     let [first, mut victim, last] = [0, 1, 2].map(worker);
-    // A checkpoint is due after a second, and a fast machine would be done by then.
+    // Pause the worker for a second, so that a checkpoint becomes due. Otherwise a fast machine
+    // would finish before the first checkpoint.
     wait_until("the files of a worker", || spill.exists());
     kill_process(Pid::from_child(&victim), Signal::STOP).unwrap();
     thread::sleep(Duration::from_secs(1));
@@ -112,8 +115,8 @@ fn ctrl_c_at_one_worker_ends_all_with_a_checkpoint() {
     assert!(code == Some(2) && stdout.contains("an interruption"), "{stdout} {stderr}");
     assert!(stderr.contains("kept in"), "{stderr}");
 
-    // A restart does not repair a worker's files, so the exit code differs from that of a lost
-    // worker.
+    // Damage a worker's files. A restart cannot repair them, so the exit code must differ from the
+    // exit code for a lost worker.
     let mut folders = fs::read_dir(&spill).unwrap().map(|entry| entry.unwrap().path());
     let second = folders.find(|folder| folder.to_str().unwrap().ends_with("1-of-2")).unwrap();
     fs::read_dir(second).unwrap().for_each(|file| fs::write(file.unwrap().path(), "?").unwrap());

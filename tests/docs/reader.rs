@@ -1,4 +1,4 @@
-//! Follows a page to the letter, as a new user would.
+//! Runs the commands of a documentation page exactly as written, as a new user would.
 
 use super::page::{Shown, blocks};
 use super::root;
@@ -46,7 +46,8 @@ impl Reader {
         self.all.path().join("folder")
     }
 
-    /// Runs all commands of a page. Returns the differences from what it shows.
+    /// Runs all commands of a documentation page. Returns a description of each output that differs
+    /// from what the page shows.
     pub fn follow(&mut self, name: &str, page: &str) -> Vec<String> {
         let page = page.replace("127.0.0.1:740", &format!("127.0.0.1:{}", self.port / 10));
         let mut wrong = Vec::new();
@@ -93,7 +94,7 @@ impl Reader {
         if is_right(&printed) { Ok(()) } else { Err(printed) }
     }
 
-    /// The output of a command on the terminal, then its errors.
+    /// Runs `command` in the shell. Returns its terminal output, followed by its standard error.
     fn output(&mut self, command: &str) -> String {
         let shell = self.shell.stdin.as_mut().unwrap();
         writeln!(shell, "{{ {command}\n}} < /dev/null; printf '\\001\\n'").unwrap();
@@ -129,7 +130,8 @@ impl Drop for Reader {
     }
 }
 
-/// A program whose PATH contains `dynamo`, and whose ports are those of this page.
+/// Builds a command that has `dynamo` on its PATH, and that talks to the nodes on the ports from
+/// `port` upwards.
 fn command(program: &str, all: &Path, port: u16) -> Command {
     let binary = Path::new(env!("CARGO_BIN_EXE_dynamo")).parent().unwrap();
     let path = format!("{}:{}", binary.display(), std::env::var("PATH").unwrap_or_default());
@@ -151,8 +153,8 @@ fn terminal() -> (File, File) {
     (File::from(outer), inner)
 }
 
-/// Ten free ports in a row with four digits each, so that tables have the same width as in the
-/// pages.
+/// Returns the first of ten consecutive free ports. The ports have four digits, so that printed
+/// tables are as wide as in the documentation.
 fn ten_free_ports() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = std::process::id() as u16 % 200;

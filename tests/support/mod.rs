@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 pub const DYNAMO: &str = env!("CARGO_BIN_EXE_dynamo");
 
-/// Long enough for a loaded machine.
+/// How long a test waits for a condition. The limit is generous because the machine may be busy.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Waits until `condition` holds. Fails after [`PATIENCE`] with a message that contains `what`.
@@ -32,7 +32,8 @@ pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// The nodes of a cluster, one process each. Dropping the value deletes their data.
 pub struct Cluster {
-    /// Before `folder`: the processes must be killed before their data is deleted.
+    /// The node processes. This field must come before `folder`, so that the processes are killed
+    /// before their data is deleted.
     processes: Vec<Option<NodeProcess>>,
     folder: tempfile::TempDir,
     pub configs: Vec<NodeConfig>,
@@ -119,7 +120,8 @@ impl Cluster {
         command
     }
 
-    /// The output of a verb that must end with `code`.
+    /// Runs `dynamo` with the arguments `words`, asserts that it exits with `code`, and returns its
+    /// output.
     #[track_caller]
     pub fn exits(&self, code: i32, words: &str) -> String {
         let output = self.command(words).output().unwrap();
@@ -156,7 +158,7 @@ impl Cluster {
         self.examine(node, Digests::Objects)
     }
 
-    /// The status of a node with these hashes.
+    /// Returns the status of `node`, including the hashes that `digests` selects.
     pub fn examine(&self, node: usize, digests: Digests) -> Status {
         let address = self.address(node);
         let mut caller = Caller::towards(address).unwrap().sealed(self.secrets().as_ref());
@@ -298,8 +300,8 @@ pub fn free_tcp_address() -> SocketAddr {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
-/// Nodes with N=3 and R=W=2 that wait long for each other, so that a loaded machine fails no
-/// request.
+/// Returns a cluster plan with N=3, R=W=2 and a long request timeout, so that requests do not fail
+/// on a busy machine.
 pub fn patient(nodes: u16) -> Plan {
     Plan { nodes, request_timeout_ms: 2_500, ..Plan::default() }
 }
