@@ -89,9 +89,8 @@ impl Graph {
     }
 
     fn steps_to_a_mark(&self) -> Option<usize> {
-        let is_rollback_update =
-            |state: &usize| self.within_boundary(state) && self.marked.contains(state);
-        self.layers().iter().position(|layer| layer.iter().any(is_rollback_update))
+        let is_marked = |state: &usize| self.within_boundary(state) && self.marked.contains(state);
+        self.layers().iter().position(|layer| layer.iter().any(is_marked))
     }
 
     /// Whether every run reaches a marked state. Returns `None` if that depends on states beyond

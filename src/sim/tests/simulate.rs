@@ -303,7 +303,7 @@ fn each_property_can_be_violated() {
         (
             Property::NoLostWrite,
             0,
-            "plain vector clocks, without any fault (paper D4.4-10)",
+            "plain vector clocks, without any fault",
             &calm(clocks, &busy, ""),
         ),
         (
