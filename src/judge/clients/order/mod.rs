@@ -33,8 +33,7 @@ const MOST_WAITING: usize = 4096;
 /// key is inconclusive.
 const MOST_TRIED: usize = 2_000_000;
 
-/// A placeholder that replaces every value that no read returns, so that the search treats all such
-/// values as one.
+/// A placeholder for all values that no read returns, so that the search treats them as one.
 const UNSEEN: &str = "a value that no read returns";
 
 #[derive(Clone, Debug)]
@@ -60,8 +59,7 @@ pub(super) enum End {
     /// action, and some of the values that the key could have had.
     NoOrder(u64, Action, Vec<Vec<Name>>),
     TooMany,
-    /// An answer came too late: after [`MOST_WAITING`] other steps, the search had already treated
-    /// its operation as unanswered.
+    /// An answer came after its operation was counted as unanswered (see [`MOST_WAITING`]).
     TooLate,
 }
 
@@ -112,8 +110,7 @@ pub(super) struct Order {
     waiting: VecDeque<Step>,
     operations: BTreeMap<Id, Operation>,
     next: Id,
-    /// The calls and returns since the last read that overlapped no write. Backtracking never goes
-    /// further back.
+    /// The calls and returns since the last read that overlapped no write.
     taken: Vec<Step>,
     /// How many steps of `taken` the current order has processed.
     place: usize,
@@ -131,8 +128,7 @@ pub(super) struct Order {
     maybes: BTreeMap<Option<Name>, BTreeSet<Id>>,
     /// The pending reads that have overlapped no write so far.
     alone: BTreeSet<Id>,
-    /// Whether any write is an append. If so, the search starts only when the whole history is
-    /// known.
+    /// Whether any write is an append. If so, the search waits for the whole history.
     appends: bool,
     /// All values that reads return or that swaps expect. Filled only if the history has appends.
     wanted: BTreeSet<Name>,
@@ -320,8 +316,7 @@ impl Order {
         });
     }
 
-    /// Linearizes every pending read whose answer equals the key's current values. Doing this as
-    /// early as possible never rules out a valid order.
+    /// Linearizes each pending read that matches the current values. This rules out no valid order.
     fn read(&mut self) {
         let configuration = &mut self.configuration;
         for id in &self.reads {
@@ -415,9 +410,8 @@ impl Order {
         true
     }
 
-    /// Replaces a value by [`UNSEEN`] if no read's result starts with it. This applies only to
-    /// histories with appends. No read can tell such values apart, so merging them shrinks the
-    /// search.
+    /// Replaces a value by [`UNSEEN`] if no read's result starts with it. No read can tell such
+    /// values apart, so merging them shrinks the search. Applies only to histories with appends.
     fn simplified(&self, values: Vec<Name>) -> Vec<Name> {
         let is_wanted = |value: &Name| {
             let mut from = self.wanted.range(value.clone()..);
@@ -437,8 +431,7 @@ impl Order {
         match step {
             Step::Call(_) if has_writes => self.alone.clear(),
             Step::Call(id) if self.reads.contains(&id) => _ = self.alone.insert(id),
-            // Every other pending read must be in `alone` too. A read that overlaps a write could
-            // still force backtracking.
+            // Any pending read that is not in `alone` could still force backtracking.
             Step::Return(id) if self.alone.remove(&id) && self.alone.len() == self.reads.len() => {
                 for step in core::mem::take(&mut self.taken) {
                     let (Step::Call(id) | Step::Return(id)) = step;
