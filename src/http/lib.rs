@@ -1,6 +1,6 @@
-//! The HTTP server for a node's metrics, the page of `dynamo web` and the front of the Explorer. It
-//! uses one thread and one request for each connection, and limits connections, sizes and time, so
-//! a slow or hostile client cannot stop a node.
+//! A small HTTP server for a node's metrics, the page of `dynamo web` and the Explorer's front end.
+//! Each connection gets its own thread and serves one request. Connections, sizes and time are
+//! limited, so a slow or hostile client cannot stop a node.
 //!
 //! The usual small servers do not fit: `tiny_http` allocates as many bytes as a request announces,
 //! and another writes to the terminal whenever a client disconnects.
@@ -16,14 +16,16 @@ use std::time::{Duration, Instant};
 const MAX_HEAD_BYTES: usize = 64 << 10;
 const MAX_HEADERS: usize = 100;
 
-/// Further connections are closed at once: they must not use up the files of a node.
+/// The maximum number of open connections. Further ones are closed at once, so that they cannot use
+/// up a node's file descriptors.
 const MAX_CONNECTIONS: usize = 128;
 
-/// How long a connection may take for the head of its request, and for leaving after the answer.
+/// The time limit for a client to send its request headers. The same limit applies to closing the
+/// connection after the response.
 const MAX_TIME: Duration = Duration::from_secs(10);
 
-/// How long a connection may send or take nothing, and how long the end of the server waits for
-/// one.
+/// The timeout of each read and write on a connection. It is also how long the server's shutdown
+/// waits for an idle connection.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// A complete request.
@@ -48,7 +50,7 @@ pub struct Response {
 }
 
 impl Response {
-    /// UTF-8 text of this media type.
+    /// Creates a response with UTF-8 text of the given media type.
     pub fn text(status: u16, media_type: &str, text: String) -> Response {
         let content_type = Some(format!("{media_type}; charset=utf-8"));
         Response { status, content_type, body: text.into() }
@@ -76,8 +78,9 @@ impl Request {
         found.map(|(_, value)| &value[..])
     }
 
-    /// A refusal, unless `Host` and `Origin` name this port on loopback. A page of another site can
-    /// make a browser send requests here, also under that site's own name (DNS rebinding).
+    /// Returns a 403 response unless `Host`, and `Origin` if present, name `port` on the loopback
+    /// interface. A page from another site can make a browser send requests here, even under that
+    /// site's own host name (DNS rebinding).
     pub fn refuse_other_sites(&self, port: u16) -> Option<Response> {
         let is_own = |host: &str| {
             let (name, named_port) = host.rsplit_once(':').unwrap_or((host, "80"));
@@ -91,8 +94,8 @@ impl Request {
     }
 }
 
-/// Answers requests with bodies of at most `most` bytes until `is_over` is set and one more
-/// connection comes.
+/// Serves requests with `respond`, and refuses bodies longer than `most` bytes. To stop the server,
+/// set `is_over` and then open one more connection to wake it.
 pub fn serve(
     listener: &TcpListener,
     most: usize,
@@ -107,7 +110,7 @@ pub fn serve(
                 break;
             }
             let Ok(stream) = stream else {
-                // The reader has left, or no file is left.
+                // The client has disconnected, or the process is out of file descriptors.
                 std::thread::sleep(Duration::from_millis(10));
                 continue;
             };
@@ -148,7 +151,8 @@ fn answer(
         stream.write_all(&body)?;
     }
     stream.shutdown(Shutdown::Write)?;
-    // To close a connection with unread bytes would take the answer back.
+    // Read the remaining input. Closing a socket with unread bytes resets the connection, and the
+    // client could lose the response.
     let answered = Instant::now();
     while answered.elapsed() < MAX_TIME && stream.read(&mut [0; 16 << 10])? > 0 {}
     Ok(())
@@ -193,7 +197,8 @@ fn read(stream: &mut TcpStream, most: usize) -> io::Result<Result<Request, Respo
     }
 }
 
-/// The head of a request, and where its body begins; `None` if some of the head is still to come.
+/// Parses the request line and headers. Returns the request and the offset of its body, or `None`
+/// if the headers are incomplete.
 fn head(bytes: &[u8]) -> Result<Option<(Request, usize)>, httparse::Error> {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut parsed = httparse::Request::new(&mut headers);
@@ -212,7 +217,8 @@ fn head(bytes: &[u8]) -> Result<Option<(Request, usize)>, httparse::Error> {
 mod tests {
     use super::*;
 
-    /// What the server answers to these bytes. The text of its answer is the length of the body.
+    /// Sends `bytes` to a test server and returns the raw response. The server answers with the
+    /// length of the request's body.
     fn answer_to(bytes: &[u8]) -> String {
         let (listener, is_over) =
             (TcpListener::bind("127.0.0.1:0").unwrap(), AtomicBool::new(false));

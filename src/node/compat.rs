@@ -1,4 +1,4 @@
-//! Deprecated names from earlier releases, re-exported from the modules that had them.
+//! Deprecated names from earlier releases. The modules that used to define them re-export them.
 #![allow(deprecated)]
 
 use crate::config::{MemberConfig, NodeConfig};

@@ -1,8 +1,8 @@
 //! The configuration file of a node (`dynamo node --config FILE`).
 //!
-//! `[cluster]` and `[[nodes]]` describe the cluster at its founding, and must be the same in the
-//! files of all nodes, for good. They do not follow later changes of the membership, which the
-//! nodes keep on their disks.
+//! `[cluster]` and `[[nodes]]` describe the cluster as it was founded. They must be the same in the
+//! files of all nodes, and must stay that way. Later membership changes do not appear in them: the
+//! nodes store those on their disks.
 
 use super::faults::FaultConfig;
 use super::hosts::{self, UNRESOLVED};
@@ -26,7 +26,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The smallest `reap-ms`. The removal of tombstones relies on no message living longer.
+/// The smallest allowed `reap-ms`. Tombstone removal assumes that no message is in flight for
+/// longer than `reap-ms`.
 pub const MIN_REAP_MS: u64 = 5_000;
 
 /// The longest timeout that a file may set: one hour.
@@ -48,14 +49,15 @@ pub struct NodeConfig {
     /// The name of this node in `[[nodes]]`. Left out if there is a `[joiner]`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub node: String,
-    /// The folder for the node's data. In a file, a relative path begins at the folder of that
+    /// The folder for the node's data. A relative path starts at the folder of the configuration
     /// file.
     pub data: PathBuf,
     /// The address to listen on. By default the node's own address.
     #[serde(default, deserialize_with = "optional_address")]
     pub listen: Option<SocketAddr>,
-    /// The members' file of `dynamo secrets`. In a file, a relative path begins at the folder of
-    /// that file. Left out, datagrams are not sealed (encrypted and authenticated).
+    /// The file with the members' secrets, created by `dynamo secrets`. A relative path starts at
+    /// the folder of the configuration file. Without secrets, datagrams are neither encrypted nor
+    /// authenticated.
     pub secrets: Option<PathBuf>,
     /// The address at which `dynamo node` serves `/metrics`, `/livez` and `/readyz`.
     #[serde(default, deserialize_with = "optional_address")]
@@ -87,10 +89,10 @@ pub struct NodeConfig {
     /// How many MiB to keep free on the disk. With less, the node refuses puts but serves gets.
     #[serde(default = "is::<DEFAULT_RESERVE_MIB>")]
     pub reserve_mib: u64,
-    /// The folder for the node's journal, which `dynamo audit` reads. In a file, a relative path
-    /// begins at the folder of that file. Left out, the node keeps none.
+    /// The folder for the node's journal, which `dynamo audit` reads. A relative path starts at the
+    /// folder of the configuration file. If this is not set, the node keeps no journal.
     pub journal: Option<PathBuf>,
-    /// How many MiB the journal may take. Beyond, its oldest part is deleted.
+    /// The journal's size limit in MiB. Above it, the oldest part is deleted.
     #[serde(default = "is::<DEFAULT_JOURNAL_MIB>")]
     pub journal_mib: u64,
     /// See [`Lengths::gossip_ms`].
@@ -104,8 +106,8 @@ pub struct NodeConfig {
     pub settle_ms: u64,
     /// Faults to inject, for tests.
     pub faults: Option<FaultConfig>,
-    /// Host name and port of members, by their names. The node resolves them again while it runs.
-    /// [`NodeConfig::read`] adds those of `[[nodes]]` and `[joiner]`.
+    /// Maps member names to `HOST:PORT`. The node resolves these host names repeatedly while it
+    /// runs. [`NodeConfig::read`] adds the host names used in `[[nodes]]` and `[joiner]`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hosts: BTreeMap<String, String>,
     /// The table `[cluster]`: the settings that all nodes share.
@@ -122,13 +124,13 @@ pub struct NodeConfig {
 pub struct MemberConfig<Id = u64> {
     /// The name by which operators and logs refer to the node.
     pub name: String,
-    /// It stays the same when the address changes. Never give it to another node.
+    /// The node's id. It stays the same when the address changes. Never give it to another node.
     pub id: Id,
-    /// The address at which other nodes reach it, and from which it sends. `0.0.0.0:0` if its host
-    /// name does not resolve.
+    /// The address at which other nodes reach this node, and from which it sends. `0.0.0.0:0` if
+    /// its host name does not resolve.
     #[serde(deserialize_with = "address")]
     pub address: SocketAddr,
-    /// Its capacity relative to the other nodes.
+    /// The node's capacity relative to the other nodes.
     #[serde(default = "one")]
     pub weight: u32,
     /// The rack or data centre whose nodes fail together.
@@ -166,15 +168,16 @@ impl NodeConfig {
         config.hosts = hosts::in_file(&text).chain(config.hosts).collect();
         config.allow_remote |= remote;
         config.check().map_err(|error| bad(error.to_string()))?;
-        // Resolve the path against the file's folder. Relative to the working directory, a start
-        // from elsewhere would find an empty disk.
+        // Resolve paths against the configuration file's folder. If they were relative to the
+        // working directory, a node started elsewhere would find an empty data folder.
         config.data = file.with_file_name("").join(&config.data);
         config.journal = config.journal.map(|journal| file.with_file_name("").join(journal));
         config.secrets = config.secrets.map(|secrets| file.with_file_name("").join(secrets));
         Ok(config)
     }
 
-    /// Reads the file that `secrets` names, if any. It must be the members' file.
+    /// Reads the file named by `secrets`, if any. The file must hold member secrets, not just
+    /// client secrets.
     pub fn read_secrets(&self) -> Result<Option<Secrets>> {
         let Some(file) = &self.secrets else { return Ok(None) };
         let secrets = Secrets::read(file).map_err(|error| anyhow!("{error:#}"))?;
@@ -223,8 +226,8 @@ impl NodeConfig {
         }
     }
 
-    /// A warning if nodes on other machines cannot reach this one. Many machines map their own name
-    /// to 127.0.1.1.
+    /// Returns a warning if this node listens on loopback although other nodes are on other
+    /// machines. That happens easily, because many machines map their own name to 127.0.1.1.
     pub(super) fn hides_from_others(&self) -> Option<String> {
         let (me, listen) = (self.name(), self.listen().ok()?);
         let mut others = self.nodes.iter().filter(|node| node.name != me);
@@ -257,7 +260,7 @@ impl NodeConfig {
         }
     }
 
-    /// The settings of the node without its sockets and disk.
+    /// Returns the settings for the node's `Shell`, the part without socket and disk.
     pub fn about(&self, protocol: Arc<Config>, id: NodeId) -> Result<About> {
         Ok(About {
             me: self.me()?.member(id),
@@ -350,7 +353,7 @@ fn optional_address<'de, D: Deserializer<'de>>(from: D) -> Result<Option<SocketA
     resolve(&String::deserialize(from)?).map(Some).map_err(D::Error::custom)
 }
 
-/// The default of a key that a file leaves out.
+/// Returns `DEFAULT`. Serde needs a function to supply the default of a missing key.
 fn is<const DEFAULT: u64>() -> u64 {
     DEFAULT
 }
@@ -359,8 +362,8 @@ fn one() -> u32 {
     1
 }
 
-/// Rewrites ids like `id = n7`, as `dynamo admin status` prints them, to plain numbers in the text
-/// of a node's file.
+/// Rewrites `id = n7` to `id = 7` in the text of a configuration file. Operators may copy the first
+/// form from `dynamo admin status`.
 fn with_plain_ids(text: &str) -> String {
     let plain = |line: &str| {
         let (name, value) = line.split_once('=')?;
@@ -395,7 +398,7 @@ id = 2
 address = "127.0.0.1:7401"
 "#;
 
-    /// The error message for the good file after `from` was replaced by `to`; "fine" if there is
+    /// Reads `GOOD` with `from` replaced by `to`. Returns the error message, or "fine" if there is
     /// none.
     fn said(from: &str, to: &str) -> String {
         assert!(GOOD.contains(from));

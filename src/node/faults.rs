@@ -2,8 +2,8 @@
 //! between members, and a wrong clock. Off unless the configuration has a table `[faults]`.
 //!
 //! Loss, duplication and reordering are applied to each datagram as it is received, from members
-//! and clients alike. Latency is drawn once for each message to another member, when it is sent,
-//! whatever number of datagrams it takes (`carrier.rs`).
+//! and clients alike. Latency is drawn once for each message sent to another member, however many
+//! datagrams the message takes (`carrier.rs`).
 
 use anyhow::{Result, anyhow, ensure};
 use dynamo_protocol::ids::NodeId;
@@ -23,10 +23,10 @@ use std::time::{Duration, Instant};
 /// The longest time for which a datagram may be held back, in milliseconds.
 pub const MAX_REORDER_MS: u64 = 1_000;
 
-/// The longest latency, in milliseconds. A message that would take longer is dropped. The removal
-/// of tombstones relies on no message arriving later than
-/// [`MIN_REAP_MS`](super::config::MIN_REAP_MS) after it was sent, and up to [`MAX_REORDER_MS`] can
-/// come on top of the latency. The repetitions of a large frame end after the same time
+/// The longest injected latency, in milliseconds. A message that would take longer is dropped.
+/// Tombstone removal assumes that every message arrives within
+/// [`MIN_REAP_MS`](super::config::MIN_REAP_MS), and reordering can add up to [`MAX_REORDER_MS`] to
+/// the latency. A large frame's transfer also gives up after 2 s without progress
 /// (`wire/transfers.rs`).
 pub const MAX_LATENCY_MS: f64 = 2_000.0;
 
@@ -55,7 +55,7 @@ pub struct FaultConfig {
     /// Extra latency of messages to other members, written as in a file of `dynamo simulate`. Paths
     /// are relative to the working directory.
     pub latency: Option<Latency>,
-    /// Times in which no datagram of some other nodes arrives.
+    /// Network partitions: periods in which this node drops all datagrams from certain nodes.
     pub partitions: Vec<Partition>,
     /// How far the node's clock is ahead of the machine's, in milliseconds. Negative if it is
     /// behind.
@@ -64,19 +64,19 @@ pub struct FaultConfig {
     pub seed: u64,
     /// When the faults end, in milliseconds after the node's start. Left out, they do not end.
     pub until_ms: Option<u64>,
-    /// A mistake for the disk to make, so that tests can see whether it is found.
+    /// A bug to inject into the disk, so that tests can check that it is detected.
     #[cfg(feature = "museum")]
     pub sabotage: Option<crate::disk::Sabotage>,
 }
 
-/// A time span in which a node receives nothing from some other nodes. If they have the matching
-/// entry, the network is split in two.
+/// A period in which a node receives nothing from certain other nodes. If those nodes have a
+/// matching entry, the network is split in two.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Partition {
-    /// When it begins, in milliseconds after the node's start.
+    /// When the partition begins, in milliseconds after the node's start.
     pub from_ms: u64,
-    /// When it ends, in milliseconds after the node's start.
+    /// When the partition ends, in milliseconds after the node's start.
     pub until_ms: u64,
     /// The nodes on the other side.
     pub others: Vec<SocketAddr>,
@@ -191,7 +191,7 @@ impl Faults {
 /// Datagrams that are held back, each with its sender or receiver.
 #[derive(Debug, Default)]
 pub(super) struct Held {
-    /// By due time, then by the order in which they were added.
+    /// The held datagrams, sorted by due time and then by insertion order.
     queue: BTreeMap<(Instant, u64), (SocketAddr, Vec<u8>)>,
     next: u64,
 }
@@ -229,7 +229,8 @@ mod tests {
         SocketAddr::from(([127, 0, 0, 1], 9))
     }
 
-    /// The numbers of the datagrams in the order in which a node would handle them.
+    /// Feeds numbered datagrams through the faults of `config`. Returns their numbers in the order
+    /// in which a node would handle them.
     fn arrivals(config: &FaultConfig, node: u64, datagrams: u32) -> Vec<u32> {
         let (start, mut counters) = (Instant::now(), Counters::default());
         let mut faults = Faults::new(config.clone(), NodeId(node), start).unwrap();
@@ -315,7 +316,8 @@ mod tests {
         for (leg, ms) in (0..).zip([10.0, 1.0, 1.0, 1.0]) {
             assert!((mean(leg) / ms - 1.0).abs() < 5.0 / 2_000f64.sqrt(), "{leg}: {}", mean(leg));
         }
-        // No datagram is due a nanosecond early. Then all come, in the order of their due times.
+        // No datagram is released even a nanosecond early, and all are released in order of their
+        // due times.
         dues.sort();
         for (due, i) in dues {
             assert_eq!(held.next_due(), Some(due));

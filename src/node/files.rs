@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 const STEP_BYTES: u64 = 256 << 10;
 static ZEROS: [u8; STEP_BYTES as usize] = [0; _];
 
-/// The mode of a new folder with values: only the node's user can enter it.
+/// The permissions of a new folder that holds stored values: only the node's user can enter it.
 const PRIVATE: u32 = 0o700;
 
 #[derive(Debug)]
@@ -50,8 +50,8 @@ impl LogFiles {
         Ok(LogFiles { folder: folder.into(), open, reserved: 0 })
     }
 
-    /// Rewrites the last file. After a failed sync, the page cache may still show data that is not
-    /// on disk, and treat it as synced.
+    /// Rewrites the last log file. This is needed after a failed sync, because the page cache may
+    /// still hold data that is not on disk, and treat it as synced.
     pub(super) fn renew_last(&mut self) -> Result<()> {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(()) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));

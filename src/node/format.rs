@@ -1,5 +1,6 @@
-//! The number of the format of a node's records, in the file `format` of the data folder. Another
-//! number means another version of this program, never damage.
+//! The version number of the record format, kept in the file `format` of the data folder. An
+//! unknown number means that a different version of this program wrote the data. It is never
+//! treated as damage.
 //!
 //! | format | what is new |
 //! |---|---|
@@ -7,11 +8,12 @@
 //! | 2 | the records `MarkFor` and `MarkOf` |
 //! | 3 | a log in place of a database (`migrate.rs`) |
 //!
-//! Raise [`FORMAT`] when a record is added or changed. Then read both forms, or write the old
-//! records again when a folder is opened.
+//! Raise [`FORMAT`] when a record is added or changed. Then either read both forms, or convert the
+//! old records when a folder is opened.
 //!
-//! The file has the number and its CRC-32. If the two do not fit, the file is damaged, and the
-//! records decide: one with a right checksum and an unknown content is of another version, too.
+//! The file holds the number and its CRC-32. If they do not match, the file is damaged and is
+//! ignored. A different version is then still detected from the records: such a record has a
+//! correct checksum but cannot be decoded.
 
 use super::disk::DiskError;
 use std::fs::{self, File};
@@ -26,8 +28,9 @@ pub(super) const FORMAT: u32 = 3;
 /// The oldest format that this version reads.
 const OLDEST: u32 = 1;
 
-/// Refuses a data folder of a format that this version does not know. Call it before anything in
-/// the folder changes, and [`write`] the number once the folder is open if this returns true.
+/// Refuses a data folder whose format this version does not know. Call it before changing anything
+/// in the folder. Returns true if the format is older or not recorded. The caller must then
+/// [`write`] the current number once the folder is open.
 pub(super) fn check(folder: &Path) -> Result<bool, DiskError> {
     let io = |error| DiskError::io(folder, error);
     let found = match fs::read(folder.join(FILE)) {

@@ -1,9 +1,9 @@
 //! The settings that a cluster was founded on, in the file `founding.toml` of each node's data
 //! folder.
 //!
-//! The file serves one error message. The core refuses a disk whose founding settings differ from
-//! the configuration, but it stores only a hash of them (`Record::Founding`), which cannot say what
-//! has changed. A node starts without the file.
+//! The file exists only to improve one error message. The core refuses a disk whose founding
+//! settings differ from the configuration. But it stores only their hash (`Record::Founding`), so
+//! it cannot say which setting has changed. A node can start without the file.
 
 use super::config::{MemberConfig, NodeConfig};
 use std::collections::BTreeMap;
@@ -14,8 +14,8 @@ const FILE: &str = "founding.toml";
 const HEAD: &str =
     "# What this node's cluster was founded on. The node reads it to say what has changed.\n";
 
-/// Settings in `[cluster]` that a node's file can never change, because data is placed and
-/// versioned by them. Later values of N, R and W are part of the layout.
+/// The keys of `[cluster]` that must never change in a node's configuration, because they determine
+/// how data is placed and versioned. Later changes of N, R and W are stored in the layout instead.
 const FIXED: [&str; 11] = [
     "name",
     "n",
@@ -43,8 +43,8 @@ pub(super) fn keep(config: &NodeConfig, is_born: bool) {
     }
 }
 
-/// What `config` has changed, as in "`partitions` was 1024, and is 512 now". Empty if the file
-/// cannot be read.
+/// Describes how `config` differs from the founding settings, as in "`partitions` was 1024, and is
+/// 512 now". Returns an empty list if `founding.toml` cannot be read.
 pub(super) fn changes(config: &NodeConfig) -> Vec<String> {
     let founded = fs::read_to_string(config.data.join(FILE)).ok();
     let founded = founded.and_then(|text| toml::from_str::<Settings>(&text).ok());
@@ -53,8 +53,8 @@ pub(super) fn changes(config: &NodeConfig) -> Vec<String> {
 
 fn compare(founded: &Settings, now: &Settings) -> Vec<String> {
     let more = now.keys().filter(|name| !founded.contains_key(*name));
-    // Earlier versions wrote `tokens` and `partitions` under every strategy. A changed strategy is
-    // named anyway.
+    // Ignore `tokens` and `partitions` if the strategy does not use them: earlier versions wrote
+    // both for every strategy. A changed strategy is still reported.
     let has_no_use = |name: &String| {
         ["`tokens`", "`partitions`"].contains(&name.as_str()) && !now.contains_key(name)
     };
@@ -75,7 +75,7 @@ fn settings(config: &NodeConfig) -> Settings {
     fixed.chain(nodes).chain([order]).collect()
 }
 
-/// A member without its address, which may change.
+/// Describes a member by id, weight and zone. The address is left out, because it may change.
 fn describe(node: &MemberConfig) -> String {
     let zone = node.zone.as_ref().map(|zone| format!(" in zone {zone:?}"));
     format!("id {} of weight {}{}", node.id, node.weight, zone.unwrap_or_default())

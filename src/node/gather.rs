@@ -1,16 +1,18 @@
-//! Lets other processes run before a commit, so that their datagrams share it (group commit).
+//! Yields the processor before a commit, so that other processes can send datagrams that join the
+//! same commit (group commit).
 //!
-//! A client on the same machine sends its next put right after its answer. If the node is in a sync
-//! by then, that put waits for two syncs. But a yield to a process that only computes costs a whole
-//! time slice. So after a slow yield the node does not yield for a while, as the writers of RocksDB
-//! do. On a processor of its own a yield returns at once.
+//! A client on the same machine sends its next put right after it gets an answer. If the node is
+//! already syncing by then, that put waits for two syncs. Yielding first avoids this. But a yield
+//! to a CPU-bound process costs a whole time slice. So after a slow yield the node stops yielding
+//! for a while, as RocksDB's writers do. If the node has a processor to itself, a yield returns at
+//! once.
 
 use std::time::{Duration, Instant};
 
 /// A yield that takes longer than this went to an unrelated process, not to a client or a node.
 const SLOW: Duration = Duration::from_millis(1);
 
-/// Slow yields may take at most this fraction (1/n) of the node's time.
+/// Slow yields may take at most 1/`PARTS` of the node's time.
 const PARTS: u32 = 32;
 
 #[derive(Debug)]
@@ -33,7 +35,8 @@ impl Gather {
     }
 }
 
-/// The time from the start of a yield to the next yield, given how long it `took`.
+/// Returns how long after a yield's start the node may yield again. `took` is the duration of that
+/// yield.
 fn rest_after(took: Duration) -> Duration {
     if took > SLOW { took * PARTS } else { Duration::ZERO }
 }

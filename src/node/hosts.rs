@@ -1,12 +1,13 @@
-//! The host names of members. Threads resolve them again and again, so a slow name server never
-//! blocks the event loop.
+//! Resolves the host names of members periodically. Background threads do the lookups, so a slow
+//! name server never blocks the event loop.
 //!
-//! **The founding layout.** Until its first change, each node builds the layout from its file, and
-//! the layout's hash covers the addresses. Nodes serve each other only under the same hash. So a
-//! node whose names lead elsewhere than they did for the running founders takes the founders'
-//! addresses for its layout, and uses its own answers only to send datagrams. It asks before its
-//! start. Nodes that start together cannot answer each other, so it also asks later, and restarts
-//! its core if it is outvoted.
+//! **The founding layout.** Until the first layout change, each node builds the layout from its
+//! configuration file. The layout's hash covers the addresses, and nodes serve each other only if
+//! their hashes are equal. But host names may resolve differently for a node than they did for the
+//! running founders. So before it starts, a node asks the founders for their layouts, and adopts
+//! the addresses of the majority. It uses its own lookups only to send datagrams. Nodes that start
+//! together cannot answer each other yet. So a node also asks later, and restarts its core if the
+//! majority has a different layout.
 
 use super::config::{JoinerConfig, NodeConfig};
 use super::recording::RecordedDisk;
@@ -26,10 +27,11 @@ use std::time::Duration;
 /// The address of a member whose host name does not resolve. The kernel sends nothing to port 0.
 pub(super) const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
-/// The interval between two lookups of a name, and between two votes.
+/// The interval between two lookups of a host name, and between two polls of the founders for their
+/// founding layout.
 const EVERY: Duration = Duration::from_secs(3);
 
-/// The addresses in the founding layout of the founders that have host names, by id.
+/// Maps the id of each founder that has a host name to its address in the founding layout.
 pub(super) type Founding = BTreeMap<u64, SocketAddr>;
 
 pub(super) fn has_port(host: &str) -> bool {
@@ -38,7 +40,8 @@ pub(super) fn has_port(host: &str) -> bool {
     is_name || host.parse::<SocketAddr>().is_ok()
 }
 
-/// The members that have host names in the text of a node's file, each with its host name.
+/// Parses the text of a configuration file. Returns `(member name, host name)` for each member
+/// whose address is a host name.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub(super) fn in_file(text: &str) -> impl Iterator<Item = (String, String)> + use<> {
     let mut file: toml::Table = text.parse().unwrap_or_default();
@@ -49,16 +52,16 @@ pub(super) fn in_file(text: &str) -> impl Iterator<Item = (String, String)> + us
     })
 }
 
-/// The state that the threads share with the event loop. They stop when it is dropped.
+/// State shared between the lookup threads and the event loop. The threads stop when it is dropped.
 #[derive(Debug, Default)]
 struct Shared {
-    /// The last address of each name, by the name of its member. A failed lookup leaves it as it
-    /// is.
+    /// The latest resolved address of each member, by member name. A failed lookup keeps the old
+    /// address.
     addresses: BTreeMap<String, SocketAddr>,
-    /// The founding layout that has won the last vote.
+    /// The founding layout that most founders reported in the last poll.
     winner: Option<Founding>,
-    /// Whether the layout has changed since the founding. Then it is on disk, and the file does not
-    /// matter.
+    /// Whether the layout has changed since the founding. If so, the layout is stored on disk, and
+    /// the configuration file no longer determines it.
     has_changed: bool,
     has_news: bool,
 }
@@ -68,7 +71,7 @@ pub(super) struct Hosts {
     shared: Arc<Mutex<Shared>>,
     /// The configuration with the addresses of the node's founding layout.
     pub(super) config: NodeConfig,
-    /// This node, with the address at which it really is.
+    /// This node's own entry, with its real address, which may differ from the one in `config`.
     pub(super) me: JoinerConfig,
     pub(super) secrets: Option<Secrets>,
 }
@@ -149,7 +152,7 @@ impl Hosts {
         shared.has_changed = membership.version() > 0 || membership.change().is_some();
         let winner = shared.winner.take().filter(|_| !shared.has_changed);
         let winner = winner.filter(|winner| *winner != founding_of(&self.config));
-        // A new shell needs the addresses again.
+        // A restarted core gets a new shell, which must be given the addresses again.
         shared.has_news = winner.is_some();
         drop(shared);
         winner.inspect(|winner| self.adopt(winner)).is_some()
@@ -182,15 +185,16 @@ fn choose(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr>
     known.filter(|known| found.contains(known)).or(first.copied())
 }
 
-/// The founders' addresses according to this node's file. Empty for a joiner, which adopts the
-/// layout of the first member that it hears from.
+/// Returns the addresses that `config` gives to the founders that have host names. Empty for a
+/// joiner, which adopts the layout of the first member that it hears from.
 fn founding_of(config: &NodeConfig) -> Founding {
     let founders = config.nodes.iter().filter(|_| config.joiner.is_none());
     let named = founders.filter(|node| config.hosts.contains_key(&node.name));
     named.map(|node| (node.id, node.address)).collect()
 }
 
-/// The founding layouts of the other founders that answer.
+/// Asks the other founders for their founding layouts. Returns one layout for each founder that
+/// answers.
 fn votes(
     config: &NodeConfig,
     addresses: &BTreeMap<String, SocketAddr>,
@@ -218,8 +222,8 @@ fn votes(
     })
 }
 
-/// The layout with the most votes. All nodes break a tie in the same way, in favour of resolved
-/// names.
+/// Returns the founding layout that occurs most often in `votes`. All nodes break a tie in the same
+/// way, in favour of the layout with more resolved host names.
 fn winner(votes: Vec<Founding>) -> Option<Founding> {
     let count = |one: &Founding| votes.iter().filter(|other| *other == one).count();
     let resolved = |one: &Founding| one.values().filter(|address| **address != UNRESOLVED).count();

@@ -6,9 +6,9 @@ use std::path::Path;
 
 /// A held lock.
 ///
-/// Dropping it unlocks the file, because closing the file is not enough: a child process that is
-/// being started has a copy of every open file until it runs its own program, and a copy keeps the
-/// lock.
+/// Dropping this value unlocks the file explicitly, because closing the file is not enough. A newly
+/// forked child process holds a copy of every file descriptor until it calls `exec`, and that copy
+/// would keep the lock.
 #[derive(Debug)]
 pub(super) struct Lock(File);
 

@@ -1,5 +1,5 @@
-//! Moves the records of earlier versions into a log. Formats 1 and 2 had them in a database of
-//! `fjall`.
+//! Converts the store of an earlier version into a log. Formats 1 and 2 kept the records in a
+//! `fjall` database.
 
 use super::disk::{DiskError, STORE};
 use super::replace::{build, finish, is_database};
@@ -64,8 +64,8 @@ fn copy(folder: &Path, store: &Path, watermark: Watermark) -> Result<(), Failure
     let database = Database::builder(store).worker_threads(1).open()?;
     let old = database.keyspace("records", KeyspaceCreateOptions::default)?;
     let last = old.get(COMMIT)?.and_then(|bytes| numbers(&bytes));
-    // If acknowledged commits are missing, use another generation, so that the node detects the
-    // loss.
+    // If acknowledged commits are missing, give the log a different generation, so that the node
+    // detects the loss.
     let life =
         last.filter(|_| !watermark.exceeds(last)).map_or(Generation::default(), |last| last.life);
     let records = old.iter().filter_map(|entry| match entry.into_inner() {

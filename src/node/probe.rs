@@ -1,5 +1,5 @@
-//! Asks a node for its metrics from another thread. The event loop answers, so an answer also shows
-//! that it runs.
+//! Asks a node for its metrics from another thread. The event loop answers, so an answer also
+//! proves that the loop is running.
 
 use super::recording::RecordedDisk;
 use dynamo_shell::Shell;

@@ -1,5 +1,5 @@
-//! Keeps the node's journal, if its configuration asks for one. A journal that cannot be written
-//! never stops the node: the journal ends there.
+//! Writes the node's journal, if its configuration asks for one. A write error never stops the
+//! node: only the journal stops.
 
 use super::config::NodeConfig;
 use super::disk::Disk;
@@ -29,8 +29,8 @@ pub(super) fn open(config: &NodeConfig, protocol: &Config, node: &mut Node<Recor
     }
 }
 
-/// Writes what the node has done since the last call. Must come after the commit, and before
-/// anything is sent. Returns `false` if the journal ends here.
+/// Appends to the journal what the node has done since the last call. Call it after the commit, and
+/// before anything is sent. Returns `false` if writing failed, which ends the journal.
 pub(super) fn end_turn(node: &mut Node<RecordedDisk>) -> bool {
     let commit = node.store().last_commit();
     recorder::end_turn(node, now_us(), commit).inspect_err(warn).is_ok()

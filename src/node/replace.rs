@@ -1,9 +1,10 @@
-//! Replaces the store of a node, because it is that of an earlier version, or damaged.
+//! Replaces a node's store safely when it is damaged or has an earlier format.
 //!
-//! 1. A new log is built in `store.part`. If that fails or the process ends, the old store is as it
-//!    was.
-//! 2. `store.part` becomes `store.whole`. From here on, each start ends what is left to do.
-//! 3. The old store gets out of the way, and `store.whole` becomes `store`.
+//! 1. A new log is built in `store.part`. If that fails or the process stops, the old store is
+//!    unchanged.
+//! 2. `store.part` is renamed to `store.whole`. After an interruption from here on, the next start
+//!    finishes the replacement.
+//! 3. The old store is moved aside, and `store.whole` is renamed to `store`.
 
 use super::disk::STORE;
 use super::files::{LogFiles, sync_folder};
@@ -15,11 +16,11 @@ use std::path::{Path, PathBuf};
 
 const PART: &str = "store.part";
 const WHOLE: &str = "store.whole";
-/// The store of an earlier version, until it is removed.
+/// The folder to which an earlier version's store is moved before it is removed.
 const OLD: &str = "store.old";
 
-/// Builds a log with these records, which continues after commit `number`. [`finish`] puts it in
-/// the place of the store.
+/// Builds a new log from `records`, whose commit numbers continue after `number`. [`finish`] then
+/// replaces the store with it.
 pub(super) fn build<E: From<io::Error>>(
     folder: &Path,
     life: Generation,
@@ -41,7 +42,8 @@ pub(super) fn build<E: From<io::Error>>(
     Ok(sync_folder(folder)?)
 }
 
-/// Replaces the store by a completely built log, even if an earlier process has built it.
+/// Replaces the store with the new log in `store.whole`, if there is one. An earlier, interrupted
+/// process may have built that log.
 pub(super) fn finish(folder: &Path) -> io::Result<()> {
     let (store, whole) = (folder.join(STORE), folder.join(WHOLE));
     if whole.exists() {
@@ -51,17 +53,18 @@ pub(super) fn finish(folder: &Path) -> io::Result<()> {
         fs::rename(whole, store)?;
         sync_folder(folder)?;
     }
-    // An unfinished copy takes the room that the next attempt needs.
+    // Remove any unfinished copy, because the next attempt needs the space.
     remove(&folder.join(PART))?;
     remove(&folder.join(OLD))
 }
 
-/// Whether the store is that of formats 1 or 2.
+/// Whether `store` is a database of format 1 or 2, and not a log.
 pub(super) fn is_database(store: &Path) -> bool {
     store.join("version").exists() || store.join("keyspaces").exists()
 }
 
-/// Where the present store goes: a damaged one is kept.
+/// Returns the path to which the current store is moved. An old-format store goes to `store.old`
+/// and is then removed. A damaged log is kept as `store.damaged-N`.
 fn out_of_the_way(folder: &Path) -> PathBuf {
     if is_database(&folder.join(STORE)) {
         return folder.join(OLD);

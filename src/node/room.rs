@@ -1,22 +1,22 @@
-//! Watches the free space of a node's disk. A failed write stops the node. So below `reserve-mib`
-//! (1024 by default) the node refuses puts, ignores objects that other nodes want it to store, and
-//! continues to answer gets. Meanwhile it compacts its log, which may give it room again.
+//! Watches the free space of a node's disk, because a failed write would stop the node. Below
+//! `reserve-mib` (1024 by default) the node refuses puts and ignores objects sent by other nodes,
+//! but still answers gets. Meanwhile it compacts its log, which may free space.
 //!
-//! **Deletes** may use the reserve, or an operator could not make room. To the core the disk then
-//! has room for one input, and is full again for the next. The model allows that: its disks fill
-//! and empty between any two steps.
+//! **Deletes** may use the reserve, because otherwise an operator could not free space. The core
+//! then sees a disk that has room for that one input, and is full again for the next. The model
+//! covers this: its disks can fill and empty between any two steps.
 
 use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, Operation};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The free space is checked at most this often. What is written in between is small compared with
-/// the reserve.
+/// The minimum interval between two checks of the free space. The data written in this time is
+/// small compared with the reserve.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Deletes leave this much free, or half of a smaller reserve. Compaction needs room for a file of
-/// the log.
+/// The part of the reserve, in MiB, that deletes must leave free. If half of the reserve is less,
+/// they leave that half. Compaction needs this room for one log file.
 const KEPT_FROM_DELETES_MIB: u64 = 128;
 
 #[derive(Debug, Default)]
@@ -50,7 +50,8 @@ impl Room {
             self.is_full && self.has_room_for_deletes && input.is_some_and(only_deletes);
     }
 
-    /// Whether the core must store no data now.
+    /// Whether the core must refuse to store data now: the disk is full, and the current input is
+    /// not a permitted delete.
     pub(super) fn refuses(&self) -> bool {
         self.is_full && !self.is_deleting
     }
@@ -89,8 +90,8 @@ impl Room {
     }
 }
 
-/// Whether the input is a delete, or brings tombstones and no value. A delete without a context
-/// would remove nothing.
+/// Whether the input only deletes data: it is a delete request, or a message that carries only
+/// tombstones. A delete without a context does not count, because it would remove nothing.
 fn only_deletes(input: &Input) -> bool {
     match input {
         Input::Client { request, .. }

@@ -28,8 +28,9 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The maximum number of datagrams that are read at once; an iteration reads at most twice. More
-/// would delay its first answer; fewer would sync the disk more often.
+/// The maximum number of datagrams read in one batch. An event-loop iteration reads at most two
+/// batches. A higher limit would delay the first answer, and a lower one would sync the disk more
+/// often.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
 /// At this batch size the node commits, even if more frames are waiting.
@@ -76,8 +77,8 @@ impl Clock {
     }
 }
 
-/// A core that has started: its settings, the core with its first effects, and the input that
-/// starts the rollback check of its disk.
+/// A started core: its configuration, the node with its first effects, and the input that makes it
+/// check whether its disk was rolled back.
 type Core = (Arc<Config>, (Node<RecordedDisk>, Effects), Input);
 
 fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
@@ -125,8 +126,8 @@ impl Server {
         self.hosts.as_mut().is_some_and(|hosts| hosts.tell(&mut self.shell))
     }
 
-    /// Replaces the core by one with the founding layout of the other nodes. To the protocol this
-    /// is a crash and a restart.
+    /// Restarts the core with the founding layout that the other founders use (`hosts.rs`). To the
+    /// protocol this is a crash and a restart.
     fn restart(mut self) -> Result<Server, NodeError> {
         let Some(Hosts { config, secrets, me, .. }) = &self.hosts else { return Ok(self) };
         tracing::warn!(
@@ -196,8 +197,8 @@ impl Server {
         self.probe.clone()
     }
 
-    /// The newest layout that the node acts on. Its members and its N, R and W may differ from the
-    /// file's.
+    /// Returns the ring of the newest layout that the node uses. Its members and its N, R and W may
+    /// differ from those in the configuration file.
     pub fn ring(&self) -> &Ring {
         self.shell.node().ring()
     }
@@ -282,8 +283,8 @@ impl Server {
         Ok(())
     }
 
-    /// Before a sync, takes the datagrams that have arrived during this iteration. Otherwise they
-    /// wait for two syncs.
+    /// If the coming commit will sync the disk, first handles the datagrams that arrived during
+    /// this iteration. Otherwise they would wait for two syncs.
     fn gather(&mut self) -> Result<(), NodeError> {
         if self.readable || !self.shell.node().store().will_sync() {
             return Ok(());

@@ -19,7 +19,8 @@ pub(super) struct Socket {
     pub(super) plain: plain::Socket,
     faults: Option<Faults>,
     carrier: Option<Carrier>,
-    /// Only for a node that listens on all addresses.
+    /// Chooses the source address of outgoing datagrams. Set only if the node listens on all
+    /// addresses.
     sources: Option<Sources>,
 }
 

@@ -1,8 +1,10 @@
-//! The source address of each datagram from a socket that listens on all addresses of its machine.
+//! Chooses the source address of outgoing datagrams, for a socket that listens on all addresses of
+//! its machine.
 //!
-//! The kernel would choose it by the route. But a client takes an answer only from the address that
-//! it has asked, and members accept a member's messages only from its configured address. So the
-//! socket notes where each sender has reached it, and answers from there.
+//! The kernel would choose the source address by the route. But a client accepts an answer only
+//! from the address that it asked, and members accept a member's messages only from its configured
+//! address. So the socket remembers which local address each sender used, and answers from that
+//! address.
 
 use mio::net::UdpSocket;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
@@ -15,17 +17,18 @@ use std::io::{ErrorKind, IoSlice, IoSliceMut, Result};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsRawFd as _;
 
-/// Senders in one generation. A sender is forgotten when two generations have passed without a
-/// datagram from it.
+/// The number of senders in one generation of `Sources::reached`. When the current generation is
+/// full, the previous one is forgotten.
 const MAX_SENDERS: usize = 1 << 15;
 
-/// All addresses have the form of the socket: an IPv6 socket shows IPv4 addresses as mapped ones.
+/// Remembers which local address each sender used. All addresses are in the socket's address
+/// family, so an IPv6 socket has IPv4 addresses in mapped form.
 #[derive(Debug)]
 pub(super) struct Sources {
     /// The address at which the members know this node.
     own: IpAddr,
-    /// The local address that each sender has used last: the present generation, then the one
-    /// before.
+    /// The local address that each sender last used. Index 0 holds recent senders; when it is full,
+    /// it replaces index 1.
     reached: [HashMap<SocketAddr, IpAddr>; 2],
     control: Vec<u8>,
 }
@@ -86,7 +89,8 @@ impl Sources {
                 ipi6_addr: in6_addr { s6_addr: ip.octets() },
             })),
         };
-        // Behind a NAT the node's own address is not one of this machine. Then the kernel chooses.
+        // Behind a NAT, the node's configured address does not belong to this machine, and sending
+        // from it fails. Then let the kernel choose the source address.
         sent.or_else(|_| udp.send_to(bytes, to))
     }
 }

@@ -8,11 +8,11 @@
 //! | no | holds an older state of this node | `Start::Restored`; refused if the cluster removes tombstones |
 //! | no | empty | `Start::Amnesia`: the disk was lost |
 //!
-//! A copy of a whole data folder looks like the original. So a node that starts without
-//! `--bootstrap` then asks the others whether its data is old (`marks.rs` in the core).
+//! A backup of a whole data folder looks like the original. So a node that starts without
+//! `--bootstrap` also asks the other nodes whether its data is old (`marks.rs` in the core).
 //!
-//! After the last two the node takes writes at once, but its copies count for reads only when it
-//! has finished refilling.
+//! After `Start::Restored` or `Start::Amnesia`, the node accepts writes at once, but its copies
+//! count for reads only when it has finished refilling.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -43,8 +43,9 @@ const UNUSED_ID_BITS: u32 = 16;
 /// `incarnation` is used if the disk is empty or rolled back. No two starts may share it.
 /// `latest` is the highest id of a client session that can have begun by now.
 ///
-/// A damaged record shows only when it is read. The first attempt then leaves the file `suspect`,
-/// so the second one repairs the store before it starts.
+/// A damaged record is noticed only when it is read, so the start may take two attempts. A failed
+/// first attempt leaves the file `suspect`, and the second attempt repairs the store before it
+/// starts.
 pub fn start(
     config: &NodeConfig,
     protocol: &Arc<Config>,
@@ -82,7 +83,8 @@ fn attempt(
     // Without this check, a store that cannot be read would look empty, and the node would start as
     // a new one.
     disk.check()?;
-    // Only an operator can know whether a newer copy exists.
+    // Refuse an old store if tombstones are removed, because deleted values could come back. Only
+    // an operator can know whether a newer copy exists.
     if protocol.settings().reap && disk.is_older && !is_empty {
         return Err(with_old_data(&format!("the store in {folder}")));
     }
@@ -94,8 +96,8 @@ fn attempt(
              one that `dynamo admin status` shows, or start with --bootstrap if the node is new"
         ),
     };
-    // An empty store counts as an existing node if `promised` shows that it has acknowledged
-    // commits.
+    // Refuse `--bootstrap` even for an empty store if the watermark file `promised` shows that a
+    // node has acknowledged commits here.
     ensure!(
         !bootstrap || (is_empty && !disk.is_older),
         "the data folder {folder} holds a node already; start without --bootstrap"
@@ -120,7 +122,8 @@ fn attempt(
     Ok((node, effects))
 }
 
-/// The error for old data (`what`) in a cluster that removes tombstones.
+/// Builds the error for a node whose data is outdated in a cluster that removes tombstones. `what`
+/// names that data in the message.
 pub(super) fn with_old_data(what: &str) -> Error {
     anyhow!(
         "{what} is a restored copy or has lost acknowledged writes, and with reap = \"on\" it could bring deleted \

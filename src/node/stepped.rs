@@ -1,7 +1,7 @@
-//! A node in stepped mode: the same socket, disk and core as every node, but nothing happens unless
-//! the caller says so. Replays of traces use it.
+//! A node that takes one step at a time, for replaying traces. It has the same socket, disk and
+//! core as any node, but does nothing unless the caller asks.
 //!
-//! Only the process itself can start this mode. No datagram switches it on.
+//! Only the node's own process can enable stepped mode. No datagram can switch it on.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -24,15 +24,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long a node waits for the datagram that it has been told to take.
+/// How long a node waits for a datagram after it was told to receive one.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// How often pieces of a large message are sent again.
+/// How often a waiting node checks whether pieces of a large message must be sent again.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Step {
-    /// Take the next datagram from the socket. The core gets this time and epoch with it.
+    /// Receive the next message from the socket, and pass it to the core with this timestamp and
+    /// epoch.
     Receive(Ambient),
     /// Handle an input that no datagram brings: a timer or an operator's command.
     Handle(Input),
@@ -44,9 +45,10 @@ pub enum Step {
 pub struct Stepped(Server);
 
 impl Stepped {
-    /// Starts a node on its data folder. `protocol` replaces the configuration that follows from
-    /// `config`, because that of a scenario can have decisions which no file can name. The folder
-    /// decides which kind of [`Start`] it is; incarnation and sessions are those of `start`.
+    /// Starts a node on its data folder. `protocol` is used instead of the protocol settings in
+    /// `config`, because a scenario can have settings that no file can express. The folder's
+    /// content decides which kind of [`Start`] happens. `start` supplies the incarnation and the
+    /// latest session id, and says whether the node is new.
     pub fn open(config: &NodeConfig, protocol: Arc<Config>, start: Start) -> Result<Stepped> {
         let socket = Socket::listen(config)?;
         let is_first = matches!(start, Start::Bootstrap { .. });
@@ -72,7 +74,8 @@ impl Stepped {
             Step::Receive(ambient) => {
                 self.0.shell.ambient = Some(ambient);
                 let inputs = self.0.shell.inputs();
-                // A large message takes many datagrams, and each of them an acknowledgement.
+                // Receive until the core has handled an input. A large message takes many
+                // datagrams, and each must be acknowledged.
                 while self.0.shell.inputs() == inputs {
                     self.receive()?;
                 }
@@ -108,8 +111,8 @@ impl Stepped {
         self.0.shell.node().digest()
     }
 
-    /// Runs an iteration with the next datagram, or without one when the node may have to send a
-    /// piece again.
+    /// Runs one event-loop iteration with the next datagram. While a large message is being sent,
+    /// the iteration may run without a datagram, so that lost pieces are resent.
     fn receive(&mut self) -> Result<()> {
         let datagram = self.wait()?;
         Ok(self.0.iterate_without_timers(|server| {

@@ -1,6 +1,6 @@
-//! The commit watermark: the number of the last commit that the node has acknowledged. It shows
-//! that the store was rolled back, by damage to its log or by a restore of the store without the
-//! rest of the data folder.
+//! The commit watermark: the number of the last commit that the node has acknowledged. It reveals a
+//! store that was rolled back, either by damage to its log, or by a restore of the store alone
+//! without the rest of the data folder.
 //!
 //! Every batch of the store carries a numbered [`Commit`]. After each durable commit, and before
 //! any datagram that depends on it leaves, the node writes the number to the file `promised` beside
@@ -8,8 +8,9 @@
 //! starts as `Start::Restored`: it keeps its objects and hints, begins a new incarnation, and
 //! counts for reads only after refilling.
 //!
-//! The file is synced only when a new generation of the log begins. A crash of the process cannot
-//! lose it. After a power cut it can only be older, which raises no alarm.
+//! The file is synced only when a new generation of the log begins. That is enough: a process crash
+//! cannot lose the write, and a power cut can only leave a lower watermark, which raises no false
+//! alarm.
 //!
 //! A restore of the whole folder rolls this file back too. The other nodes detect that by the
 //! node's rollback counter.
@@ -49,7 +50,8 @@ impl Watermark {
         }))
     }
 
-    /// Whether the node has acknowledged more than a store holds that ends with `last`.
+    /// Whether the node has acknowledged commits that its store lacks. `last` is the store's last
+    /// commit.
     pub(super) fn exceeds(self, last: Option<Commit>) -> bool {
         match (self, last) {
             // A new store.
@@ -71,7 +73,7 @@ impl Watermark {
     }
 }
 
-/// The file `promised`, open while the store is.
+/// The watermark file `promised`. It stays open as long as the store is open.
 #[derive(Debug)]
 pub(super) struct WatermarkFile {
     file: File,
@@ -89,8 +91,8 @@ impl WatermarkFile {
 
     /// Whether the file, and probably the whole data folder, was deleted.
     pub(super) fn is_deleted(&self) -> io::Result<bool> {
-        // Ask only for the link count: once the timestamps of a file were read, Linux writes its
-        // inode again with the next change.
+        // Request only the link count. Once a file's timestamps have been read, Linux rewrites its
+        // inode at the next change, which costs an extra write.
         #[cfg(target_os = "linux")]
         {
             use rustix::fs::{AtFlags, StatxFlags, statx};
@@ -108,7 +110,8 @@ impl WatermarkFile {
         let mut bytes = [life.0, number, 0, 0, 0, 0].map(u64::to_le_bytes).concat();
         bytes.extend(checksum(&bytes));
         self.file.write_all_at(&bytes, 0)?;
-        // After a power cut the store would look restored if the file named an earlier generation.
+        // Sync when the generation changes. If a power cut left an earlier generation in the file,
+        // the store would look like a restored backup.
         match self.life.replace(life) == Some(life) {
             true => Ok(()),
             false => self.sync(),
@@ -125,8 +128,8 @@ pub(super) fn forget(folder: &Path) -> io::Result<()> {
     fs::remove_file(folder.join(FILE))
 }
 
-/// Generation and number; `None` if the checksum is wrong. The four numbers after them have no
-/// meaning: earlier versions kept times there.
+/// Decodes the watermark file into `[generation, commit number]`; `None` if the checksum is wrong.
+/// The other four numbers in the file are unused: earlier versions kept times there.
 fn decode(bytes: &[u8]) -> Option<[u64; 2]> {
     let (content, sum) = bytes.split_last_chunk()?;
     let [life, number, ..] = numbers::<6>(content).filter(|_| *sum == checksum(content))?;

@@ -1,4 +1,5 @@
-//! The commands, and the state of a connection. An error is its text, which begins with its code.
+//! The Redis commands, and the state of a connection. An error is represented by its message, which
+//! begins with the Redis error code.
 
 use crate::Gateway;
 use crate::line::Line;
@@ -10,12 +11,13 @@ use std::sync::atomic::Ordering::Relaxed;
 
 pub(crate) type Outcome<T = Reply> = Result<T, String>;
 
-/// The version of Redis whose replies these are. Some libraries choose their commands by it.
+/// The Redis version that the gateway reports. Some client libraries choose their commands by this
+/// version.
 const AS_REDIS: &str = "7.0.0";
 
 const MAX_NAME_BYTES: usize = 256;
 
-/// Name, arguments and summary.
+/// Each supported command as `(name, arguments, summary)`.
 const COMMANDS: [(&str, &str, &str); 20] = [
     ("get", "key", "The value of a key; of siblings, the latest."),
     ("mget", "key [key ...]", "The values of keys. They are not read at one instant."),
@@ -46,8 +48,8 @@ pub(crate) struct Connection<'a> {
     pub(crate) version: usize,
     pub(crate) is_logged_in: bool,
     pub(crate) has_quit: bool,
-    /// Whether the client believes that it is in a transaction. Its commands must not be applied
-    /// one by one.
+    /// Whether the client has sent `MULTI`, and so expects a transaction. Its commands must then
+    /// not be applied one by one.
     is_after_multi: bool,
     line: Line,
     store: Option<Store<'a>>,
@@ -78,17 +80,17 @@ impl<'a> Connection<'a> {
         reply(self.command(&name, &words[1..]))
     }
 
-    /// Whether the command is for [`Connection::obey_together`].
+    /// Whether the command may run concurrently with others, in [`Connection::obey_together`].
     pub(crate) fn can_overlap(&self, words: &[Vec<u8>]) -> bool {
         self.is_logged_in && !self.is_after_multi && action(words).is_some()
     }
 
-    /// How many commands may overlap now.
+    /// Returns how many pipelined commands may now run concurrently.
     pub(crate) fn width(&self) -> usize {
         self.store.as_ref().map_or(Width::default().0, |store| store.width.0)
     }
 
-    /// Runs commands on one key each.
+    /// Runs several single-key commands concurrently, and returns their replies in order.
     pub(crate) fn obey_together(&mut self, commands: &[Command]) -> Vec<Reply> {
         self.gateway.counts.commands.fetch_add(commands.len(), Relaxed);
         let access = |words| action(words).map(|action| Access::new(&words[1], action));
@@ -141,8 +143,10 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Drops the commands of a transaction, and refuses it at `EXEC`. After an earlier error, many
-    /// clients would never send `EXEC`, and the connection would stay in the transaction.
+    /// Handles a command after `MULTI`. Transactions are not supported, so each command is answered
+    /// with `QUEUED` and dropped, and `EXEC` fails. The error must wait for `EXEC`: after an
+    /// earlier error, many clients would never send `EXEC`, and the connection would stay in the
+    /// transaction.
     fn after_multi(&mut self, name: &str) -> Outcome {
         self.is_after_multi = !matches!(name, "exec" | "discard");
         match name {
@@ -153,7 +157,8 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Made at the first use, so that a stranger's connection costs no further socket.
+    /// Returns this connection's client of the cluster. It is created on first use, so that an
+    /// unauthenticated connection costs no extra socket.
     fn store(&mut self) -> Outcome<&mut Store<'a>> {
         match &mut self.store {
             Some(store) => Ok(store),
@@ -164,7 +169,8 @@ impl<'a> Connection<'a> {
     fn log_in(&mut self, user: &[u8], password: &[u8]) -> Outcome {
         let right =
             self.gateway.settings.password.as_ref().ok_or("ERR this gateway has no password")?;
-        // Hashes are compared in constant time.
+        // Compare hashes instead of the passwords, because comparing BLAKE3 hashes takes constant
+        // time.
         if blake3::hash(password) != blake3::hash(right.as_bytes()) || user != b"default" {
             self.gateway.counts.wrong_passwords.fetch_add(1, Relaxed);
             self.has_quit = !self.is_logged_in;
@@ -247,7 +253,8 @@ pub(crate) fn usage(name: &str) -> String {
     }
 }
 
-/// The action of a command that names exactly one key.
+/// Returns the action of a `GET`, `SET`, `EXISTS`, `DEL` or `UNLINK` with exactly one key, and
+/// `None` for any other command.
 fn action(words: &[Vec<u8>]) -> Option<Action<'_>> {
     match words {
         [name, _, value] if is(name, "set") => Some(Action::Set(value)),

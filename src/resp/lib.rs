@@ -1,8 +1,9 @@
 //! A gateway that speaks RESP 2 and 3, the protocol of Redis, and is an ordinary client of a
 //! cluster (`docs/clients.md`).
 //!
-//! It is a process of its own, so its connections outlive any node and cannot use up a node's files
-//! or memory. Each connection has a thread and one batch of commands under way.
+//! The gateway is a separate process, so its connections survive any node's restart, and cannot use
+//! up a node's file descriptors or memory. Each connection has one thread, and runs one batch of
+//! commands at a time.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -39,8 +40,8 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use wire::{Command, Reply};
 
-/// Bytes that are read from a connection at once. Only commands that have arrived whole can
-/// overlap.
+/// The size of a connection's read buffer. Only commands that are completely in the buffer can run
+/// concurrently.
 const BUFFER_BYTES: usize = 32 << 10;
 
 /// The settings of a gateway.
@@ -51,9 +52,9 @@ pub struct Settings {
     pub secrets: Option<Secrets>,
     /// How long to wait for a node.
     pub timeout: Duration,
-    /// How long a client may take to log in, to finish a command, and to take a reply.
+    /// The time limit for a client to log in, to finish sending a command, and to read a reply.
     pub patience: Duration,
-    /// The gateway refuses further connections.
+    /// The maximum number of connections. The gateway refuses further ones.
     pub max_connections: usize,
     /// The password that clients must give with `AUTH`.
     pub password: Option<String>,
@@ -72,7 +73,7 @@ pub struct Gateway {
     counts: Counts,
 }
 
-/// The figures of `INFO`.
+/// The counters that the `INFO` command reports.
 #[derive(Default)]
 struct Counts {
     connected: AtomicUsize,
@@ -84,7 +85,7 @@ struct Counts {
     commands: AtomicUsize,
 }
 
-/// One of the connections that the gateway allows.
+/// One slot of the connection limit. Dropping it decrements the count of connections.
 struct Place(Arc<Gateway>);
 
 impl Drop for Place {
@@ -114,7 +115,8 @@ impl Gateway {
         let gateway = Arc::new(self);
         loop {
             let Ok((mut socket, _)) = listener.accept() else {
-                // No file is left. Connections that end give some back.
+                // The process is probably out of file descriptors. Wait for some connections to
+                // close.
                 std::thread::sleep(Duration::from_millis(10));
                 continue;
             };
@@ -179,7 +181,8 @@ impl Gateway {
     }
 }
 
-/// `first`, and the commands after it that can overlap with it. It never waits for the client.
+/// Returns `first` plus the following buffered commands that can run concurrently with it. Never
+/// waits for more input from the client.
 fn following(
     first: Command,
     stream: &mut BufReader<Box<dyn Stream>>,

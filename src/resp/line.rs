@@ -1,11 +1,12 @@
-//! A connection with a deadline. A timeout for each read would let a client that sends a byte now
-//! and then stay for ever.
+//! A client's TCP connection with an overall deadline. A timeout per read would not be enough: a
+//! client that sends one byte now and then could stay for ever.
 //!
 //! **The end of a connection.** A client that gives up closes its connection. A client such as
-//! `nc -N` closes only its sending half, and waits for the replies. TCP shows both alike, but they
-//! differ in time: the first client has waited for a reply, and the second closes right after its
-//! last command. So the end counts as giving up unless the gateway sees it before a reply is
-//! [`SLOW`]. A closed socket also answers the next reply with a reset, which always counts.
+//! `nc -N` closes only its sending half, and still waits for the replies. Both look the same in
+//! TCP, but their timing differs: the first client closes after waiting for a reply, and the second
+//! right after its last command. So the end of input counts as giving up, unless the gateway sees
+//! it before the client has waited [`SLOW`] for a reply. A fully closed socket also answers the
+//! next reply with a TCP reset, which always counts as giving up.
 
 use crate::pauses::Pauses;
 use crate::writes::SLOW;
@@ -17,30 +18,33 @@ use std::net::TcpStream;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-/// After this silence the kernel asks whether the client's machine is still there.
+/// After this much idle time, the kernel starts to send TCP keepalive probes.
 const KEEPALIVE: Duration = Duration::from_secs(300);
 
 pub(crate) trait Stream: Read + Write {}
 
 impl<T: Read + Write> Stream for T {}
 
-/// How long a reply may block before the client's further commands are taken.
+/// How long writing a reply may block before the gateway reads the client's further commands into
+/// the backlog.
 const BLOCKED: Duration = Duration::from_millis(5);
 
-/// Bytes of commands that are taken ahead, mostly while a reply waits. Many clients send a whole
-/// pipeline before they read, and both ends would wait for each other.
+/// The limit on bytes of commands that are read ahead, mostly while a reply is blocked. Many
+/// clients send a whole pipeline before they read. Without reading ahead, both ends would wait for
+/// each other.
 const MAX_BACKLOG: usize = 64 << 20;
 
 /// The state of the client's end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Peer {
     Open,
-    /// The client has closed without waiting for a reply. It may still read.
+    /// The client closed its sending half right after its last command. It may still read replies.
     HalfClosed,
     GaveUp,
 }
 
-/// Clones are the same connection: TLS hides one of them from the code that sets deadlines.
+/// A shared handle to a client's TCP connection. The TLS stream owns one clone, so the code that
+/// sets deadlines needs another.
 #[derive(Clone)]
 pub(crate) struct Line(Rc<Shared>);
 
@@ -49,14 +53,15 @@ struct Shared {
     deadline: Cell<Option<Instant>>,
     is_logged_in: Cell<bool>,
     peer: Cell<Peer>,
-    /// Since when the client waits for its next reply.
+    /// When the client began to wait for its next reply.
     waits_since: Cell<Instant>,
     pauses: Pauses,
     backlog: RefCell<VecDeque<u8>>,
 }
 
 impl Line {
-    /// A client that is not logged in has this one `deadline` for everything.
+    /// Wraps an accepted socket. Until the client has logged in, `deadline` applies to all its
+    /// reads and writes, and is never extended.
     pub(crate) fn new(
         socket: TcpStream,
         deadline: Option<Instant>,
@@ -81,20 +86,21 @@ impl Line {
         self.0.is_logged_in.set(is_logged_in);
     }
 
-    /// Sets the deadline of a client that is logged in.
+    /// Sets the deadline for further reads and writes. Does nothing before the client has logged
+    /// in.
     pub(crate) fn allow(&self, deadline: Option<Instant>) {
         if self.0.is_logged_in.get() {
             self.0.deadline.set(deadline);
         }
     }
 
-    /// The client begins to wait for a reply.
+    /// Records that the client starts to wait for a reply.
     pub(crate) fn begin_wait(&self) {
         self.0.waits_since.set(Instant::now());
     }
 
-    /// The reply is ready. If it is slow, looks for the end now: during the next command it would
-    /// seem early.
+    /// Called when a reply is ready. If the reply was slow, checks now whether the client has
+    /// closed. During the next command, the same close would look like a harmless half-close.
     pub(crate) fn end_wait(&self) {
         if self.is_slow() {
             self.peer();
@@ -105,13 +111,13 @@ impl Line {
         self.0.waits_since.get().elapsed() >= SLOW
     }
 
-    /// Looks whether the connection has ended.
+    /// Checks whether the client has closed the connection, and returns the state of its end.
     pub(crate) fn peer(&self) -> Peer {
         self.read_ahead().map_or(Peer::GaveUp, |()| self.0.peer.get())
     }
 
-    /// Takes what has arrived into the backlog. The end of the connection shows only behind all
-    /// commands.
+    /// Reads all available input into the backlog without blocking. A close by the client becomes
+    /// visible only after all its commands have been read.
     fn read_ahead(&self) -> Result<()> {
         let Shared { socket, backlog, peer, pauses, .. } = &*self.0;
         let (mut backlog, mut buffer) = (backlog.borrow_mut(), [0; 8192]);
@@ -126,7 +132,7 @@ impl Line {
             }
         }
         socket.set_nonblocking(false)?;
-        // A reset shows even if the backlog is full.
+        // Check for a TCP reset, which is visible even if the backlog is full.
         if socket.take_error()?.is_some() {
             peer.set(Peer::GaveUp);
         }
@@ -162,7 +168,8 @@ impl Write for Line {
                 written => return written,
             }
             if self.0.is_logged_in.get() {
-                // The client has replies to read, so it has not waited.
+                // The client has unread replies, so it is not waiting for the gateway. Restart its
+                // wait time.
                 self.begin_wait();
                 self.read_ahead()?;
             }

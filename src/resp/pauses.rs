@@ -1,5 +1,5 @@
-//! Notices that the gateway's process was paused. Then a command may have waited in its socket for
-//! longer than its client has.
+//! Detects that the gateway's process was paused. After a pause, a command may have been in its
+//! socket for so long that its client has given up.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 /// Interval at which a thread reads the clock.
 const BEAT: Duration = Duration::from_millis(100);
 
-/// A longer time between two beats is a pause.
+/// A gap longer than this between two clock readings counts as a pause.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// After a pause, the gateway has read all waiting connections within this time.
+/// A pause counts as recent for this long. The gateway is assumed to have read all waiting
+/// connections by then.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
@@ -23,7 +24,8 @@ struct Beats {
 }
 
 impl Pauses {
-    /// Starts the thread. It ends after the last clone is dropped.
+    /// Starts the thread that watches the clock. The thread stops after the last clone of `Pauses`
+    /// is dropped.
     pub(crate) fn watch() -> std::io::Result<Pauses> {
         let beats = Arc::new(Mutex::new(Beats { last: Instant::now(), resumed: None }));
         let watched = Arc::downgrade(&beats);

@@ -1,25 +1,28 @@
-//! Runs the commands of a pipeline in batches. The commands of a batch have distinct keys and
-//! overlap. Commands on the same key run in their order.
+//! Runs pipelined commands in batches. The commands of a batch have distinct keys and run
+//! concurrently. Commands on the same key run in their original order.
 
 use crate::commands::Outcome;
 use crate::store::{Access, Action, Store};
 use crate::wire::Reply;
 use std::collections::HashMap;
 
-/// The most commands in a batch. Each put of a batch needs a session, and a node remembers 65,536
-/// of those.
+/// The maximum number of commands in a batch. Each put in a batch needs its own client session, and
+/// a node remembers only 65,536 sessions.
 const MAX_WIDTH: usize = 128;
 
-/// The width of a connection's first batch, before the size of its values is known.
+/// The number of commands in a connection's first batch, when the size of its values is still
+/// unknown.
 const FIRST_WIDTH: usize = 8;
 
-/// The bytes of values that a batch should read. More would only wait in the queues of nodes.
+/// The target for the total size of the values that a batch reads. Larger batches would only wait
+/// in the nodes' queues.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// The most bytes of values in the reply to `MGET`.
 const MAX_REPLY_BYTES: usize = 16 << 20;
 
-/// How many commands may overlap. It follows the size of the values that the connection reads.
+/// How many commands may run concurrently. It adapts to the size of the values that the connection
+/// reads.
 pub(crate) struct Width(pub(crate) usize);
 
 impl Default for Width {
@@ -29,13 +32,15 @@ impl Default for Width {
 }
 
 impl Width {
-    /// A batch has read objects of at most `bytes` each.
+    /// Adapts the width after a batch whose largest object had `bytes` bytes. The width at most
+    /// doubles.
     pub(crate) fn adjust(&mut self, bytes: usize) {
         self.0 = (BATCH_BYTES / bytes.max(1)).clamp(1, MAX_WIDTH).min(2 * self.0);
     }
 }
 
-/// The places of the commands in each batch. The nth command on a key goes into the nth batch.
+/// Splits commands into batches, and returns the indices in each batch. The nth command on a key
+/// goes into the nth batch.
 fn batches(accesses: &[Access<'_>]) -> Vec<Vec<usize>> {
     let (mut batches, mut counts) =
         (Vec::<Vec<usize>>::new(), HashMap::with_capacity(accesses.len()));
@@ -51,7 +56,7 @@ fn batches(accesses: &[Access<'_>]) -> Vec<Vec<usize>> {
 }
 
 impl Store<'_> {
-    /// The outcome of each command. There should be at most [`Store::width`] of them.
+    /// Runs the commands, and returns the outcome of each. Pass at most [`Store::width`] commands.
     pub(crate) fn run(&mut self, accesses: &[Access<'_>]) -> Vec<Outcome> {
         let mut outcomes = Vec::from_iter(accesses.iter().map(|_| Ok(Reply::Nil)));
         for places in batches(accesses) {
@@ -63,8 +68,9 @@ impl Store<'_> {
         outcomes
     }
 
-    /// The replies for the keys of one command. Stops after the first batch with an error. "Maybe
-    /// applied" goes before other errors, which say "not applied".
+    /// Runs `action` on each key of a multi-key command, and returns the replies. Stops after the
+    /// first batch that has an error. A "maybe applied" error takes priority, because the other
+    /// errors tell the client that nothing was applied.
     pub(crate) fn each(&mut self, mut keys: &[&[u8]], action: Action<'_>) -> Outcome<Vec<Reply>> {
         let (mut replies, mut bytes) = (Vec::new(), 0);
         while !keys.is_empty() {
@@ -89,7 +95,7 @@ impl Store<'_> {
         Ok(replies)
     }
 
-    /// The number of keys that have a value.
+    /// Runs `action` on each key, and returns the number of keys that had a value.
     pub(crate) fn count(&mut self, keys: &[&[u8]], action: Action<'_>) -> Outcome {
         let replies = self.each(keys, action)?;
         Ok(Reply::Number(replies.iter().filter(|it| matches!(it, Reply::Number(1))).count()))

@@ -1,5 +1,5 @@
-//! `SCAN`. A cursor of Redis is a number and ours is a key, so the gateway remembers the key of
-//! each number.
+//! The `SCAN` command. A Redis cursor is a number, but a scan of the cluster resumes at a key. So
+//! the gateway remembers the key for each cursor number.
 
 use crate::commands::{Outcome, is, usage};
 use crate::store::shown;
@@ -11,10 +11,11 @@ use std::collections::VecDeque;
 use std::str::FromStr;
 use std::sync::PoisonError;
 
-/// Cursors that are remembered. The oldest is dropped first.
+/// The maximum number of remembered cursors. The oldest is dropped first.
 const MAX_CURSORS: usize = 16 * 1024;
 
-/// The cursors of all connections: a pool sends the next `SCAN` on any of them.
+/// Maps cursor numbers to the keys at which their scans resume. All connections share it, because a
+/// connection pool may send the next `SCAN` on any connection.
 pub(crate) type Cursors = VecDeque<(u64, Key)>;
 
 #[derive(Default)]
@@ -45,7 +46,7 @@ impl Scanner {
             self.0.take().map_or_else(|| Bulk::connect(nodes, secrets.as_ref(), *timeout), Ok);
         let copies = self.0.insert(bulk.map_err(down)?).scan(&span).map_err(down)?;
         let next = copies.next.map_or(0, |key| {
-            // JavaScript has 53 bits.
+            // Keep cursors below 2^53, so that JavaScript clients can represent them exactly.
             let (cursor, mut cursors) = (rand::random_range(1..1 << 53), cursors());
             cursors.push_front((cursor, key));
             cursors.truncate(MAX_CURSORS);
@@ -63,8 +64,8 @@ fn number<T: FromStr>(word: &[u8]) -> Outcome<T> {
     str::from_utf8(word).ok().and_then(|it| it.parse().ok()).ok_or_else(|| usage("scan"))
 }
 
-/// Whether `text` fits a pattern of Redis: `*`, `?`, `[a-z]`, `[^a]` and `\`. Only the last star is
-/// tried again, so the time is at most the product of the lengths.
+/// Whether `text` matches a Redis pattern with `*`, `?`, `[a-z]`, `[^a]` and `\`. Backtracking
+/// returns only to the last `*`, so the time is at most the product of the two lengths.
 pub(crate) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
     let mut retry = None;
     while let [byte, rest @ ..] = text {
@@ -80,7 +81,7 @@ pub(crate) fn matches(mut pattern: &[u8], mut text: &[u8]) -> bool {
     pattern.iter().all(|byte| *byte == b'*')
 }
 
-/// The rest of the pattern if its first element fits `byte`.
+/// If the first element of `pattern` matches `byte`, returns the rest of the pattern.
 fn after_match(pattern: &[u8], byte: u8) -> Option<&[u8]> {
     let (wanted, mut class) = match pattern {
         [] => return None,

@@ -1,15 +1,17 @@
 //! Gets and puts for clients that know neither contexts nor siblings.
 //!
 //! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only
-//! what that has read. Without one, `SET` replaces what is there. Of siblings, `GET` shows the one
-//! with the highest request id. `SET` reads first, and takes an id above those that it finds: so a
-//! `GET` after a `SET` shows its value, whichever connection of a pool has sent it. It also takes
-//! an id above that of each put in doubt, which may yet turn up as a sibling.
+//! the versions that this `GET` read. Without a remembered context, `SET` replaces all current
+//! versions. If a key has siblings, `GET` shows the one with the highest request id. `SET` reads
+//! the key first, and uses a request id higher than all that it finds. So a `GET` after a `SET`
+//! shows the new value, even on a different connection. The id is also higher than that of every
+//! put with an unknown outcome, because such a put may still appear as a sibling.
 //!
-//! A slow `SET` can read a write that its client has made after giving up. So the gateway looks at
-//! the connection between the read and the put. If the connection is still open, the client had not
-//! given up during the read. If it is half closed (`line.rs`), the client probably still waits, but
-//! may have gone on: the put leaves unless a later write has overtaken it.
+//! A client may give up on a slow `SET` and write the key again. The slow `SET` could then read
+//! that newer write and replace it. So the gateway checks the connection between the read and the
+//! put. If the connection is still open, the client had not given up during the read. If it is half
+//! closed (`line.rs`), the client probably still waits, but may have moved on. The put is then sent
+//! only if no later write of the key has overtaken it.
 
 use crate::Gateway;
 use crate::commands::Outcome;
@@ -24,10 +26,10 @@ use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// A connection remembers the contexts of at least so many keys, and at most twice as many.
+/// A connection remembers the contexts of at least this many keys, and at most twice as many.
 const REMEMBERED: usize = 512;
 
-/// The time before a request is tried again. It doubles.
+/// The initial backoff before a request is retried. It doubles with each retry.
 const BACK_OFF: Duration = Duration::from_millis(2);
 
 const CLOSED: &str =
@@ -62,12 +64,13 @@ impl<'a> Access<'a> {
 /// The siblings of a key, tombstones included, and their context.
 type Versions = (Vec<Written>, Context);
 
-/// A `SET` or `DEL` that has read its key.
+/// A `SET` or `DEL` that has read its key, and whose put is still to be done.
 struct Write {
-    /// The place of its command in the batch.
+    /// The index of this write's command in the batch.
     place: usize,
     put: Put,
-    /// The error of an attempt that may be applied.
+    /// The "maybe applied" error of an earlier attempt, if there was one. It is reported instead of
+    /// any later error.
     doubt: Option<String>,
 }
 
@@ -76,13 +79,13 @@ pub(crate) struct Store<'a> {
     line: Line,
     writes: &'a Writes,
     pub(crate) width: Width,
-    /// How long to try a request again.
+    /// How long to keep retrying a request.
     persistence: Duration,
     contexts: BTreeMap<Key, Context>,
     older_contexts: BTreeMap<Key, Context>,
 }
 
-/// The value that `GET` shows.
+/// Returns the value that `GET` shows: that of the sibling with the highest request id.
 pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Value> {
     siblings.into_iter().max_by_key(|written| written.by)?.value.as_ref()
 }
@@ -90,7 +93,7 @@ pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Opti
 impl Store<'_> {
     pub(crate) fn new(gateway: &Gateway, connection: usize, line: Line) -> Outcome<Store<'_>> {
         let settings = &gateway.settings;
-        // Connections begin at different nodes.
+        // Spread the load: each connection asks a different node first.
         let mut nodes = settings.nodes.clone();
         nodes.rotate_left(connection.checked_rem(settings.nodes.len()).unwrap_or(0));
         let mut client = Client::connect(&nodes).map_err(|error| format!("ERR {error}"))?;
@@ -114,7 +117,8 @@ impl Store<'_> {
         let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
         let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
         if writing.is_some() {
-            // After a slow read, an end that is there already would count as giving up.
+            // Check for a half-close now. If it were first seen after a slow read, it would count
+            // as the client giving up.
             self.line.peer();
         }
         let may_write =
@@ -138,7 +142,8 @@ impl Store<'_> {
         outcomes
     }
 
-    /// The reply to a command, and the write that must succeed first.
+    /// Decides what a command does, given the `versions` read for its key. Returns the reply, and
+    /// the write, if any, that must succeed before the reply is sent.
     fn prepare(
         &mut self,
         place: usize,
@@ -170,8 +175,8 @@ impl Store<'_> {
         (reply, Some(Write { place, put, doubt: None }))
     }
 
-    /// Sends the puts, and turns the outcome of each that fails into an error. A put that may be
-    /// applied is repeated with the same context: at worst its value is there twice.
+    /// Sends the puts, and stores an error in `outcomes` for each that fails. A put with an unknown
+    /// outcome is retried with the same context, so at worst its value is stored twice.
     fn write_all(
         &mut self,
         writing: &Writing<'_>,
@@ -182,8 +187,8 @@ impl Store<'_> {
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
-            // Even the first version of a key would hide a later write, or replace it under
-            // last-writer-wins.
+            // Drop the writes whose client has given up, even for a key that had no value. Such a
+            // write could hide a later one, or replace it under last-writer-wins.
             let peer = self.line.peer();
             let is_abandoned = |write: &mut Write| match peer {
                 Peer::Open => false,
@@ -214,10 +219,12 @@ impl Store<'_> {
         }
     }
 
-    /// Prepares a further attempt, if one can succeed.
+    /// Returns whether retrying the put after `error` can succeed, and updates `write` for that
+    /// retry.
     fn can_repeat(&mut self, write: &mut Write, error: &PutError) -> bool {
         match error {
-            // The clients of this key never merge siblings, so they mean to overwrite.
+            // The key is at its size or sibling limit. Its clients never merge siblings, so they
+            // intend to overwrite. Retry with a context that replaces all current versions.
             PutError::Refused(Refusal::TooManySiblings | Refusal::ObjectTooLarge) => self
                 .read(&write.put.key)
                 .map(|(_, present)| write.put.context = Some(present))
@@ -230,7 +237,8 @@ impl Store<'_> {
         }
     }
 
-    /// The context, then each sibling, the one that `GET` shows first.
+    /// Implements `DYNAMO.GET`: returns the key's context, then all siblings. The first sibling is
+    /// the one that `GET` shows.
     pub(crate) fn siblings(&mut self, key: &[u8]) -> Outcome {
         let (mut siblings, context) = self.read(&Key(key.into()))?;
         siblings.sort_by_key(|written| written.by);
@@ -241,7 +249,8 @@ impl Store<'_> {
         ))
     }
 
-    /// One put, never repeated. An empty context replaces nothing.
+    /// Implements `DYNAMO.SET` and `DYNAMO.DEL`: sends one put with the client's context, and never
+    /// retries it. An empty context replaces nothing.
     pub(crate) fn put(&mut self, key: &[u8], context: &[u8], value: Option<&[u8]>) -> Outcome {
         let decoded =
             BASE64_STANDARD.decode(context).ok().and_then(|it| postcard::from_bytes(&it).ok());
@@ -263,7 +272,7 @@ impl Store<'_> {
         self.read_all(std::slice::from_ref(key)).remove(0)
     }
 
-    /// Reads the keys together, and again those that busy nodes refuse.
+    /// Reads all keys concurrently. Retries the reads that are refused as busy.
     fn read_all(&mut self, keys: &[Key]) -> Vec<Outcome<Versions>> {
         let is_busy = |read: &_| matches!(read, Err(ClientError::Refused(Refusal::Busy)));
         let mut again = self.attempts();
@@ -298,7 +307,8 @@ impl Store<'_> {
         self.client.put_all_while(puts, &is_wanted).into_iter().map(note).collect()
     }
 
-    /// Each call waits for the next attempt, or returns false.
+    /// Returns a backoff function. Each call sleeps and returns true, or returns false if no time
+    /// is left for another attempt.
     fn attempts(&self) -> impl FnMut() -> bool + use<> {
         let (deadline, mut pause) = (Instant::now() + self.persistence, BACK_OFF);
         move || {

@@ -1,28 +1,29 @@
-//! Commands and replies as bytes. `redis-protocol` writes the replies. It does not read the
-//! commands: its decoder recurses without a limit, so nested arrays from a stranger would overflow
-//! the stack.
+//! Parses commands and encodes replies. The crate `redis-protocol` encodes the replies. It is not
+//! used for commands, because its decoder recurses without a limit: nested arrays from an
+//! unauthenticated client could overflow the stack.
 
 use redis_protocol::resp2::types::{OwnedFrame as Two, Resp2Frame as _};
 use redis_protocol::resp3::types::{OwnedFrame as Three, Resp3Frame as _};
 use redis_protocol::{resp2, resp3};
 use std::io::{BufRead, Error, ErrorKind, Read as _, Result};
 
-/// The longest command. Key, value and context at their limits fit.
+/// The maximum size of a command. A key, value and context of maximum size fit.
 pub(crate) const MAX_BYTES: u64 = 2 << 20;
 
-/// The longest command before the password.
+/// The maximum size of a command before the client has logged in.
 pub(crate) const MAX_BYTES_OF_STRANGER: u64 = 4096;
 
 /// The name of a command, and its arguments.
 pub(crate) type Command = Vec<Vec<u8>>;
 
-/// The words of the next command: an array of strings, or a line as one types it.
+/// Reads the next command, of at most `most` bytes, and returns its words. Accepts a RESP array of
+/// strings, or a plain line as typed in a terminal.
 pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Command> {
     let from = &mut from.take(most);
     let first = line(from)?;
     if !first.starts_with(b"*") {
         demand(!first.contains(&b'"') && !first.contains(&b'\''), "a line must have no quotes")?;
-        // Any web page can make a browser post commands to this port.
+        // Reject HTTP requests, because any web page can make a browser post commands to this port.
         demand(!first.ends_with(b" HTTP/1.1"), "this is no web server")?;
         let words = first.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
         return Ok(words.map(Vec::from).collect());

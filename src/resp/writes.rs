@@ -1,10 +1,10 @@
-//! The writes that a gateway's connections share with each other.
+//! Orders writes of the same key across all connections of a gateway.
 //!
 //! A client can give up on a slow write without closing its connection, and write the key again on
-//! another connection. So a write waits until earlier slow writes of its key have ended. Each of
-//! those is then stored, and the later write reads and replaces it; or it is in doubt, and the
-//! later write takes a higher id. A write does not wait for a fast one, but marks it as
-//! *overtaken*.
+//! another connection. So a write waits until earlier slow writes of its key have finished. If an
+//! earlier write was stored, the later write reads and replaces it. If its outcome is unknown, the
+//! later write uses a higher request id. A write does not wait for an earlier write that is not yet
+//! slow, but marks it as *overtaken*.
 
 use dynamo_client::Key;
 use dynamo_protocol::ids::RequestId;
@@ -12,15 +12,15 @@ use std::collections::HashMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// A write is slow from this age on. If writes also waited for younger ones, a hot key would take
-/// one at a time.
+/// A write counts as slow once it has run this long, and later writes of its key then wait for it.
+/// If they also waited for younger writes, a hot key could take only one write at a time.
 pub(crate) const SLOW: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub(crate) struct Writes {
-    /// The writes under way of each key.
+    /// The writes in progress, for each key.
     open: Mutex<HashMap<Key, Vec<Open>>>,
-    /// The highest id of a put that may be applied.
+    /// The highest request id among puts whose outcome is unknown ("maybe applied").
     doubted: Mutex<Option<RequestId>>,
 }
 
@@ -35,13 +35,13 @@ struct Batch {
     ends: Condvar,
 }
 
-/// Marks keys as being written, until it is dropped.
+/// A guard that marks keys as being written until it is dropped.
 pub(crate) struct Writing<'a> {
     writes: &'a Writes,
     keys: Vec<&'a Key>,
     batch: Arc<Batch>,
-    /// Batches that were slow when this one began. They are all older, so no two batches wait for
-    /// each other.
+    /// The batches to wait for: those that share a key with this batch and were already slow when
+    /// it began. They are all older, so two batches never wait for each other.
     earlier: Vec<Arc<Batch>>,
 }
 
@@ -50,7 +50,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Writes {
-    /// Begins writes of distinct keys.
+    /// Registers a batch of writes to `keys`, which must be distinct.
     pub(crate) fn begin<'a>(&'a self, keys: Vec<&'a Key>, began: Instant) -> Writing<'a> {
         let batch = Arc::new(Batch { began, has_ended: Mutex::new(false), ends: Condvar::new() });
         let (mut open, mut earlier) = (lock(&self.open), Vec::new());
@@ -86,7 +86,8 @@ impl Writing<'_> {
 
     /// Waits for earlier slow writes of these keys. Returns whether they have ended by `deadline`.
     pub(crate) fn wait(&self, deadline: Instant) -> bool {
-        // The latest batch usually ends last, so this thread wakes once.
+        // Wait for the newest batch first. It usually finishes last, so this thread wakes only
+        // once.
         self.earlier.iter().rev().all(|batch| {
             let left = deadline.saturating_duration_since(Instant::now());
             let waited = batch.ends.wait_timeout_while(lock(&batch.has_ended), left, |it| !*it);

@@ -2,13 +2,17 @@
 //! that no other process uses.
 //!
 //! **Damage.** Each batch and each record has a checksum. A record that cannot be read is never
-//! reported as absent: the disk remembers the failure, and the next commit returns it. So no
-//! message leaves that was computed from a failed read.
+//! silently treated as absent: the disk remembers the failure, and the next commit returns it. So
+//! the node never sends a message that was computed from a failed read.
 //!
-//! **Files of a data folder.** `store` the log; `lock` held by the running process; `promised` the
-//! last commit that the node acknowledged (`watermark.rs`); `founding.toml` the founding settings
-//! (`founding.rs`); `format` the number of the records' format (`format.rs`); `suspect` present
-//! after a failure.
+//! **Files of a data folder.**
+//!
+//! - `store`: the log.
+//! - `lock`: locked by the running process.
+//! - `promised`: the last commit that the node acknowledged (`watermark.rs`).
+//! - `founding.toml`: the founding settings (`founding.rs`).
+//! - `format`: the version of the record format (`format.rs`).
+//! - `suspect`: present after a failure.
 
 mod repair;
 #[cfg(feature = "museum")]
@@ -96,7 +100,7 @@ pub enum DiskError {
         /// A description of the record.
         record: String,
     },
-    /// A repair needs this many more MiB.
+    /// The store is damaged, and its repair needs the given number of free MiB.
     #[error(
         "the store in {0} is damaged, and its disk has no room to repair it; free {1} MiB, or move the folder `store` in \
          it to another disk, so that the node fetches its data from the other nodes"
@@ -105,7 +109,7 @@ pub enum DiskError {
 }
 
 impl DiskError {
-    /// An error outside of the store.
+    /// Wraps an I/O error from a file outside the log, and recognises a full disk.
     pub(super) fn io(folder: &Path, error: Error) -> DiskError {
         match is_of_full_disk(&error) {
             true => DiskError::Full(folder.into(), error),
@@ -149,8 +153,8 @@ impl Disk {
         Disk::open_with_reserve(folder, 0)
     }
 
-    /// The same, with a reserve that only deletes may use. A repair does not use the reserve for a
-    /// copy of the store.
+    /// Like `open`, but keeps `reserve_mib` of disk space that only deletes may use. A repair does
+    /// not use that reserve to copy the store.
     pub(super) fn open_with_reserve(folder: &Path, reserve_mib: u64) -> Result<Disk, DiskError> {
         let io = |error| DiskError::io(folder, error);
         create_private(folder).map_err(io)?;
@@ -222,8 +226,8 @@ impl Disk {
         self.room.look(&self.folder);
     }
 
-    /// Does one step of compaction if the disk is full. Commits compact the log too, but a full
-    /// node makes no commits.
+    /// Runs one step of log compaction if the disk is full. Normally commits drive compaction, but
+    /// a node with a full disk makes no commits.
     ///
     /// # Errors
     /// As [`Disk::commit`].
@@ -234,7 +238,8 @@ impl Disk {
         if self.is_compacting { self.raise_watermark() } else { Ok(()) }
     }
 
-    /// When a full disk needs the next commit and [`Disk::compact`], although nothing is written.
+    /// While the disk is full, returns when the event loop must next commit and call
+    /// [`Disk::compact`], even without any writes.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.is_compacting.then(Instant::now).or(self.room.next_look())
     }
@@ -257,7 +262,7 @@ impl Disk {
         self.log.last().number
     }
 
-    /// The bytes of the next commit.
+    /// Returns the size of the writes that wait for the next commit.
     pub(super) fn waiting_bytes(&self) -> usize {
         self.log.waiting_bytes()
     }
@@ -277,8 +282,8 @@ impl Disk {
         self.failure.take().map_or(Ok(()), Err)
     }
 
-    /// Writes all changes as one batch, and returns their number. Waits for the disk if any of them
-    /// is durable.
+    /// Writes all pending changes as one batch, and returns the number of changes. Syncs the disk
+    /// if any change must be durable.
     ///
     /// # Errors
     /// [`DiskError`] if the write, or any read since the last commit, failed. The caller must not
@@ -306,8 +311,8 @@ impl Disk {
         Ok(written)
     }
 
-    /// Records in `promised` that all commits are on disk. Must happen before the node sends
-    /// anything that depends on them.
+    /// Writes the last commit's number to the watermark file `promised`. Call this after a sync,
+    /// and before the node sends anything that depends on the synced commits.
     fn raise_watermark(&mut self) -> Result<(), DiskError> {
         let io = |error| DiskError::io(&self.folder, error);
         if self.watermark_file.is_deleted().map_err(io)? {
@@ -346,8 +351,8 @@ impl Disk {
         failed(&self.folder, error)
     }
 
-    /// Keeps the first error for [`Disk::check`], and reads as `None` meanwhile. The next commit
-    /// fails with the error.
+    /// Turns a failed read into `None`, and remembers the first error for [`Disk::check`]. The next
+    /// commit fails with that error.
     fn or_remember<T>(
         &self,
         name: Option<&RecordKey>,
@@ -644,8 +649,8 @@ mod tests {
         assert_eq!(mode(&store), 0o750);
     }
 
-    /// Linux reports a failure of `fsync` once. Then it shows the lost pages as if they were on the
-    /// disk.
+    /// Linux reports an `fsync` failure only once. Afterwards, reads return the lost pages from the
+    /// cache as if they were on disk.
     #[test]
     fn what_a_failed_sync_has_lost_is_written_again_at_the_next_start() {
         let folder = tempfile::tempdir().unwrap();

@@ -13,8 +13,8 @@ use std::path::Path;
 /// The room that a copy needs beyond its records.
 const SPARE_MIB: u64 = 2;
 
-/// Returns a log without a gap. `next` is the generation that the store begins, and a commit that
-/// was on disk.
+/// Repairs `log`, and returns a log without a gap. `next` holds the store's new generation, and the
+/// number of a commit known to have been on disk.
 pub(super) fn repair(
     folder: &Path,
     log: Log<LogFiles>,
@@ -53,14 +53,14 @@ fn patch(
     (life, number): (Generation, u64),
     watermark_file: &mut WatermarkFile,
 ) -> Result<Log<LogFiles>> {
-    // No batch has this generation yet. So until the node's first commit, each start treats the
-    // store as rolled back.
+    // Write the new generation to the watermark first. No batch has it yet, so until the node's
+    // first commit, each start treats the store as rolled back.
     watermark_file.keep(life, number).and_then(|()| sync_folder(folder))?;
     log.patch()?;
     let opened = open(folder, Some((life, number)))?;
     if opened.has_gap {
-        // The copy must have another generation than `promised`, so that the store counts as rolled
-        // back.
+        // Patching did not help, so copy. The copy's generation must differ from the watermark's,
+        // so that the store counts as rolled back.
         return copy(folder, opened.log.last().life, &opened.log);
     }
     tracing::warn!(

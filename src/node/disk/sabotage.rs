@@ -1,6 +1,6 @@
-//! Planted mistakes of a disk, for tests: an audit of the node's journal and a replay of its steps
-//! must find them. They exist only under the feature `museum`, and a node makes one if `[faults]`
-//! in its file names it.
+//! Deliberate disk bugs for tests. An audit of the node's journal and a replay of its steps must
+//! detect them. They exist only with the feature `museum`, and are switched on in `[faults]` of the
+//! node's configuration.
 
 use super::Disk;
 use dynamo_protocol::named;
@@ -35,7 +35,8 @@ impl Disk {
         self.saboteur.mistake = mistake;
     }
 
-    /// Whether the disk ignores the write that comes now. Carries out a postponed commit first.
+    /// Returns whether the injected bug makes the disk ignore this write. First carries out any
+    /// postponed commit.
     pub(super) fn ignores_write(&mut self, name: &RecordKey) -> bool {
         if mem::take(&mut self.saboteur.owes_commit)
             && let Err(error) = self.write_batch()
@@ -55,7 +56,8 @@ impl Disk {
         is_spoilt
     }
 
-    /// Whether the disk reports the present commit without carrying it out.
+    /// Returns whether the injected bug makes the disk report this commit as done without writing
+    /// it.
     pub(super) fn postpones_commit(&mut self) -> bool {
         let is_late = self.saboteur.mistake == Some(Sabotage::LateCommit);
         self.saboteur.owes_commit |= is_late && self.log.waiting_bytes() > 0;

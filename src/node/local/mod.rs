@@ -35,8 +35,8 @@ pub const MAX_LOCAL_NODES: u16 = 64;
 /// How long the nodes may take to answer their first ping.
 pub const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The file in the cluster's folder with its [`Plan`]. It is written when all nodes have started
-/// once; from then on, an empty data folder is a lost disk.
+/// The file in the cluster's folder that holds its [`Plan`]. It is written once all nodes have
+/// started for the first time. From then on, an empty data folder counts as a lost disk.
 const PLAN: &str = "cluster.toml";
 
 const LOCK: &str = "lock";
@@ -54,8 +54,8 @@ pub struct Plan {
     pub cluster: Settings,
 }
 
-/// The ports to choose from if any port will do. Linux gives higher ones to clients, which could
-/// then take the port of a node that is down.
+/// The range from which free ports are picked. Linux assigns higher ports to client sockets, so a
+/// client could take such a port while its node is down.
 const PORTS: Range<u16> = 15_000..32_000;
 
 impl Plan {
@@ -83,8 +83,9 @@ impl Plan {
         all.with_context(|| format!("there are no {} ports from {} on", self.nodes, self.port))
     }
 
-    /// The nodes' configurations with ports that are free now, and the sockets that reserve them.
-    /// Drop a socket just before its node starts: another process could take the port in between.
+    /// Returns the nodes' configurations with ports that are free now, and sockets that reserve
+    /// those ports. Drop each socket only just before its node starts, or another process could
+    /// take the port.
     pub fn on_free_ports(&self, folder: &Path) -> Result<(Vec<NodeConfig>, Vec<UdpSocket>)> {
         let mut configs = self.configs(folder)?;
         let bind = |_| UdpSocket::bind((Ipv4Addr::LOCALHOST, rand::random_range(PORTS))).ok();
@@ -267,7 +268,8 @@ fn write(file: &Path, text: &str) -> Result<()> {
     written.with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Locks `folder`, before the configuration files of a running cluster could be overwritten.
+/// Locks `folder`. Call this before writing any configuration file, so that the files of a running
+/// cluster are never overwritten.
 fn lock(folder: &Path) -> Result<Lock> {
     let path = folder.join(LOCK);
     let lock = Lock::take(&path).with_context(|| format!("cannot use {}", path.display()))?;
@@ -301,11 +303,11 @@ fn spawn(
     input.context("a child without an input")
 }
 
-/// The command line of a child node, which stops when its standard input closes.
+/// Builds the command for a child node, which stops when its standard input closes.
 pub fn command(binary: &Path, config: &Path, bootstrap: bool) -> Command {
     let mut command = Command::new(binary);
-    // Its own process group: Ctrl-C in the terminal must reach the parent only, which then stops
-    // the nodes gracefully.
+    // Give the child its own process group. Ctrl-C in the terminal must reach only the parent,
+    // which then stops the nodes gracefully.
     command.process_group(0);
     command.arg("node").arg("--config").arg(config).arg("--until-stdin-ends");
     if bootstrap {

@@ -1,5 +1,4 @@
-//! After a start: which nodes of a local cluster are still members, and which members it has not
-//! started.
+//! Compares the nodes that a local cluster has started with its current members.
 
 use super::LocalCluster;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
@@ -8,7 +7,7 @@ use anyhow::Result;
 use dynamo_protocol::membership::Membership;
 use std::net::SocketAddr;
 
-/// The nodes of a local cluster and the members of the newest layout, compared.
+/// The result of comparing a local cluster's started nodes with the members of the newest layout.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roll {
     /// The started nodes that are members. A node that does not answer counts as one.
@@ -20,8 +19,8 @@ pub struct Roll {
 }
 
 impl LocalCluster {
-    /// Compares the started nodes with the members of the newest layout that a node knows. If no
-    /// node is a member, all count as members.
+    /// Compares the started nodes with the members of the newest layout that any of them knows. If
+    /// none of them is a member, all are reported as members.
     pub fn roll(&self) -> Result<Roll> {
         let (mut roll, mut known) = (Roll::default(), Vec::new());
         for &address in &self.addresses {

@@ -312,7 +312,8 @@ fn frame() -> impl Strategy<Value = Frame> {
     ]
 }
 
-/// What a receiver returns for `datagrams`, in this order.
+/// Passes `datagrams` to a receiver in the given order. Returns the decoded frame, if they complete
+/// one.
 fn receive(datagrams: &[Vec<u8>]) -> Result<Option<Frame>, Refused> {
     let (mut fragments, mut frame) = (Fragments::new(LIMITS), None);
     for datagram in datagrams {
@@ -374,8 +375,8 @@ proptest! {
         let _ = receive(&[bytes]);
     }
 
-    /// A hostile sender can compute the checksum. Any result is allowed except a panic, and a
-    /// decoded frame must not be larger than its input justifies.
+    /// A hostile sender can compute a valid checksum, so decoding must survive changed bytes. It
+    /// may fail or succeed, but must not panic or produce a frame much larger than its input.
     #[test]
     fn tampered_frames_never_panic(frame in frame(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
         let mut datagrams = codec::encode(&frame, 1).unwrap();
@@ -391,7 +392,7 @@ proptest! {
 
 #[test]
 fn false_lengths_do_not_allocate_memory() {
-    // Other tests raise the peak too, so this one needs a process of its own.
+    // Run this test in its own process, because other tests would also raise the peak memory.
     if std::env::var_os("ALONE").is_none() {
         let mut again = std::process::Command::new(std::env::current_exe().unwrap());
         let output = again.arg("false_lengths_do_not").env("ALONE", "1").output().unwrap();
@@ -444,7 +445,7 @@ fn frames_are_refused_one_byte_past_the_limit() {
     assert!(bytes + 100 * limits::MAX_CONTEXT_ACTORS < MAX_CLIENT_FRAME_BYTES);
 }
 
-/// An object with as many siblings, value bytes and actors as a put may leave.
+/// Builds an object at all the limits of a put: the most siblings, value bytes and actors.
 fn largest_object() -> Object {
     let versioning = Versioning::Dotted;
     let put = |object: &Object, i: u64, context: &Context, bytes| {
@@ -468,9 +469,9 @@ fn largest_object() -> Object {
     object
 }
 
-/// Members send whole objects, and batches that may exceed their limit by one object. All of these
-/// must fit into a frame, also after merges have made objects several times larger than any put
-/// can.
+/// Every message between members must fit into a frame. Members send whole objects, and a batch may
+/// exceed its size limit by one object. Merges can also make an object several times larger than a
+/// put can.
 #[test]
 fn the_largest_messages_fit_a_frame() {
     let key = || Key(vec![0; limits::MAX_KEY_BYTES]);

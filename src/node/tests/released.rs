@@ -1,7 +1,8 @@
-//! The data folder of a node of the first released format must open for ever.
+//! Tests that a data folder in the first released format can still be opened.
 //!
-//! It is from a cluster of three nodes with N=2, written by commit bbd0593: 20 keys, two of them
-//! with a sibling and two deleted, hints for a node that was killed, and a staged change.
+//! The folder comes from a cluster of three nodes with N=2, and was written by commit bbd0593. The
+//! cluster had 20 keys, of which two had a sibling and two were deleted. The folder also holds
+//! hints for a killed node, and a staged layout change.
 
 use dynamo_node::disk::Disk;
 use dynamo_protocol::ids::{Key, NodeId};

@@ -42,7 +42,8 @@ fn frame(bytes: usize) -> Frame {
     Frame::Request(Request { id, key: Key::from("k"), operation, quorum: None })
 }
 
-/// Datagrams in flight by arrival time: sender, receiver, content.
+/// A simulated network. `under_way` holds the datagrams in flight as `(sender, receiver, content)`,
+/// sorted by arrival time.
 struct Network {
     /// The probability of each fault: loss, duplication, reordering.
     chance: f64,
@@ -71,14 +72,16 @@ impl Network {
     }
 }
 
-/// What happened to all frames.
+/// The result of one simulated run: how many frames were delivered or given up, and how long it
+/// took.
 struct Outcome {
     delivered: usize,
     given_up: usize,
     took: Duration,
 }
 
-/// Each of `senders` sends frames of these sizes to one receiver.
+/// Simulates `senders` senders that each send frames of the given `sizes` to one receiver. `chance`
+/// is the probability of each network fault.
 fn run(seed: u64, chance: f64, senders: u16, sizes: &[usize]) -> Outcome {
     let start = Instant::now();
     let dice = StdRng::seed_from_u64(seed);
@@ -179,7 +182,8 @@ fn a_small_frame_does_not_wait_for_a_large_one_before_it() {
     assert!(of(1) > 3);
 }
 
-/// A hot key with siblings makes many short transfers, and each has an acknowledgement of its own.
+/// Many short transfers occur for a hot key with siblings. Each gets its own acknowledgement, and
+/// the window must still grow as fast as for one long transfer.
 #[test]
 fn the_window_doubles_in_a_round_trip_with_one_long_transfer_or_many_short_ones() {
     for sizes in [&[200_000][..], &[1_500; 100]] {
@@ -206,7 +210,8 @@ fn the_window_doubles_in_a_round_trip_with_one_long_transfer_or_many_short_ones(
     }
 }
 
-/// Passes one piece on every `pace`, and acknowledges it. Returns when each frame is complete.
+/// Simulates a slow link that delivers and acknowledges one piece every `pace`. Returns the time at
+/// which each frame is complete.
 fn trickle(sizes: &[usize], pace: Duration) -> Vec<Duration> {
     let (mut transfers, mut fragments) = (Transfers::new(ROOM), Fragments::new(LIMITS));
     let start = Instant::now();
@@ -242,7 +247,7 @@ fn a_narrow_link_finishes_one_frame_after_the_other() {
     assert_eq!(Vec::from_iter(complete.iter().map(Duration::as_secs)), [3, 6, 9]);
 }
 
-/// The removal of tombstones relies on this limit.
+/// Tombstone removal assumes a bound on message delay, so even a progressing transfer must end.
 #[test]
 fn a_transfer_ends_after_a_minute_in_spite_of_progress() {
     let pace = Duration::from_millis(20);

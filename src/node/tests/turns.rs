@@ -1,4 +1,4 @@
-//! The order of work within an iteration of a node.
+//! Tests the order of work within one iteration (*turn*) of a node's event loop.
 
 use dynamo_node::disk::Disk;
 use dynamo_node::local::Plan;
@@ -24,7 +24,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Commits and sends. Returns the number of records and the frames.
+/// Commits and sends. Returns the number of committed records, and the frames that were sent.
 fn end_turn(shell: &mut Shell<Disk>) -> (usize, Vec<Frame>) {
     let records = shell.node_mut().store_mut().commit().unwrap();
     shell.release(Duration::ZERO);
@@ -32,7 +32,7 @@ fn end_turn(shell: &mut Shell<Disk>) -> (usize, Vec<Frame>) {
     (records, sent.flat_map(|it| codec::decode_all(&it.bytes[HEADER_BYTES..]).unwrap()).collect())
 }
 
-/// n0 of three nodes.
+/// Starts node n0 of a new three-node cluster, and returns its shell.
 fn started(folder: &Path) -> Shell<Disk> {
     // With few partitions the membership fits one datagram.
     let cluster = Settings {
@@ -54,7 +54,7 @@ fn id(client: u64) -> RequestId {
     RequestId { client: ClientId(client), sequence: 1 }
 }
 
-/// A frame arrives from the address of n1.
+/// Delivers `frame` to the shell as if it came from the address of n1.
 fn receive(shell: &mut Shell<Disk>, frame: &Frame) {
     shell.receive(Plan::default().addresses().unwrap()[1], &codec::encode(frame, 1).unwrap()[0]);
 }
@@ -146,12 +146,12 @@ fn a_request_that_reads_all_objects_does_not_keep_out_other_requests() {
     }
 }
 
-/// A message of n1 arrives.
+/// Delivers `message` to the shell as if n1 had sent it.
 fn hear(shell: &mut Shell<Disk>, view: View, message: impl Into<Message>) {
     receive(shell, &Frame::Peer { from: NodeId(1), view, message: message.into() });
 }
 
-/// The messages that an iteration sends to other nodes.
+/// Ends the event-loop iteration, and returns the messages that it sends to other nodes.
 fn messages(shell: &mut Shell<Disk>) -> Vec<Message> {
     let message = |frame| match frame {
         Frame::Peer { message, .. } => Some(message),
@@ -227,7 +227,8 @@ fn a_search_for_hints_ends_at_the_present_first_tree() {
     assert!(matches!(store.next(None), Some((RecordKey::Tree { range: RangeId(7), .. }, _))));
 }
 
-/// One iteration at this time, in which n1 answers pings and n2 does not. Returns the suspects.
+/// Runs one event-loop iteration at time `ms`, in which n1 answers pings and n2 does not. Returns
+/// the suspected nodes.
 fn turn_without_n2(shell: &mut Shell<Disk>, ms: u64) -> Vec<NodeId> {
     shell.begin(Now { at: Duration::from_millis(ms), clock_us: 0 });
     shell.tick(true);
@@ -240,7 +241,7 @@ fn turn_without_n2(shell: &mut Shell<Disk>, ms: u64) -> Vec<NodeId> {
     shell.node().suspects().collect()
 }
 
-/// The cluster has exactly N nodes, and no client.
+/// The cluster has exactly N nodes and no client, so only heartbeats can reveal the failure.
 #[test]
 fn a_silent_member_is_suspected_after_four_pings_until_it_speaks() {
     let folder = tempfile::tempdir().unwrap();

@@ -12,7 +12,7 @@
 //! 3. Send each datagram from [`Shell::next_datagram`], commit the store as one batch, call
 //!    [`Shell::release`], and send again.
 //!
-//! So only the shell decides what may be sent before the commit, and it holds back everything that
+//! So the shell alone decides what is sent before the commit, and it holds back everything that
 //! depends on a write. If the commit fails, the driver stops.
 
 mod bulk;
@@ -91,13 +91,11 @@ pub struct About {
     pub founders: BTreeMap<NodeId, SocketAddr>,
     pub lengths: Lengths,
     pub pace: Pace,
-    /// The limit on bytes queued for sending. Real nodes use
-    /// [`QUEUE_BYTES`](crate::wire::endpoint::QUEUE_BYTES); a simulation may use less.
+    /// The limit on bytes queued for sending: `QUEUE_BYTES`, or less in a simulation.
     pub queue_bytes: usize,
 }
 
-/// A whole node without I/O. As with [`Node`], most methods are defined on `Shell<dyn Store>`, so
-/// they work with any store.
+/// A whole node without I/O. Like [`Node`], it works with any store.
 #[derive(Debug)]
 pub struct Shell<S: ?Sized = dyn Store> {
     me: Member,
@@ -106,8 +104,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// Frames that were received in this event-loop iteration and are not handled yet.
     inbox: VecDeque<(SocketAddr, Frame)>,
     book: AddressBook,
-    /// Frames that ask for bulk work. They wait here until the pause between pieces of bulk work is
-    /// over.
+    /// Frames that ask for bulk work, held back until the pause in such work is over.
     deferred: VecDeque<(SocketAddr, Frame)>,
     comparisons: Comparisons,
     inflow: Inflow,
@@ -123,19 +120,17 @@ pub struct Shell<S: ?Sized = dyn Store> {
     gossip: GossipClock<Duration>,
     /// The time of the current event-loop iteration.
     now: Now,
-    /// When the current event-loop iteration began. Only timers due by then fire in this iteration,
-    /// because datagrams that arrived later have not been read yet.
+    /// When this event-loop iteration began. Only timers due by then fire in it, because datagrams
+    /// that arrived later have not been read yet.
     began: Duration,
     /// The latest time given to the core, in microseconds since 1970. It never goes back.
     latest_us: u64,
     random: Xoshiro256PlusPlus,
-    /// If set, the core gets this timestamp and epoch instead of the clock's time and a random
-    /// epoch. Trace replay uses it.
+    /// If set, replaces the timestamp and fresh epoch that the core gets. Trace replay uses it.
     pub ambient: Option<Ambient>,
     /// Whether the driver injects faults. Reported in status answers.
     pub is_faulty: bool,
-    /// The random number of the node's store, for status requests. See
-    /// [`STORE_ID`](crate::wire::status::STORE_ID).
+    /// The random id of the node's store, reported as `STORE_ID` in status answers.
     pub store_id: Option<u64>,
     examined: Examined,
     examinations: Examinations,
@@ -148,8 +143,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     retries: BTreeMap<NodeId, u64>,
     detector: Detector,
     answers: Answers,
-    /// The schedule of the rollback counters, which let other nodes detect an old backup of this
-    /// disk.
+    /// When to increment the rollback counters, by which peers detect an old backup of this disk.
     marks: Marks,
     /// Set when the node is told to stop: the deadline for finishing its pending requests.
     closes: Option<Duration>,
@@ -260,8 +254,7 @@ impl<S: Store> DerefMut for Shell<S> {
 }
 
 impl Shell {
-    /// Turns on encryption: from now on every outgoing datagram is encrypted and authenticated
-    /// (*sealed*), and unsealed datagrams are refused. See [`Seal::new`] for the seed.
+    /// Encrypts all datagrams from now on, and refuses plain ones. [`Seal::new`] explains `seed`.
     pub fn seal(&mut self, secrets: Secrets, seed: [u8; 32]) {
         let mut seal = Seal::new(secrets, self.node.id().0, seed);
         seal.members = Some(self.book.places());
@@ -307,15 +300,14 @@ impl Shell {
         }
     }
 
-    /// Handles the oldest frame in the inbox. Returns false if the inbox is empty. The order
-    /// matters: a query of the tombstone-removal protocol must not overtake an object.
+    /// Handles the oldest frame in the inbox; false if it is empty. Keep this order: a query of the
+    /// tombstone-removal protocol must not overtake an object.
     pub fn handle_next(&mut self) -> bool {
         self.inbox.pop_front().map(|(from, frame)| self.admit(from, frame)).is_some()
     }
 
-    /// Fires due timers and does periodic work. Call this after receiving the iteration's
-    /// datagrams, so that an answer that has arrived counts even if its timeout has passed.
-    /// `is_drained` says that no datagram is left to be received.
+    /// Fires due timers and does periodic work. Call it after receiving, so that an answer that has
+    /// arrived counts even after its timeout. `is_drained` says that no datagram is left unread.
     pub fn tick(&mut self, is_drained: bool) {
         while self.handle_next() {}
         let is_changing = self.node.view().phase != Phase::Settled || self.node.is_settling();
@@ -333,8 +325,7 @@ impl Shell {
         self.mark();
     }
 
-    /// Allows the queued frames to be sent. Call this once the iteration's writes are committed.
-    /// `at` is the time after the commit.
+    /// Allows the queued frames to be sent. Call it after the commit, with the current time `at`.
     pub fn release(&mut self, at: Duration) {
         self.now.at = at;
         self.told.clear();
@@ -371,8 +362,8 @@ impl Shell {
         self.closes.get_or_insert(self.now.at + CLOSING);
     }
 
-    /// Whether a graceful shutdown is complete: all clients are answered, or the deadline has
-    /// passed. For `is_drained`, see [`Shell::tick`].
+    /// Whether a graceful shutdown has finished or timed out. [`Shell::tick`] explains
+    /// `is_drained`.
     pub fn has_closed(&self, is_drained: bool) -> bool {
         // Puts that other nodes have forwarded count too.
         let is_idle = || self.node.pending().all(|id| self.node.is_answered(id));
@@ -380,8 +371,7 @@ impl Shell {
         self.closes.is_some_and(|end| is_done() || self.now.at >= end)
     }
 
-    /// Cancels `timer`, because a replayed trace is about to fire it explicitly. Returns false if
-    /// the timer is not set.
+    /// Cancels `timer` so that a replayed trace can fire it. Returns false if it is not set.
     pub fn stop_timer(&mut self, timer: Timer) -> bool {
         match timer {
             Timer::Gossip(peer) => self.gossip.remove(peer),
@@ -401,8 +391,7 @@ impl Shell {
         }
     }
 
-    /// Gossips with one peer if it is time. The core's gossip timers only name the peers to choose
-    /// from.
+    /// Gossips with one peer if it is time. The core's gossip timers only list the candidates.
     fn gossip(&mut self) {
         let change = self.node.membership().and_then(|membership| membership.change());
         let random = &mut self.random;
@@ -443,8 +432,7 @@ impl Shell {
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
         let effects = self.node.handle(input);
-        // Check for changes after every input. A large iteration is committed in parts, and each
-        // commit resets `has_news`.
+        // Check after every input: a large iteration commits in parts, which resets `has_news`.
         self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
         let done = self.offers.follow(&effects.0);

@@ -194,8 +194,7 @@ named! {
     pub enum Refused: "reason" {
         /// The datagram is shorter than a header.
         Truncated = "refused-truncated",
-        /// The datagram is longer than [`MAX_DATAGRAM_BYTES`], or part of a frame that is too
-        /// large.
+        /// The datagram exceeds [`MAX_DATAGRAM_BYTES`], or is part of a frame that is too large.
         Oversized = "refused-oversized",
         /// The datagram belongs to a different protocol.
         Foreign = "refused-foreign",

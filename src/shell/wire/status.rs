@@ -13,24 +13,26 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     pub hints: u64,
-    /// Whether it is refilling: its copies do not count for reads until it has merged those of the
-    /// other owners.
+    /// Whether the node is refilling. Its copies then do not count for reads until it has merged
+    /// those of the other owners.
     pub refilling: bool,
     pub suspects: Vec<NodeId>,
-    /// Requests that it is coordinating or has forwarded.
+    /// The number of requests that the node is coordinating or has forwarded.
     pub pending: u64,
     pub faults: bool,
-    /// For each range that it owns, in ascending order, a hash of its copies. Owners with equal
-    /// copies show equal hashes. [`Digests`] says how the hash is computed.
+    /// For each range that the node owns, in ascending order, a hash of its copies. Owners with
+    /// equal copies show equal hashes. [`Digests`] says how the hash is computed.
     pub ranges: Vec<(RangeId, Hash)>,
-    /// The number of objects in these ranges and the bytes of their values, if they were read.
+    /// The number of objects in the node's ranges, and the bytes of their values. Set only if the
+    /// request asked for `Digests::Objects`.
     pub stored: Option<(u64, u64)>,
     pub counters: BTreeMap<String, u64>,
-    /// Its membership; `None` before it has heard of any.
+    /// The membership that the node knows; `None` before it has learned one.
     pub members: Option<Box<Members>>,
 }
 
-/// These states travel in [`Status::counters`], because a new field would change the wire format.
+/// Accessors for values that are sent inside [`Status::counters`], because a new field would change
+/// the wire format.
 impl Status {
     /// Whether the node's disk is full, so that it refuses puts.
     pub fn is_disk_full(&self) -> bool {
@@ -52,8 +54,8 @@ impl Status {
         self.counters.get(STORE_ID).copied()
     }
 
-    /// N, R and W under `layout`, by an answer to [`Digests::Layout`]. `None` if the node is of a
-    /// version that cannot change them.
+    /// Returns N, R and W under `layout`. This status must be an answer to [`Digests::Layout`].
+    /// Returns `None` if the node runs a release that cannot change N, R and W.
     pub fn replication(&self, layout: &Layout) -> Option<Replication> {
         let [r, w] = FOUNDING_QUORUMS.map(|name| u8::try_from(*self.counters.get(name)?).ok());
         let founding = Replication { n: layout.n(), r: r?, w: w? };
@@ -67,36 +69,40 @@ pub const DISK_FULL: &str = "disk-full";
 /// The counter that a node shows while it reaches too few nodes for its quorums.
 pub const CUT_OFF: &str = "cut-off";
 
-/// The counter that a node shows while it rebuilds its Merkle trees. It has no roots then.
+/// The counter that a node shows while it rebuilds its Merkle trees. It reports no root hashes
+/// meanwhile.
 pub const INDEXING: &str = "indexing";
 
-/// The entry of [`Status::counters`], under [`Digests::Layout`], with the random number that the
-/// node's store was created with. It tells a cluster from an earlier one with the same
+/// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
+/// [`Digests::Layout`]. The id distinguishes a cluster from an earlier one with the same
 /// configuration.
 pub const STORE_ID: &str = "store-id";
 
-/// The entry of [`Status::counters`], under [`Digests::Layout`], of a node that understands
-/// consistency levels.
+/// A key in [`Status::counters`] that shows that the node supports consistency levels. It appears
+/// in answers to [`Digests::Layout`].
 #[doc(hidden)]
 pub const LEVELS: &str = "levels";
 
-/// The entries of [`Status::counters`], under [`Digests::Layout`], with R and W of the node's file.
+/// The keys in [`Status::counters`] for R and W from the node's configuration file. They appear in
+/// answers to [`Digests::Layout`].
 pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 
-/// Under [`Digests::Layout`], the entry `moved-to ADDRESS` of [`Status::counters`] has the id of a
-/// member that was heard at the new address of its host name.
+/// The prefix of the keys `moved-to ADDRESS` in [`Status::counters`]. The value is the id of a
+/// member that now sends from ADDRESS, the new address of its host name. These keys appear in
+/// answers to [`Digests::Layout`].
 pub(crate) const MOVED_TO: &str = "moved-to ";
 
 impl Status {
-    /// The members that are at other addresses than the layout says, by the answer to
-    /// [`Digests::Layout`] from `asked`. A layout has IP addresses, and only the nodes know the
-    /// host names.
+    /// Returns the members whose real address differs from the one in the layout. This status must
+    /// be the answer to [`Digests::Layout`] from the node at `asked`. A layout has only IP
+    /// addresses, and only the nodes know the host names.
     #[doc(hidden)]
     pub fn moved(&self, asked: SocketAddr) -> BTreeMap<NodeId, SocketAddr> {
         let others = self.counters.iter().filter_map(|(name, id)| {
             Some((NodeId(*id), name.strip_prefix(MOVED_TO)?.parse().ok()?))
         });
-        // A node's own name can lead to an address that only its own machine reaches.
+        // For the answering node itself, use `asked`. Its own host name may resolve to an address
+        // that only its own machine can reach.
         let me = self.members.as_deref().and_then(|Members { me, membership, .. }| {
             let listed = membership.members().find(|member| member.id == me.id)?;
             (listed.address != me.address).then_some((me.id, asked))
@@ -117,11 +123,11 @@ pub struct Members {
     pub awaited: BTreeSet<NodeId>,
     /// Whether this node has finished the current phase.
     pub has_done: bool,
-    /// Whether it is still dealing with copies and hints that the last change left behind.
+    /// Whether the node is still cleaning up copies and hints after the last layout change.
     pub is_settling: bool,
-    /// While it is refilling, the nodes whose copies it has merged; otherwise `None`.
+    /// While the node is refilling, the nodes whose copies it has merged; otherwise `None`.
     pub merged: Option<BTreeSet<NodeId>>,
-    /// The number of hints that it keeps, by home.
+    /// The number of hints that the node keeps for each owner.
     pub hints: BTreeMap<NodeId, u64>,
 }
 

@@ -5,23 +5,25 @@ use super::codec::{Frame, MAX_PIECE_BYTES};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use std::hash::Hash;
 
-/// A frame of at most this many pieces is short: it fits into the first window.
+/// A frame of at most this many pieces counts as short: it fits into the initial congestion window.
 pub(crate) const SHORT_PIECES: u16 = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Traffic {
-    /// A client's request. Its pieces after [`SHORT_PIECES`] wait for the first acknowledgement:
-    /// the node may have no room.
+    /// A client's request. Only the first [`SHORT_PIECES`] pieces are sent before the first
+    /// acknowledgement, because the node may have no room for the request.
     Request,
     /// Any other frame that a client or an operator waits for.
     Foreground,
     /// A hint, or a page of a refill. The next batch follows only after the answer.
     Batch(Fingerprint),
-    /// An object of anti-entropy or read repair. The next exchange finds it again if it is dropped.
+    /// An object sent by anti-entropy or read repair. It is safe to drop, because the next exchange
+    /// finds the difference again.
     Repair(Fingerprint),
 }
 
-/// Recognises a repeated frame. A collision delays a frame until the core sends it again.
+/// A checksum and size by which a duplicate frame is recognised and dropped. A collision only
+/// delays a frame until the core sends it again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fingerprint {
     checksum: u32,
@@ -33,7 +35,8 @@ impl Traffic {
         match frame {
             Frame::Request(_) => Traffic::Request,
             Frame::Peer { view, message, .. } => match large_background(message) {
-                // A `Swap` and a `Repair` with the same object repeat each other.
+                // Hash only the objects, so that a `Swap` and a `Repair` with the same object count
+                // as duplicates.
                 Some(value_bytes) if is_repair(message) => {
                     let checksum = checksum(Vec::from_iter(message.objects()));
                     Traffic::Repair(Fingerprint { checksum, value_bytes })
@@ -62,7 +65,8 @@ pub(crate) fn is_repair(message: &Message) -> bool {
     )
 }
 
-/// The bytes of the values in a message of background work, if they need more than one datagram.
+/// Returns the total size of the values in a handoff, refill or repair message, if they exceed one
+/// datagram. Otherwise returns `None`.
 pub(crate) fn large_background(message: &Message) -> Option<usize> {
     let is_batch = matches!(
         message,

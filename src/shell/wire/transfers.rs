@@ -24,27 +24,27 @@ pub const MAX_AGE: Duration = Duration::from_secs(2);
 /// The longest lifetime of a transfer. The largest object takes 34 s at 1 Mbit/s.
 pub(crate) const MAX_LIFETIME: Duration = Duration::from_secs(60);
 
-/// Transfers to one receiver that run at the same time. Others wait.
+/// The maximum number of concurrent transfers to one receiver. Further transfers wait.
 pub const MAX_OPEN: usize = 64;
 
 /// How many bytes may wait to be sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Room {
-    /// To one receiver. A single frame may be larger.
+    /// The limit for one receiver. A single frame may exceed it if nothing else is queued.
     pub to_one: usize,
-    /// To all receivers.
+    /// The limit for all receivers together.
     pub in_all: usize,
 }
 
 #[derive(Debug)]
 pub struct Transfers<T = Duration> {
     room: Room,
-    /// No piece of a frame leaves later than this after the frame was queued.
+    /// How long after queueing a frame its pieces may still be sent.
     pub(super) lifetime: Duration,
     receivers: BTreeMap<SocketAddr, Receiver<T>>,
     /// When [`Transfers::next`] must look at each receiver again.
     turns: BTreeSet<(T, SocketAddr)>,
-    /// Frames queued since the last release: receiver, name, injected latency.
+    /// Frames queued since the last release, as `(receiver, frame id, injected latency)`.
     held: Vec<(SocketAddr, u64, Duration)>,
     bytes: usize,
     /// Counts of events since the last [`Transfers::take_tally`].
@@ -57,8 +57,8 @@ impl<T: Moment> Transfers<T> {
         Transfers { room, lifetime: MAX_LIFETIME, receivers, turns, held, bytes: 0, tally }
     }
 
-    /// Queues a frame. Its name must be higher than all before. It is sent `latency` after the next
-    /// [`Transfers::release`]. Returns false if there is no room.
+    /// Queues a frame, given with its id. The id must be higher than all earlier ones. Sending
+    /// starts `latency` after the next [`Transfers::release`]. Returns false if the queue is full.
     #[must_use]
     pub fn queue(
         &mut self,
@@ -157,7 +157,8 @@ impl<T: Moment> Transfers<T> {
         std::mem::take(&mut self.tally)
     }
 
-    /// Changes a receiver's state, and updates the byte count and the time of its next turn.
+    /// Applies `change` to a receiver's state. Then updates the total of queued bytes, and the time
+    /// at which that receiver needs attention next.
     fn with<R>(
         &mut self,
         address: SocketAddr,

@@ -1,4 +1,5 @@
-//! Long requests of clients, which a node may let wait or refuse after their first pieces.
+//! Recognises a client's large put from its first piece, so that a node can pause or refuse it
+//! before the value has been sent.
 
 use super::codec::{Header, MAX_PIECE_BYTES};
 use super::traffic::SHORT_PIECES;
@@ -6,7 +7,7 @@ use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::{Operation, Request};
 use std::net::SocketAddr;
 
-/// The numbers of `Frame::Request` and of `Operation::Put` on the wire.
+/// The variant numbers of `Frame::Request` and `Operation::Put` in the wire encoding.
 const REQUEST: u32 = 0;
 const PUT: u32 = 1;
 
@@ -14,10 +15,10 @@ const PUT: u32 = 1;
 #[derive(Debug)]
 pub(crate) struct Upload {
     pub(crate) from: SocketAddr,
-    /// The name of the frame.
+    /// The id of the put's frame.
     pub(crate) message: u64,
-    /// The put without its context and value. It may be refused, but never applied: it reads like a
-    /// delete.
+    /// The put without its context and value. Use it only to refuse the put. Never apply it: a put
+    /// without a value is a delete.
     pub(crate) head: Request,
     pub(crate) bytes: usize,
 }

@@ -1,9 +1,9 @@
 //! Congestion control: how many pieces may be in flight to one receiver.
 //!
-//! The window grows by one for each piece that arrives (slow start), later by one for each full
-//! window, and shrinks by 30 % when a piece is lost. This is a short form of RFC 5681 and RFC 9002.
-//! It starts small, because a socket of Linux holds about 90 of our datagrams by default, shared by
-//! all senders.
+//! At first the window grows by one for each acknowledged piece (slow start), and later by one for
+//! each full window. It shrinks by 30 % when a piece is lost. This is a simplified form of RFC 5681
+//! and RFC 9002. The window starts small, because by default a Linux socket buffers only about 90
+//! of our datagrams from all senders together.
 
 use std::time::Duration;
 
@@ -17,7 +17,8 @@ const FIRST_THRESHOLD: f64 = 64.0;
 const LEAST: f64 = 4.0;
 const MOST: f64 = 256.0;
 
-/// The window after a timeout. A request that waits for admission repeats this many pieces.
+/// The window after a timeout, in pieces. A request that waits for admission gets no
+/// acknowledgement, so it repeats this many pieces.
 const AFTER_TIMEOUT: f64 = 2.0;
 
 /// The factor by which the window shrinks after a loss.
@@ -26,8 +27,8 @@ const AFTER_LOSS: f64 = 0.7;
 /// The timeout before a round trip was measured.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// The shortest and the longest timeout. A receiver answers only after its current turn, which may
-/// include syncing its disk.
+/// Bounds on the retransmission timeout. It cannot be very short, because a receiver answers only
+/// after its current event-loop iteration, which may include a disk sync.
 const LEAST_TIMEOUT: Duration = Duration::from_millis(20);
 const LONGEST_TIMEOUT: Duration = Duration::from_millis(400);
 
@@ -72,8 +73,8 @@ impl Window {
         usual.saturating_mul(1 << self.timeouts.min(8)).min(LONGEST_TIMEOUT)
     }
 
-    /// An acknowledgement has come. If it names pieces that a timeout took for lost, the receiver
-    /// was only late, and the window returns to its former size.
+    /// Records that an acknowledgement has arrived. If it covers pieces that a timeout declared
+    /// lost, the receiver was only slow, and the window returns to its former size.
     pub(super) fn heard(&mut self, names_lost_pieces: bool) {
         if self.timeouts > 0 && names_lost_pieces {
             (self.pieces, self.threshold) = self.before_timeouts;
@@ -81,15 +82,15 @@ impl Window {
         self.timeouts = 0;
     }
 
-    /// Grows the window after `pieces` of a full one were acknowledged. One that is not full limits
-    /// nothing.
+    /// Grows the window for `pieces` acknowledged pieces. Count only pieces that were in flight
+    /// while the window was full: otherwise the window was not the limit.
     pub(super) fn arrived(&mut self, pieces: usize) {
         let slowly = if self.pieces < self.threshold { 1.0 } else { self.pieces };
         self.pieces = (self.pieces + pieces as f64 / slowly).min(MOST);
     }
 
-    /// Takes the round-trip time of a piece that was sent only once. A repeated piece would be
-    /// ambiguous.
+    /// Updates the round-trip estimate. Use only samples from pieces that were sent once, because
+    /// the acknowledgement of a repeated piece could belong to either transmission.
     pub(super) fn measured(&mut self, sample: Duration) {
         self.least_round_trip = Some(self.least_round_trip.unwrap_or(sample).min(sample));
         self.round_trip = Some(match self.round_trip {

@@ -8,13 +8,15 @@ fn at(node: u64) -> SocketAddr {
     ([127, 0, 0, 1], node as u16).into()
 }
 
-/// Secrets below 10 are those of members.
+/// Builds test secrets from numbers. A number below 10 gives a member secret, any other a client
+/// secret.
 fn secrets(numbers: &[u8]) -> Secrets {
     let role = |number| if number < 10 { Role::Member } else { Role::Client };
     Secrets::new(numbers.iter().map(|&n| Secret::new(role(n), [n; 32])).collect()).unwrap()
 }
 
-/// Ends 0 to 2 are members.
+/// Builds one end of a channel. Ids 0 to 2 are members. A different `life` simulates a restarted
+/// process.
 fn end(me: u64, life: u64, numbers: &[u8]) -> Seal {
     let seed = blake3::hash(format!("{me} {life}").as_bytes()).into();
     let members = (me < 3).then(|| (0..3).map(|node| (at(node), NodeId(node))).collect());
@@ -30,7 +32,8 @@ fn sealed(from: &mut Seal, to: u64) -> Vec<u8> {
     from.next(NOW).unwrap().bytes
 }
 
-/// Sends a datagram, and carries all until both are silent. The roles under which it has arrived.
+/// Sends one datagram from `a` to `b`, and delivers all traffic until both are silent. Returns the
+/// sender's role for each time that the content arrived.
 fn tell(a: &mut Seal, b: &mut Seal) -> Vec<Role> {
     tell_at(a, b, NOW)
 }
@@ -156,7 +159,7 @@ fn keys_are_replaced_without_losing_a_datagram() {
         let (mut arrived, mut network) = (0, VecDeque::new());
         let [asker, node] = &mut ends;
         tell(asker, node);
-        // The node sends four times as many, and some datagrams are always under way.
+        // The node sends four times as many datagrams as its peer, and some are always in flight.
         for step in 0..5 * REKEY_AFTER + 100 {
             let one = usize::from(step % 5 != 0);
             if step < 5 * REKEY_AFTER {
