@@ -50,7 +50,8 @@ pub fn deletes(
     })
 }
 
-/// One client deletes a value that all owners hold. `None` if the model cannot remove tombstones in this way.
+/// One client deletes a value that all owners hold. `None` if the model cannot remove tombstones in
+/// this way.
 fn world(cluster: Cluster, removal: Removal, most: u8) -> Option<Scenario> {
     let script = [Op::Put, Op::Get, Op::Delete].map(|op| Step::at(op, Some(0))).into();
     let mut world = Scenario::of("A delete".into(), cluster, vec![script], Faults::default());
@@ -66,7 +67,8 @@ fn world(cluster: Cluster, removal: Removal, most: u8) -> Option<Scenario> {
         {
             world.cluster.reap = true;
             world.cluster.policy.choose("reap-rule", "primaries").then_some(())?;
-            // The hint stands for the one fault. The setup runs the delete and all rounds of its removal.
+            // The hint stands for the one fault. The setup runs the delete and all rounds of its
+            // removal.
             let (on, hints) = ((0..cluster.n).collect(), vec![(cluster.n, cluster.n - 1)]);
             world.past = vec![PastWrite { value: 1, on, hints, ..PastWrite::default() }];
             setup.extend(["reap 0"; 4]);

@@ -91,8 +91,9 @@ pub enum Outside {
 }
 
 impl Outside {
-    /// Why the model does not describe a put or a get with this quorum; `None` if it does. A request
-    /// that waits for more than R or W replicas also has R or W of them, so the model allows it.
+    /// Why the model does not describe a put or a get with this quorum; `None` if it does. A
+    /// request that waits for more than R or W replicas also has R or W of them, so the model
+    /// allows it.
     pub fn of_request(
         settings: &Settings,
         is_put: bool,

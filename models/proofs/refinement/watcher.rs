@@ -93,7 +93,8 @@ fn outside(config: &Config, node: &Node, observed: &Observed<'_>) -> Option<Outs
     Outside::of(config.settings()).or_else(of_step)
 }
 
-/// [`Outside::Levels`] if the node coordinates or forwards a request with a weak level in this step.
+/// [`Outside::Levels`] if the node coordinates or forwards a request with a weak level in this
+/// step.
 fn weak_level(settings: &Settings, input: &Input, memory: [&Progress; 2]) -> Option<Outside> {
     let of =
         |it: &Request| Outside::of_request(settings, it.operation != Operation::Get, it.quorum);
