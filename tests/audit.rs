@@ -68,7 +68,7 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     let folder = cluster.folder().join("journals");
     for i in 0..300 {
         let mut client = cluster.client(i % 3);
-        // A request may fail while a node is suspected.
+        // Ignore failed requests: they can happen while one node suspects another.
         let read = client.get(&key(i % 7)).unwrap();
         let (Read::Found { context, .. } | Read::NotFound { context, .. }) = read else { continue };
         let _ = client.put(&key(i % 7), Value(vec![7; 500 * (i % 20)]), Some(context));
@@ -143,7 +143,8 @@ fn an_answer_that_breaks_a_promise_is_named_and_its_shortest_run_is_found() {
     let folder = cluster.folder().join("journals");
     let broken = |folder: &Path| {
         let (code, said) = audit(folder);
-        // The audit passes: the settings allow this behaviour.
+        // The audit must exit with 0 even if a property is refuted, because the cluster's settings
+        // do not guarantee that property.
         assert_eq!(code, Some(0), "{said:#}");
         let properties = said["clients"]["properties"].as_array().unwrap().iter();
         let broken = properties.filter(|it| it["verdict"] == "refuted");
@@ -155,7 +156,8 @@ fn an_answer_that_breaks_a_promise_is_named_and_its_shortest_run_is_found() {
     assert!(matches!(found, Read::Found { .. }), "{found:?}");
     assert!(broken(&folder).is_empty());
 
-    // The third node does not hear of the next put, and is then the only one that can answer.
+    // Cause a stale read: n2 is down during the next put, and is the only running node during the
+    // get.
     cluster.kill(2);
     cluster.client(0).put(&Key::from("bag"), Value::from("pears"), None).unwrap();
     (0..2).for_each(|node| cluster.kill(node));
@@ -229,12 +231,13 @@ fn the_checker_goes_on_from_a_step_of_real_nodes() {
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };
-    // All three nodes have the value. A get that asks one of them finds it, even if another one
+    // All three nodes have the key `cart`. So a get with R=1 finds it, even if a different node
     // loses its disk.
     let (code, text) = go_on(&last, "cart", "1");
     assert_eq!(code, Some(0), "{text}");
     assert!(text.contains("v1 on 0 1 2") && text.contains("v1 is apples"), "{text}");
-    // A get can ask the node that has missed the put.
+    // The key `bag` can be read stale without any fault, because a get can ask the node that missed
+    // the put.
     let (code, text) = go_on(&last, "bag", "0");
     assert_eq!(code, Some(1), "{text}");
     assert!(text.contains("regular is refuted after"), "{text}");
@@ -263,7 +266,8 @@ fn what_a_run_has_never_met_of_a_scenario_is_named() {
     let never: Vec<&str> =
         coverage["never-met"].as_array().unwrap().iter().filter_map(Json::as_str).collect();
     let met = coverage["met"].as_object().unwrap();
-    // This run has no fallback and no read.
+    // This run used no fallback and sent no get, so the coverage must list those situations as
+    // never met.
     assert!(never.iter().any(|situation| situation.contains("hint-kept")), "{coverage:#}");
     assert!(met.contains_key("replicate: sends replicated"), "{coverage:#}");
     assert!(never.contains(&"read: sends copy"), "{coverage:#}");

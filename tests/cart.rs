@@ -109,7 +109,8 @@ fn shoppers_lose_no_item_and_get_none_back_while_a_node_is_killed() {
     }
 }
 
-/// The run of the scenarios `cart-union` and `cart-observed-remove`.
+/// Repeats the model scenarios `cart-union` and `cart-observed-remove` on real nodes. One client
+/// removes an item while another adds a different item.
 #[test]
 fn only_the_union_brings_a_removed_item_back() {
     for (merge, expected) in [(Merge::Union, "eggs milk"), (Merge::ObservedRemove, "eggs")] {

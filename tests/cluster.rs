@@ -170,8 +170,8 @@ fn a_folder_has_one_process_and_one_node() {
     assert!(text.contains("holds Dotted versions"), "{text}");
 }
 
-/// If one node had other partitions or quorums than the rest, its clients would not find their
-/// keys.
+/// A node must refuse to start if its settings differ from those that the cluster was founded with.
+/// With different partitions or quorums, the node's clients would not find their keys.
 #[test]
 fn a_node_starts_only_with_its_founding_settings() {
     let mut cluster = Cluster::start(3, 2, 1, 2);
@@ -268,7 +268,7 @@ fn a_node_that_lost_its_disk_refills() {
     std::fs::remove_dir_all(&cluster.configs[1].data).unwrap();
     cluster.restart(1);
     assert!(cluster.log(1).contains("n1 finds no data in "), "{}", cluster.log(1));
-    // The node takes writes before it has refilled.
+    // The erased node must accept writes even before its refill has finished.
     let (key, mut erased) = (Key::from("new"), cluster.client(1));
     wait_until("a put at the erased node", || erased.put(&key, Value::from("v"), None).is_ok());
     wait_until("the erased node has refilled", || !cluster.status(1).refilling);
@@ -319,7 +319,8 @@ fn a_fallback_takes_puts_and_hands_its_hints_back() {
                 assert_eq!(all, 3, "{replicas:?}");
                 fallbacks += replicas.fallbacks.len();
             }
-            // The put was forwarded to the dead node before it was suspected.
+            // This error is allowed: a put may be forwarded to the dead node before the failure
+            // detector suspects that node.
             Err(PutError::MaybeApplied(_)) => {}
             Err(error) => panic!("{error}"),
         }
@@ -327,7 +328,7 @@ fn a_fallback_takes_puts_and_hands_its_hints_back() {
     assert!(fallbacks > 0, "no key of {} has node 3 among its first", keys.len());
     let hints = |cluster: &Cluster| (0..3).map(|node| cluster.status(node).hints).sum::<u64>();
     assert!(hints(&cluster) >= fallbacks as u64);
-    // A strict quorum of W=3 needs the dead owner.
+    // With a strict quorum and W=3, a put must fail if the dead node is one of the key's owners.
     let mut strict = cluster.client(0).with_quorum(Quorum::Strict);
     let told = keys.iter().map(|key| strict.put(key, Value::from("w"), None));
     let refused = told.filter(|told| matches!(told, Err(PutError::MaybeApplied(_)))).count();

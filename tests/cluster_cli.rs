@@ -106,7 +106,8 @@ impl User {
 impl Drop for User {
     fn drop(&mut self) {
         if let Some(mut cluster) = self.cluster.take() {
-            // The nodes stop when their standard input closes.
+            // Killing `dynamo cluster` also stops its nodes, because they exit when their standard
+            // input closes.
             let _ = cluster.kill();
             let _ = cluster.wait();
         }
@@ -143,7 +144,8 @@ fn a_node_outlives_the_reader_of_its_log() {
         .spawn()
         .expect("dynamo runs");
     let deadline = Instant::now() + PATIENCE;
-    // Two of three nodes are down, so there is no quorum, but the answer says so.
+    // Two of three nodes are down, so the get fails. Wait until its error reports one replica,
+    // which shows that the running node answers.
     while !user.run(&["get", "cart"]).1.contains("1 of 2 replicas") {
         assert_eq!(node.try_wait().unwrap(), None, "the node has died");
         assert!(Instant::now() < deadline, "the node does not answer");
@@ -268,7 +270,7 @@ fn a_cluster_restarts_with_its_changed_membership() {
     assert!(greeting.contains(&format!("no longer members: 127.0.0.1:{last}\n")), "{greeting}");
     user.stop();
 
-    // After a change of the membership, the ports must stay the same.
+    // Once the membership has changed, `dynamo cluster` must refuse to start on different ports.
     let port = (user.port - NODES).to_string();
     let mut moved = user.command(&["cluster", "--port", &port, "--data"]);
     let (code, said) = text(&moved.arg(user.data()).output().unwrap());
@@ -297,7 +299,8 @@ fn a_value_comes_back_byte_for_byte() {
         let first_line = copy.iter().position(|byte| *byte == b'\n').unwrap();
         assert!(copy[first_line + 1..] == value, "{}", copy.len());
     }
-    // An argument cannot contain a zero byte.
+    // Pass the value as a command-line argument. Leave out its first byte, because an argument
+    // cannot contain a zero byte.
     user.command(&["get", "photo"]).output().unwrap();
     let argument = OsStr::from_bytes(&bytes[1..]);
     assert!(user.command(&["put", "photo"]).arg(argument).output().unwrap().status.success());
@@ -333,7 +336,7 @@ fn a_pipe_gets_one_value_or_none() {
     let (_, said) = text(&output);
     assert!(said.contains("2 siblings") && said.contains("--into FOLDER or --json"), "{said}");
     assert!(said.contains("  apples\n") && said.contains("  pears\\n\n"), "{said}");
-    // The get printed nothing, so the next put of the same script replaces nothing.
+    // The get printed no value, so the script's next put must be blind and replace nothing.
     assert!(user.run(&["put", "cart", "plums"]).1.contains("blind"));
 
     let folder = user.folder.path().join("versions");
@@ -356,7 +359,7 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
     let mut user = User::new();
     user.start(&["--nodes", "3"]);
     user.run(&["put", "cart", "old"]);
-    // The shell replaces itself by its last command, as many shells do.
+    // The script runs its last command with `exec`, because many shells do that automatically.
     let script =
         r#"cart=$("$0" get cart | cat); echo; read go; exec "$0" put cart "$cart, new" 2>&1"#;
     let mut writer = user.shell(script);
@@ -395,7 +398,8 @@ fn replace_overwrites_and_deletes_without_an_earlier_get() {
     assert_eq!(user.run(&["get", "cart"]), (Some(0), "plums".into()));
     assert_eq!(user.run(&["put", "cart", "figs", "--replace"]), stored);
 
-    // The get above covers no current value, so the delete is blind and must warn.
+    // The values that the last get returned have been replaced since. So this delete removes
+    // nothing, and must print a warning.
     let (code, said) = user.run(&["delete", "cart"]);
     assert!(code == Some(0) && said.contains("NOTHING WAS DELETED"), "{said}");
     assert!(said.contains("--replace"), "{said}");

@@ -205,7 +205,7 @@ fn a_full_disk_refuses_puts_and_serves_gets() {
     let put = client.put(&key, Value::from("b"), None);
     assert!(matches!(put, Err(PutError::Refused(Refusal::DiskFull))), "{put:?}");
     assert_eq!(values(&mut client, &key), [Value::from("a")]);
-    // W=2 needs two disks with room.
+    // Give two nodes free space again, because a put with W=2 needs two disks that are not full.
     for node in 0..2 {
         cluster.stop(node);
         cluster.write_config(&cluster.configs[node]);

@@ -70,10 +70,11 @@ fn data_moves_to_a_cluster_with_other_quorums_and_catches_up() {
     import(&new, 0, &first);
     new.kill(1);
     new.restart(1);
-    // The first line names the cluster.
+    // The two exports must be equal except for their first line, which names the cluster.
     assert_eq!(export(&new).split_once('\n').unwrap().1, first.split_once('\n').unwrap().1);
     assert_eq!(new.values(0, "k001"), old.values(0, "k001"));
-    // Both clusters take further writes. No import brings back a value that either has replaced.
+    // Write to both clusters, then import again. The import must not bring back a value that was
+    // replaced in either cluster.
     replace(&old, "k003", Some("later"));
     replace(&old, "k004", None);
     replace(&new, "k005", Some("here"));
@@ -172,7 +173,8 @@ fn a_scan_does_without_one_node_and_not_without_w() {
     let said = cluster.succeeds("keys --timeout-ms 1500");
     assert!(said.lines().count() == KEYS + 1 && said.contains("read without n3"), "{said}");
     assert!(cluster.exits(1, "import in --timeout-ms 1500").contains("go on with --from-line 1"));
-    // The node cannot finish its refill while the other one is down.
+    // n2 loses its disk, and cannot finish its refill while n3 is down. So `keys` fails and names
+    // both nodes.
     cluster.kill(2);
     fs::remove_dir_all(&cluster.configs[2].data).unwrap();
     cluster.restart(2);

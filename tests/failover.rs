@@ -131,7 +131,8 @@ fn a_get_leaves_a_dead_node_before_the_timeout_and_other_clients_avoid_it() {
     let (read, mut second) = get.join().unwrap();
     assert!(matches!(read, Ok(Read::Found { .. })));
     let ids = Vec::from_iter(dead.missed().into_iter().map(|(_, request)| request.id));
-    // The second client has not asked the dead node first.
+    // The second client must have asked the live node first. So any request of that client at the
+    // dead node must be a later one.
     assert!(ids.iter().all(|id| id.client != asked.1.id.client || *id > asked.1.id), "{ids:?}");
     dead.serves(|| second.get(&Key::from("back"))).unwrap();
 }
@@ -165,7 +166,7 @@ fn a_set_replaces_nothing_after_its_client_has_closed_the_connection() {
     let mut line = node.line(address);
     line.0.write_all(b"SET k old\r\n").unwrap();
     let read = node.request();
-    // The connection closes only after one more command.
+    // Send one more command, and then close the sending side of the connection.
     line.0.write_all(b"DEL k\r\n").unwrap();
     line.0.shutdown(Shutdown::Write).unwrap();
     assert_eq!(node.request_within(PAUSE), None);

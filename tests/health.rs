@@ -150,7 +150,8 @@ fn a_node_that_rebuilds_its_trees_is_not_compared() {
     cluster.succeeds("import keys");
     wait_until_whole(&cluster);
     cluster.stop(0);
-    // The node indexes its first batch, and then pauses.
+    // With this long pause between batches, the restarted node indexes only its first batch of
+    // keys. So its Merkle trees stay incomplete.
     cluster.configs[0].settle_ms = 600_000;
     cluster.write_config(&cluster.configs[0]);
     cluster.restart(0);

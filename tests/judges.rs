@@ -55,8 +55,8 @@ struct HistoryFeed {
     history: History,
     /// The number that the history gave each put.
     writes: BTreeMap<usize, Write>,
-    /// The session of each client: when its current request began, and its own writes and latest
-    /// read of each key.
+    /// The session of each client. A session records when the current request began, and for each
+    /// key the client's own writes and latest read.
     clients: Vec<Session>,
 }
 
@@ -107,8 +107,8 @@ impl Watched {
                     // Only the model can remove a tombstone too early. So only the model's oracle
                     // checks gets for the resulting revived values.
                     Property::NoResurrection if !after.run.ghost.revived.is_empty() => model,
-                    // The oracles may report a resurrected value several times. They must agree on
-                    // whether it has been resurrected so far.
+                    // The two oracles may report the same resurrected value at different steps. So
+                    // compare only whether each has reported a resurrection so far.
                     Property::NoResurrection => {
                         is_back = [is_back[0] | model, is_back[1] | history];
                         is_back[0] == is_back[1]

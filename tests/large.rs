@@ -24,7 +24,7 @@ fn cluster_of(nodes: usize, loss: f64) -> Cluster {
     for node in 0..nodes {
         cluster.kill(node);
         let receive_buffer = Some(DEFAULT_BUFFER);
-        // The disk of a loaded machine may be slow.
+        // Use a long timeout, because the disk of a busy machine may be slow.
         cluster.configs[node].request_timeout_ms = 3_000;
         cluster.configs[node].faults =
             Some(FaultConfig { loss, receive_buffer, ..FaultConfig::default() });
@@ -103,7 +103,7 @@ fn large_hints_are_handed_back() {
     let mut cluster = cluster_of(4, 0.01);
     cluster.kill(3);
     for i in 0..8 {
-        // The put was forwarded to the dead node, so it may have been applied.
+        // Ignore the put's result. A put that is forwarded to the dead node has an unknown outcome.
         let key = Key::from(format!("k{i}").as_str());
         let _ = client(&cluster, 0).put(&key, value(MAX_VALUE_BYTES, i), None);
     }

@@ -52,7 +52,7 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
     let plan = Plan { cluster: Settings::new(2, 2, 2), ..patient(3) };
     let mut cluster = Cluster::start_changed(&plan, &|it| it.configs[0].journal = Some("j".into()));
     let mut client = cluster.client(0).with_timeout(PATIENCE);
-    // Node 0 forwards some of these keys.
+    // Use enough keys that node 0 does not own all of them, and must forward some requests.
     let keys = Vec::from_iter((0..12).map(|number| Key::from(format!("k{number}").as_str())));
     keys.iter().for_each(|key| _ = client.put(key, Value(vec![7; 1 << 19]), None).unwrap());
     for node in 0..3 {
@@ -205,7 +205,8 @@ fn a_member_is_found_where_its_host_name_leads() {
             |verb| cluster.succeeds(&format!("{verb} --node {asked} --secrets member.secrets"));
         assert!(run("status --wait 600").contains(&moved.to_string()));
         run("export all.jsonl");
-        // An import needs all owners.
+        // An import needs all owners of each key, so its success shows that the moved node was
+        // reached.
         run("import all.jsonl");
         fs::remove_file(cluster.folder().join("all.jsonl")).unwrap();
     }

@@ -212,7 +212,8 @@ fn a_node_removed_while_down_does_not_rejoin() {
     cluster.kill(3);
     cluster.obeyed(0, &["leave", "n3"]);
     let (code, said) = cluster.admin(0, &["commit", "--wait", "1"]);
-    // After one second, the change may wait for other nodes too.
+    // `--wait 1` gives up after one second. Running nodes may not have answered by then, so the
+    // message may name other nodes before n3.
     let advice = "n3; `dynamo admin ping` shows who answers";
     assert!(code == Some(1) && said.contains("waiting for ") && said.contains(advice), "{said}");
     wait_until("only n3 is waited for", || {
@@ -288,7 +289,8 @@ fn a_member_moves_to_another_address() {
         cluster.kill(node);
         cluster.restart(node);
     }
-    // With another node down, a strict quorum needs the node that has moved.
+    // Kill another node, so that a strict quorum can only be reached with the node that has changed
+    // its address.
     cluster.kill(2);
     let mut client = cluster.client(0).with_quorum(Quorum::Strict);
     wait_until("a quorum with the moved node", || {
@@ -431,7 +433,8 @@ fn bad_commands_are_refused_in_one_sentence() {
     assert!(code == Some(1) && said.starts_with("{\"error\":\"nothing is staged at n0;"), "{said}");
     assert_eq!(cluster.admin(0, &["join", "n9", "nowhere"]).0, Some(64));
     assert_eq!(cluster.admin(0, &["address", "n0", "127.0.0.1:0"]).0, Some(64));
-    // A plan can only be committed in the form that the operator has seen, and can be dropped.
+    // A commit must fail if it names a different plan than the staged one. A staged plan can also
+    // be discarded.
     cluster.obeyed(0, &["weight", "n0", "2"]);
     let (_, said) = cluster.admin(0, &["commit", "0badc0de"]);
     assert!(said.contains("not 0badc0de; look at it with"), "{said}");

@@ -79,7 +79,7 @@ fn a_greedy_client_hears_busy_and_another_is_served() {
         ..Plan::default()
     };
     let mut cluster = Cluster::start_plan(&plan);
-    // With this node down, every get has to wait.
+    // Kill one of the two nodes. With R=2, every get then stays pending.
     cluster.kill(1);
     let (node, mut greedy) = (cluster.address(0), Caller::towards(cluster.address(0)).unwrap());
     for number in 0..=MAX_ALLOWANCE as u64 {

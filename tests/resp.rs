@@ -138,7 +138,7 @@ fn a_put_in_doubt_does_not_undo_a_later_set() {
     let plan = Plan { nodes: 3, request_timeout_ms: 200, ..Plan::default() };
     let mut cluster = Cluster::start_plan(&Plan { cluster: Settings::new(3, 1, 2), ..plan });
     let (_gateway, address) = gateway(&cluster, "");
-    // Connections 1, 2 and 3 ask nodes 1, 2 and 0.
+    // Open three connections. The gateway sends their requests to nodes 1, 2 and 0, in this order.
     let [mut old, _, mut young] = [(); 3].map(|()| {
         let mut line = Line::to(address);
         assert_eq!(line.ask("GET other"), "nil");
@@ -268,7 +268,7 @@ fn installed_clients_go_on_while_a_node_is_killed() {
         }
     };
     all_advance(&cluster, 0);
-    // Each connection loses its node at least once.
+    // Kill each node in turn, so that every connection loses its node at least once.
     for node in 0..3 {
         cluster.kill(node);
         all_advance(&cluster, (node + 1) % 3);

@@ -160,7 +160,8 @@ fn balance_is_that_of_figure_8() {
     );
     for (at, (ours, paper)) in ours.iter().zip(&paper).enumerate() {
         for (ours, paper) in ours.iter().zip(paper) {
-            // The mean of ten rings may be off by 0.02, and the paper's value too.
+            // Allow a sampling error: our mean of ten rings may be off by 0.02, and so may the
+            // paper's value.
             assert!((ours - paper).abs() < 0.03, "point {at}: {ours}, the paper has {paper}");
         }
         let [first, second, third] = *ours;
@@ -178,7 +179,8 @@ fn balance_is_that_of_figure_8() {
 
 #[test]
 fn balance_of_other_clusters() {
-    // With one replica only the owner has load, and strategy 3 gives all nodes the same share.
+    // With N=1, a node's load is its share of the ring. Only the paper's strategy 3 gives all nodes
+    // equal shares.
     for [first, second, third] in balance("--n 1 --rings 1", "efficiency") {
         assert!(third > 1.0 - 1e-9 && third <= 1.0, "{third}");
         assert!(first < 0.99 && second < 0.99, "{first} {second}");

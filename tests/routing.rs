@@ -95,7 +95,8 @@ fn a_client_that_knows_the_layout_asks_owners_and_follows_a_change() {
         work.put(&mut client);
         [0, 1, 2, 3, 4].iter().all(|node| cluster.members(*node).membership.version() == 1)
     });
-    // The first answer shows that the layout is newer, so the second request already uses it.
+    // Send two puts. The answer to the first tells the client that a newer layout exists, so the
+    // client uses the new layout for the second.
     (0..2).for_each(|_| work.put(&mut client));
     let expected = cluster.members(0).membership.view();
     assert_eq!(client.view(), Some(expected));
@@ -116,7 +117,8 @@ fn a_client_that_knows_the_layout_asks_owners_and_follows_a_change() {
     assert_eq!(work.served_by, [0, 2, 3, 4].map(|node| cluster.address(node)).into());
     work.assert_all_there(&mut client);
 
-    // The client skips the dead node, although it is the only one that it was created with.
+    // The client was created with the address of node 0 only. It must still work after node 0 is
+    // killed.
     cluster.kill(0);
     work.assert_all_there(&mut client);
 }

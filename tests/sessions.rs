@@ -15,8 +15,8 @@ use std::time::UNIX_EPOCH;
 /// A session that begins thousands of years from now.
 const FAR: ClientId = ClientId(u64::MAX / 2);
 
-/// The node has once run with a clock that was far ahead, and has forgotten all sessions up to that
-/// time.
+/// Simulates a node that once ran with a clock far in the future. Its disk says that all sessions
+/// up to that time are forgotten, but the node must still serve new clients.
 #[test]
 fn a_node_recovers_from_a_clock_that_was_far_ahead() {
     let mut cluster = Cluster::start(2, 1, 1, 1);

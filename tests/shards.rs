@@ -44,7 +44,8 @@ fn objects(text: &str) -> Vec<Value> {
 fn merged_shards_are_the_whole() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    // The fifth shard of the check is empty.
+    // Split both jobs into five shards. For the check, the fifth shard is empty, which must not
+    // break the merge.
     let [checks, promises] =
         [("1", CHECK), ("2", PROMISES)].map(|(job, it)| array_job(folder, job, 5, it));
     for (files, whole) in [(&checks, format!("{CHECK} --jobs 1")), (&promises, PROMISES.into())] {

@@ -102,7 +102,8 @@ fn a_shard_can_come_from_a_pipe() {
     assert!(output.status.success() && output.stdout.starts_with(b"five nodes"), "{output:?}");
 }
 
-/// The suggested command repeats the failure, and so does the smaller file that it writes.
+/// When a simulation fails, `dynamo simulate` suggests commands. They must reproduce the failure,
+/// and write a smaller setup file that fails too.
 #[test]
 fn the_suggested_commands_repeat_and_shrink_a_failure() {
     let folder = folder();

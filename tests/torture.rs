@@ -69,7 +69,8 @@ fn without_handoff_anti_entropy_and_read_repair_the_copies_do_not_agree() {
         options.cluster.handoff = false;
         options.cluster.anti_entropy = false;
         options.cluster.read_repair = ReadRepair::Off;
-        // The cluster cannot converge.
+        // Wait only briefly for convergence, because the cluster cannot converge with all repair
+        // turned off.
         options.settle = Duration::from_secs(3);
     });
     let unrest = report.unrest.as_ref().expect("the copies differ");

@@ -103,7 +103,8 @@ fn bad_input_is_refused() {
     assert_eq!(output.status.code(), Some(64));
 }
 
-/// With W = 2 one lost disk loses no write, but a second fault does.
+/// `dynamo trace --from` searches for a violation from a given step of a saved run. With W=2, one
+/// lost disk loses no write, so the search needs a further fault.
 #[test]
 fn a_trace_goes_on_from_a_step() {
     let run = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traces/two-disks-lost.json");

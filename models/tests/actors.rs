@@ -156,8 +156,8 @@ fn parsed(text: &str) -> Scenario {
     Scenario::parse(&format!("format = 1\ntitle = 't'\n{text}"), "test.toml").unwrap()
 }
 
-/// The protocol variant in this test sends its copies to n0 when it restarts. These copies make up
-/// for a message that the crash has lost.
+/// The protocol variant in this test sends its copies to n0 when it restarts. The copies must
+/// arrive, because they replace a message that was lost in the crash.
 #[test]
 fn a_message_that_a_variant_sends_at_its_start_arrives() {
     let scenario = parsed(

@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// These scenarios cover many layers, `converges`, look-ahead searches, an early stop because all
-/// properties are refuted, and symmetry.
+/// The scenarios for the checkpoint tests. Together they cover deep searches, `converges`,
+/// look-ahead searches, symmetry, and a search that stops early because all properties are refuted.
 const SCENARIOS: [&str; 6] = [
     "hint-partition",
     "available-322",
@@ -126,7 +126,7 @@ fn a_higher_limit_goes_on_where_a_lower_one_ended() {
         assert_eq!(report.outcome(), Outcome::Inconclusive);
         assert!(report.unique() >= states && report.unique() > before);
         before = report.unique();
-        // With the same limit again, the exploration stops where it was.
+        // A second run with the same state limit must find no new states.
         assert_eq!(by(states).unique(), before);
         assert_eq!(by(states).outcome(), Outcome::Inconclusive);
     }
@@ -187,8 +187,8 @@ fn what_cannot_be_kept_is_found_all_the_same() {
     fs::write(&file, "no folder").expect("a file");
     let checkpoint = Checkpoint::new(&file, "it");
     let found = explore_kept(&model, &asked, Limits::default(), &checkpoint, &mut |_| true);
-    // The checkpoint's folder is a regular file, so reading fails at once. In the next case that
-    // file appears during the exploration, so only writing fails.
+    // Reading the checkpoint fails, because a regular file is in the place of its folder. In the
+    // next case, such a file appears only during the exploration, so only writing fails.
     assert!(found.expect_err("no folder").to_string().starts_with("cannot read"));
     let late = Checkpoint::new(&folder.path().join("late"), "it");
     let mut block = |_: &Progress| fs::write(folder.path().join("late"), "no folder").is_ok();
@@ -338,8 +338,8 @@ fn what_a_limit_cuts_short_is_done_again() {
     }
 }
 
-/// With too little time for a whole batch, each attempt still finishes some look-ahead searches. So
-/// the exploration reaches its end.
+/// The time limit is too short for a whole batch of states. But each resumed attempt finishes some
+/// look-ahead searches and saves their results, so the exploration eventually completes.
 #[test]
 fn who_has_little_time_gets_on() {
     let asked = [Property::Converges, Property::AvailableWrites];

@@ -1,4 +1,4 @@
-//! The clients of the model forget only what no later step can need.
+//! Tests that the model's clients keep all state that a later step may need.
 
 use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::scenario::Scenario;

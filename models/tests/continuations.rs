@@ -51,7 +51,7 @@ fn replicas_converge_until_a_copy_gets_lost() {
         (&two("off"), &["get k@0|delete k@0", "put k@1"], "", None),
         (&two("off"), &["put a@0", "put b@1"], "timeouts=1 duplicates=1", None),
         (three, &["put k@0|get k@1"], "", None),
-        // The final read waits for both copies, so it repairs the missing one.
+        // The final read waits for both replicas, so it repairs the replica that missed the put.
         ("nodes=2 n=2 r=2 w=1", &["put k@0"], "drops=1", None),
         // The counterexample has two steps: the put, and the drop of its message.
         (&two("off"), &["put k@0"], "drops=1", Some(2)),
@@ -214,7 +214,8 @@ fn what_was_given_up_is_not_known() {
         let mut known = Known::default();
         known.keep_to(limits, Instant::now());
         let unanswered = model.unanswered(&state, &[Property::AvailableReads], &mut known);
-        // With f = 0, the only set of down nodes is the empty one.
+        // If the search gave up, it must report no failure and cache nothing. With f = 0, there is
+        // only one set of down nodes to try: the empty set.
         assert!(known.gave_up().is_none() || unanswered.is_empty() && known.is_empty());
         given_up += usize::from(known.gave_up().is_some());
     }

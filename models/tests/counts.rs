@@ -134,7 +134,7 @@ fn the_number_of_threads_changes_nothing() {
         asked.sort();
         asked.dedup();
         let explore = |threads: usize| {
-            // Forget what the previous exploration has learned.
+            // Clear the model's caches, so that each exploration starts from nothing.
             model.forget_steps();
             let limits = Limits { threads: NonZero::new(threads), ..Limits::default() };
             let found = model.search(&asked, limits, &mut |_| true);
@@ -149,9 +149,9 @@ fn the_number_of_threads_changes_nothing() {
     }
 }
 
-/// A grid of points. It starts at (0, 0), and each step goes one to the right or up.
-/// `no-lost-write` is false from x = 2 on; Stateright 0.31 reports that after 40 steps only
-/// (`stateright_defects.rs`).
+/// A state space that is a grid of points. It starts at (0, 0), and each step goes one to the right
+/// or up. `no-lost-write` is false from x = 2 on, so the shortest counterexample has two steps.
+/// Stateright 0.31 reports one of 40 steps (`stateright_defects.rs`).
 struct Grid {
     size: u32,
 }
@@ -192,7 +192,8 @@ fn a_known_shortest_path_is_found() {
     assert_eq!(found.progress.depth, 40);
 }
 
-/// The search stops as soon as all properties are refuted. That does not count as a limit.
+/// The search stops as soon as all properties are refuted. This early stop must not be reported as
+/// reaching a limit.
 #[test]
 fn it_ends_when_all_is_refuted() {
     let found =

@@ -158,7 +158,8 @@ fn differs(name: &str, world: &Scenario, cluster: &str, other_w: &str, scripts: 
     assert!(ours != theirs, "{name}: W makes no difference");
 }
 
-/// With timers the actors reach more states, so the comparison has to leave timers out.
+/// With timers, the actor model reaches more states than the cluster model. This is why the other
+/// tests compare the two models without timers.
 #[test]
 fn timers_reach_more() {
     let world = scenario("nodes=2 n=2 r=2 w=2 read-repair=\"off\"", &["put k@0", "get k@1"], "");

@@ -1,5 +1,6 @@
-//! The history checker finds the bugs that the model checker has found, as far as clients can see
-//! them. It finds nothing in runs in which the model checker finds nothing.
+//! Compares the history checker with the model checker. The history checker must find each
+//! violation that the model checker finds, if clients can see it. It must report nothing in runs in
+//! which the model checker finds no violation.
 
 use dynamo_judge::clients::{Judge, Store, Verdict};
 use dynamo_models::explore::Limits;
@@ -27,7 +28,7 @@ fn shows_as(property: Property) -> Option<Property> {
         Property::NoFalseConcurrency | Property::BoundedSiblings => {
             Some(Property::NoFalseConcurrency)
         }
-        // The value that has come back is older than one that was acknowledged.
+        // To a client, a resurrected value is a stale read: it is older than an acknowledged write.
         Property::NoResurrection => Some(Property::Regular),
         Property::UniqueDots
         | Property::DurableF
@@ -44,7 +45,7 @@ fn shows_as(property: Property) -> Option<Property> {
     }
 }
 
-/// The properties that the history checker refutes.
+/// Runs the history checker on `trace`, and returns the properties that it refutes.
 fn refuted(trace: &Trace, is_final: bool) -> Vec<Property> {
     let mut judge = Judge::new(trace.store());
     for event in trace.history(is_final) {

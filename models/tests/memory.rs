@@ -1,4 +1,4 @@
-//! The default limit of memory, on machines and in containers.
+//! Tests the default memory limit, on machines and in containers.
 
 use dynamo_models::explore::ProcessMemory;
 use std::fs::{create_dir_all, write};

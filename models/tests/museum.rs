@@ -1,5 +1,6 @@
-//! The museum shows every bug of the catalogue, or names the reason why not. Each exhibit is
-//! refuted within its length, and the safe protocol holds.
+//! Tests that the museum has an exhibit for every bug of the catalogue, or says why it has none.
+//! Each bug must have a counterexample within the exhibit's stated length, and the property must
+//! hold with the bug fixed.
 
 use dynamo_models::check::Outcome;
 use dynamo_models::explore::Limits;

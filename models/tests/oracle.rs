@@ -31,8 +31,9 @@ struct World {
     /// fails.
     has_bystander: bool,
     fault: Option<Fault>,
-    /// The number of clients that put once, and the gets of each other client.
+    /// The number of writing clients. Each of them puts once.
     puts: usize,
+    /// For each reading client, the number of its gets.
     gets: &'static [u8],
 }
 
@@ -47,8 +48,9 @@ struct State {
     is_faulty: bool,
     puts: Vec<Put>,
     readers: Vec<Reader>,
-    /// The puts that were acknowledged, and the operations that have ended, by their numbers.
+    /// The puts that were acknowledged, as a bit mask of their numbers.
     acknowledged: Set,
+    /// The operations that have ended, as a bit mask of their numbers.
     ended: Set,
 }
 
@@ -313,8 +315,8 @@ type Violation = fn(&World, &State) -> bool;
 fn question(promise: Promise) -> (&'static [Clients], Violation) {
     fn stale(state: &State) -> bool {
         let open = state.readers.iter().flat_map(|reader| &reader.returned);
-        // A put has the same number in sets of puts and in sets of operations. Bit 0 is the only
-        // put.
+        // A get is stale if the put ended before the get began (`after`), but the get did not
+        // return the put. The only put is bit 0 in both sets.
         open.into_iter().any(|(returned, after)| after & 1 & !returned != 0)
     }
     match promise {
@@ -358,7 +360,8 @@ fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
             let ways = answer.broken_by.expect("there is no limit");
             for fault in [None, Some(Fault::Crash), Some(Fault::DiskLoss)] {
                 let (worlds, is_broken) = question(promise);
-                // Two writers are only compared without faults, as in the standard scenarios.
+                // Skip scenarios that have both two writers and a fault. The standard scenarios
+                // skip them too.
                 let is_small = worlds[0].0 == 1;
                 if fault.is_some() && !is_small {
                     continue;

@@ -47,8 +47,8 @@ fn a_past_is_the_state_that_its_writes_lead_to() {
         let state = model.initial();
         state.nodes.iter().map(|host| copies(host)).collect::<Vec<_>>()
     };
-    // All owners hear of the first put. The second is made while n2 is down, so n3 keeps a hint for
-    // it.
+    // The first put reaches all owners. The second put happens while n2 is down, so n3 keeps a hint
+    // for n2.
     let steps = r#""put k@0", "get k@0", "put k@1", "get k@1""#;
     let setup = r#"setup = ["call 0", "call 0", "crash 2", "call 0", "recover 2"]"#;
     let expect = "[expect]\nno-lost-write = \"holds\"\ndurable-f = \"holds\"\nregular = \"holds\"";

@@ -45,8 +45,8 @@ fn what_breaks_a_promise_has_a_run_that_shows_it() {
     }
 }
 
-/// The rules answer for clusters that are too large to search. They must agree with every search in
-/// the table.
+/// `dynamo promises` uses rules to answer for clusters that are too large to search. These rules
+/// must agree with every search result in the precomputed table.
 #[test]
 fn rules_say_what_every_row_of_the_table_says() {
     let mut compared = 0;
@@ -66,7 +66,8 @@ fn rules_say_what_every_row_of_the_table_says() {
     assert_eq!(compared, 78 * 7);
 }
 
-/// The theorems are about the model. The table's searches of the real core must agree with them.
+/// The theorems are proved for an abstract model, while the precomputed table comes from searches
+/// of the real protocol code. The table must not contradict any theorem.
 #[test]
 fn no_search_of_the_table_contradicts_a_theorem() {
     let mut compared = 0;
@@ -119,8 +120,8 @@ fn a_theorem_applies_only_within_its_assumptions() {
     }
 }
 
-/// With last-writer-wins the table has no column for `linearizable`, so the rule is compared with a
-/// search.
+/// The precomputed table has no result for `linearizable` under last-writer-wins. So this test
+/// compares the rule for that case with a new search.
 #[test]
 fn the_last_writer_gives_a_single_copy_where_reads_are_right() {
     let asked = [
@@ -279,7 +280,8 @@ fn advice_comes_from_the_neighbours() {
         remedies.iter().map(|one| (changes(&one.changes), one.broken_by.is_empty())).collect()
     };
     let (whole, partly) = (true, false);
-    // No choice of R or W makes reads monotonic under every single fault.
+    // The advice is only a partial remedy, because no choice of R or W makes reads monotonic under
+    // every single fault.
     assert_eq!(
         advice("322-strict-async", Promise::MonotonicReads),
         [("read-repair=blocking".into(), partly)]
@@ -290,7 +292,8 @@ fn advice_comes_from_the_neighbours() {
     );
     assert_eq!(advice("322-strict-async", Promise::DurableF), [("w=3".into(), whole)]);
     assert_eq!(advice("322-sloppy-async", Promise::Regular), [("quorum=strict".into(), whole)]);
-    // This cluster has a node that is not an owner, so strict quorums are not enough.
+    // There is no advice here. This cluster has a node that is not an owner, so even a change to
+    // strict quorums would not make reads monotonic.
     assert_eq!(advice("313-sloppy-blocking", Promise::MonotonicReads), []);
 }
 

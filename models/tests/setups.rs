@@ -63,7 +63,8 @@ fn a_setup_is_printed_as_it_is_read_and_named_with_the_verdict() {
 
 #[test]
 fn a_setup_that_cannot_happen_is_refused() {
-    // The put can still be answered, so its timeout would be a fault.
+    // This setup is refused: the put can still be answered, so its timeout would be a premature
+    // one, which is a fault.
     let premature = "\"call 0 late 1\", \"request-timeout 0\"";
     for (setup, step) in [
         ("\"moving\"", "moving"),

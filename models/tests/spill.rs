@@ -55,7 +55,7 @@ impl Graph {
     fn of(seed: u64, states: usize) -> Graph {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
         let state = |_| {
-            // Some states have no steps, so that agreement can be out of reach.
+            // Give a few states no successors, so that some runs can never reach agreement.
             let steps = 0..if random.random_ratio(1, 200) { 0 } else { random.random_range(2..6) };
             (steps.map(|_| random.random_range(0..states)).collect(), random.random())
         };

@@ -149,8 +149,8 @@ fn after(model: &DoorModel, actions: impl IntoIterator<Item = DoorAction>) -> Do
     actions.into_iter().fold(init, step)
 }
 
-/// A message that an actor ignores stays in the network and may take effect later, except in an
-/// ordered network. In our model every delivery consumes the message.
+/// In Stateright, a message that an actor ignores stays in the network and may take effect later,
+/// except in an ordered network. Our model avoids this: every delivery consumes the message.
 #[test]
 fn ignored_messages_stay_in_the_network() {
     assert!(can(door_model(Network::new_ordered), "ignored"));
@@ -158,8 +158,9 @@ fn ignored_messages_stay_in_the_network() {
     assert!(!can(model, "ignored"), "a knock on the shut door is gone");
 }
 
-/// Without a lossy network, a message to a crashed actor waits until the actor is back. Our model
-/// may lose it without spending a budget, because hints exist for exactly this case.
+/// In Stateright, a message to a crashed actor waits until the actor is back, unless the network is
+/// lossy. Our model may lose such a message without counting a fault, because hinted handoff exists
+/// for exactly this case.
 #[test]
 fn messages_to_a_crashed_actor_are_held() {
     let model = door_model(Network::new_unordered_nonduplicating).max_crashes(1);

@@ -191,8 +191,8 @@ fn of<T: FromIterator<u8>>(numbers: &[u8]) -> T {
     numbers.iter().copied().collect()
 }
 
-/// Stateright's sets hash their elements without the length, so two adjacent sets can have the same
-/// hash as two others. Our states contain no such set.
+/// Stateright's sets hash their elements without the length. So the pair of sets `({1}, {})` has
+/// the same hash as `({}, {1})`. Our states avoid the defect by not using these sets.
 #[test]
 fn adjacent_hashable_sets_collide() {
     type Sets = (HashableHashSet<u8>, HashableHashSet<u8>);

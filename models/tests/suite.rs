@@ -1,6 +1,6 @@
-//! The whole default suite. Every verdict is as the files expect, the number of states does not
-//! change unnoticed, and every property is refuted in some scenario. A property that cannot fail
-//! would prove nothing.
+//! Runs the default suite of scenarios. Every verdict must match its scenario file, and the state
+//! counts must match a golden file. Every property must also be refuted in some scenario, because a
+//! property that cannot fail would prove nothing.
 
 use crate::{GOLDEN, SCENARIOS, is_whole, suite_up_to};
 use dynamo_models::check::{Judgement, Options, Outcome, Report, Verdict, check};

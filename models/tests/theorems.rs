@@ -102,7 +102,8 @@ fn a_limit_leaves_what_fewer_faults_do() {
         let found: Vec<_> = some.ways.iter().map(size).collect();
         assert_eq!(found, few, "{}", all.property);
     }
-    // A property that breaks without faults is not searched any further.
+    // At least three properties must have been searched with fewer than `MOST` faults. The search
+    // of a property stops if the property is violated even with no fault.
     assert!(short >= 3, "{short}");
 }
 

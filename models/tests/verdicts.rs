@@ -72,7 +72,7 @@ const REFUTED: [(&str, &str, &str, &str); 11] = [
         "disk-losses=1",
         "monotonic-reads",
     ),
-    // A forwarded put arrives late, and wins.
+    // A forwarded put arrives late, and overwrites a newer put under last-writer-wins.
     (
         "nodes=4 n=3 r=2 w=2 read-repair='blocking' versioning='last-writer-wins'",
         "put k@3,put k@0,get k@0",
@@ -92,7 +92,7 @@ const REFUTED: [(&str, &str, &str, &str); 11] = [
         "crashes=1",
         "converges",
     ),
-    // The get before the second put is stale.
+    // The write is lost after the get before the second put returns a stale value.
     (
         "nodes=3 n=3 r=1 w=2 read-repair='off' versioning='vector-clock'",
         "get k@0,put k@0,get k,put k@0",

@@ -29,8 +29,8 @@ impl Bandwidth {
         Bandwidth { bytes_per_ms: mbit * 125.0, outgoing: idle.clone(), incoming: idle }
     }
 
-    /// Queues a datagram on the sender's and the receiver's link at once. Returns the time at which
-    /// it has passed both links, or `None` if a queue is full.
+    /// Queues a datagram on both the sender's and the receiver's link. Returns the time at which it
+    /// has passed both links, or `None` if a queue is full.
     pub(super) fn pass(
         &mut self,
         (from, to): (Place, Place),
@@ -56,7 +56,7 @@ mod tests {
 
     #[test]
     fn senders_share_the_link_of_their_receiver_until_its_queue_is_full() {
-        // A datagram takes 1 ms.
+        // At 8 Mbit/s, each datagram of this test occupies a link for 1 ms.
         let (mut links, now) = (Bandwidth::new(8.0, 3), Time::default());
         let mut pass = |from, to| {
             let passed = links.pass((Place::Node(from), Place::Node(to)), 958, now);

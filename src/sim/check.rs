@@ -121,7 +121,8 @@ impl Setup {
 
     /// Whether a violation of this property fails the simulation.
     pub fn must_hold(&self, property: Property) -> bool {
-        // Only dotted versions have dots.
+        // Check `unique-dots` only with dotted version vectors, because other versioning schemes
+        // have no dots.
         let is_judged =
             property != Property::UniqueDots || self.cluster.versioning == Versioning::Dotted;
         let is_demanded = judgement(property) == Judgement::Demanded;
@@ -129,7 +130,7 @@ impl Setup {
         is_judged && is_expected || self.holds.contains(&property)
     }
 
-    /// The configuration of the core.
+    /// Builds the protocol core's configuration from this setup.
     pub fn config(&self) -> Result<Config> {
         self.cluster.config(self.members()).map_err(|error| anyhow::anyhow!("[cluster]: {error}"))
     }
@@ -148,7 +149,8 @@ impl Setup {
 }
 
 impl Event {
-    /// The nodes that the event names; `None` unless it has exactly one fault.
+    /// Returns the nodes that this event's fault affects. Returns `None` if the event has no fault,
+    /// or more than one.
     fn nodes(&self) -> Option<Vec<u32>> {
         let one = |node: &Option<u32>| node.map(|node| vec![node]);
         let named = [
@@ -166,7 +168,7 @@ impl Event {
 }
 
 impl Mix {
-    /// The weights in the order of the fields.
+    /// Returns the weights of the five operations: get, put, update, blind put and delete.
     pub(super) fn weights(&self) -> [f64; 5] {
         [self.get, self.put, self.update, self.blind, self.delete]
     }

@@ -131,7 +131,7 @@ impl World {
 
     fn begin_session(&mut self, client: u32) {
         self.sessions.push(client);
-        // Sessions count from 1.
+        // Session numbers start at 1, so the number of sessions is the newest session's number.
         let session = self.sessions.len() as u64;
         let asking = &mut self.clients[client as usize];
         let line = std::mem::take(&mut asking.line);
@@ -187,7 +187,8 @@ impl World {
         }
     }
 
-    /// Reads the key of a probe some time after its put was acknowledged, in a new session.
+    /// Sends the get of a staleness probe, in a new session. Called some time after the probe's put
+    /// was acknowledged.
     pub(super) fn probe(&mut self, client: u32, key: u32, probe: usize) {
         if !self.has_ended {
             self.begin_session(client);
@@ -221,7 +222,7 @@ impl World {
         }
         if let Task::Probe(probe) = waiting.task {
             self.outcome.probe(self.setup.load.probes_ms[probe], probe, is_regular);
-            // How many of the copies that the get used already had the value.
+            // Record how many of the replicas that answered this get already had the probe's value.
             let is_fresh = |node: &&NodeId| self.fresh.get(&(waiting.id, **node)) == Some(&true);
             self.outcome.fresh_copies.record(replicas.primaries.iter().filter(is_fresh).count());
         }

@@ -17,14 +17,15 @@ pub(super) struct Disk {
     /// An undo log for uncommitted writes. For each record written since the last commit, it holds
     /// the record's entries in `visible` and `durable` at that commit.
     committed: BTreeMap<RecordKey, (Option<Record>, Option<Option<Record>>)>,
-    /// Whether the next commit changes more than rollback counters.
+    /// Whether any uncommitted write changes a record other than a rollback counter.
     has_news: bool,
     /// Whether the next commit has a durable write.
     pub(super) must_sync: bool,
     /// The changes of objects since the last call of [`Disk::take_changes`]. The simulator collects
     /// them at each commit.
     changes: Vec<Change>,
-    /// Whether a crash restores the disk as it was at the last flush, like a backup.
+    /// If true, a crash undoes all writes since the last flush, even durable ones. This simulates
+    /// restoring the disk from a backup.
     goes_back: bool,
     /// Whether a replay has marked the disk as full. A crash clears this.
     pub(super) is_full: bool,

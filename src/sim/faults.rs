@@ -8,7 +8,8 @@ use anyhow::Result;
 use dynamo_shell::latency::Draws;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
-/// How long random faults last, in the order of [`Faults::repeated`].
+/// The distributions of the durations of random faults: one for each kind of fault, in the order of
+/// [`Faults::repeated`].
 pub(super) struct Lengths([Option<Draws>; 4]);
 
 impl Lengths {

@@ -63,7 +63,8 @@ pub(super) struct Host {
 /// Added to all clocks, so that a clock that is behind never shows a negative time.
 const BEGINNING_US: i64 = 1_000 * MAX_SKEW_MS as i64;
 
-/// The number of the first random stream for nodes.
+/// Each node process has its own stream of random numbers. The ids of these streams start at this
+/// number.
 const NODES: u64 = 16;
 
 /// The startup settings of a simulated node, with the default timers and queues.
@@ -335,7 +336,8 @@ impl World {
                 } => (id, key),
                 _ => continue,
             };
-            // Each probe has a key of its own, so any object is the right value.
+            // Each probe writes its own key only once. So if the node has any object for the key,
+            // it has the probe's value.
             let core = self.hosts[node as usize].node();
             self.fresh.entry((id, core.id())).or_insert(core.store().object(&key).is_some());
         }

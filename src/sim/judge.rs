@@ -48,7 +48,8 @@ pub const fn judgement(property: Property) -> Judgement {
         Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => {
             Judgement::Counted
         }
-        // `refinement.rs` checks `refines`, with a result of its own.
+        // The property `refines` is checked separately, in `refinement.rs`, which reports its own
+        // result.
         Property::Refines
         | Property::BoundedSiblings
         | Property::Linearizable

@@ -326,7 +326,7 @@ impl Live {
 
     fn are_equal(&mut self) -> bool {
         let ring = self.ring();
-        // For each key: one copy, and the number of owners that have an equal one.
+        // For each key, keep the first copy found, and count the owners whose copy equals it.
         let mut known: BTreeMap<&Key, (&Object, usize)> = BTreeMap::new();
         for host in &self.world.hosts {
             for (key, object) in host.node().store().copies() {

@@ -98,7 +98,7 @@ impl World {
             .flat_map(|node| [(node, put.clone()), (node, Operation::Get)])
         {
             let kind = if operation == Operation::Get { "get" } else { "put" };
-            // A key that no client uses.
+            // Use the key `last`, because no simulated client uses it.
             self.ask_by_hand(node, Key::from("last"), operation);
             let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
             while self.by_hand.is_empty() && self.step(end) {}
@@ -114,7 +114,7 @@ impl World {
         }
     }
 
-    /// Passes the merge of all copies of a key, hints included, to the oracle.
+    /// Merges all copies of a key, including hints, and passes the result to the history checker.
     pub(super) fn merge_all(&mut self, key: u32) {
         let name = name_of(key);
         let list = self.config.ring().preference_list(&name);

@@ -16,7 +16,8 @@ pub struct Outcome {
     pub events: u64,
     /// Number of datagrams.
     pub packets: u64,
-    /// Tasks that clients began.
+    /// The number of tasks that clients began. A task is one request, or a pair such as a get
+    /// followed by a put.
     pub requests: u64,
     /// Simulated time until the clients stopped, in nanoseconds.
     pub load_ns: u64,
@@ -36,7 +37,8 @@ pub struct Outcome {
     /// the probe's get read.
     #[serde(default)]
     pub fresh_copies: Tally,
-    /// Stale gets by the age of the latest write.
+    /// The numbers of all gets and of stale gets, grouped by the time since the key's latest
+    /// acknowledged write.
     pub staleness: Staleness,
     /// The results for each entry of `probes-ms`.
     pub probes: Vec<Probe>,

@@ -42,8 +42,8 @@ pub type Sent = (NodeId, NodeId, View, Message);
 const CLIENTS: Place = Place::Client(0);
 
 impl Stepped {
-    /// A cluster of `nodes` nodes that have not been started. With `goes_back`, a crash restores a
-    /// disk as it was at its last flush.
+    /// Creates a cluster of `nodes` nodes that have not been started. If `goes_back` is true, a
+    /// crash undoes all of a node's writes since its last flush.
     pub fn new(config: Arc<Config>, nodes: u32, goes_back: bool) -> Result<Stepped> {
         Ok(Stepped {
             config,

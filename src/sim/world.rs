@@ -58,7 +58,8 @@ pub(super) struct World {
     pub(super) clients: Vec<Client>,
     /// The client of each session. Sessions are numbered from 1.
     pub(super) sessions: Vec<u32>,
-    /// Clients without a task, in an open loop or between two batches.
+    /// The clients that have nothing to do. They wait for the next request of an open-loop load, or
+    /// for the next batch.
     pub(super) idle: Vec<u32>,
     pub(super) load: Load,
     pub(super) judge: Judge,

@@ -132,7 +132,8 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     let promise: Option<Promise> = query.parsed("promise")?;
     let promise = promise.ok_or_else(|| Refusal::new("No promise is named."))?;
     let mut find = |promise| Answer::find(&cluster, promise, faults, work.limits, work.report);
-    // If faults alone already lose a write, `durable-f` (one more lost disk) adds nothing.
+    // Show nothing for `durable-f` if `no-lost-write` is already violated. `durable-f` allows one
+    // more lost disk, so it is violated too.
     if promise == Promise::DurableF && find(Promise::NoLostWrite)?.holds() == Some(false) {
         return Ok(html! {});
     }

@@ -176,7 +176,7 @@ impl Page {
         ));
     }
 
-    /// Writes into a field of a form, as a reader does.
+    /// Sets the value of a form field, as a user would.
     #[track_caller]
     pub(crate) fn fill(&mut self, field: &str, value: &str) {
         let set = format!(

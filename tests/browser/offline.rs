@@ -64,7 +64,8 @@ fn verdicts(page: &mut Page, root: &Path) {
     }
 }
 
-/// The unique states of both passes in a line such as `65/76/8 | -; no-lost-write 2`.
+/// Returns the total number of unique states of both search passes. `counts` comes from a line of
+/// the golden file, such as `65/76/8 | -; no-lost-write 2`.
 fn states(counts: &str) -> u64 {
     let passes = counts.split("; ").next().unwrap_or_default().split(" | ");
     passes.filter_map(|pass| pass.split('/').next()?.parse::<u64>().ok()).sum()

@@ -44,7 +44,7 @@ fn run(page: &mut Page, address: &str) {
     page.wait("document.querySelectorAll('#here .choices li').length > 1");
     page.click("#here button", "What can still go wrong");
     page.wait("document.querySelector('#here .promises li')");
-    // Take another step than the run did.
+    // Branch off: choose a step that the original run did not take.
     page.click("#here .choices li:not(.taken) a", "");
     page.wait("!document.querySelector('.player:not(.ended) .end')");
     page.settle();

@@ -76,8 +76,8 @@ fn one_page_is_enough(model: &ClusterModel, state: &State, action: &Action) -> S
     }
 }
 
-/// A refill from N-W+1 nodes (here, one node) is not enough. The lost disk may have accepted a put
-/// that so far only the put's coordinator also holds.
+/// After a disk loss, it is not enough to refill from N-W+1 nodes (here, one node). The node may
+/// have acknowledged a put before the loss, and the put's coordinator may now have the only copy.
 #[test]
 fn a_lost_disk_that_hears_n_minus_w_plus_one_hides_a_write() {
     let toml = LOST_DISK
@@ -123,8 +123,8 @@ fn pages_of_lost_disks_count(model: &ClusterModel, state: &State, action: &Actio
     model.step(state, action)
 }
 
-/// n1 accepts the put and loses its disk. It fetches the copies of n2 before the put arrives there,
-/// and the copies of n0 after n0 has lost its disk too.
+/// n1 stores a put and then loses its disk. n1 refills from n2 before the put arrives at n2, and
+/// from n0 after n0 has lost its disk too. So the refill misses the put.
 #[test]
 fn another_lost_disk_hides_a_write_if_nothing_is_fetched_again() {
     let toml = LOST_DISK

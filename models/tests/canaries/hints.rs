@@ -44,8 +44,8 @@ fn a_hint_acknowledged_before_it_is_durable_is_lost_in_a_crash() {
         .edit("[[client]]", "durability = \"buffered\"\n[[client]]")
         .edit("[expect]", "crashes = 1\n[expect]")
         .edit(", \"put k@1\"]", "]");
-    // The client puts only while n1 suspects n0. So n0 has the value from the handoff only, and a
-    // crash of n0 shows whether the confirmed hint was durable.
+    // Allow the put only while n1 suspects n0, so that n0 receives the value only as a hint. A
+    // crash of n0 then shows whether n0 had made the hint durable before it confirmed the hint.
     let hinted = |state: &State, action: &Action| match action {
         Action::Crash(at) => *at == node(0),
         Action::Call { .. } if state.run.clients[0].done == 1 => {

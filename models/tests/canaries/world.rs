@@ -1,5 +1,5 @@
-//! Runs a canary: a small scenario that keeps its properties, and loses them when one mechanism is
-//! broken.
+//! Runs a canary: a small scenario whose properties hold with the real protocol, and are refuted
+//! when one mechanism is broken.
 
 use dynamo_models::explore::{Agreement, Duty, Exploration, Limits, Marks, Space, explore};
 use dynamo_models::hashed::Hashed;
@@ -11,7 +11,8 @@ use dynamo_protocol::message::Message;
 /// A step function with a broken mechanism.
 pub(crate) type Step = fn(&ClusterModel, &State, &Action) -> State;
 
-/// A small scenario. `may` restricts its actions, to keep the space small.
+/// A small scenario for a canary test. Only the actions for which `may` returns true are explored,
+/// which keeps the state space small.
 pub(crate) struct World {
     pub(crate) model: ClusterModel,
     may: fn(&State, &Action) -> bool,

@@ -1,4 +1,5 @@
-//! Tries to refute that deleted values stay deleted while tombstones expire and no fault happens.
+//! Searches for counterexamples to this claim: without faults, deleted values stay deleted even if
+//! tombstones expire.
 
 use super::draw::{self, Rng, one_of};
 use super::{MAX_STATES, limits, seeds};
@@ -7,7 +8,8 @@ use dynamo_models::scenario::{Fault, Faults, Op, Property, Scenario, Step};
 use dynamo_models::trace::{Found, counterexample};
 use rand::{RngExt as _, SeedableRng as _};
 
-/// Searches a random scenario of a cluster whose answer is "Yes"; `None` for another answer.
+/// Draws a random cluster. If the answer for that cluster is "Yes", searches a random scenario for
+/// a counterexample. Otherwise returns `None`.
 fn tried(seed: u64, faults: Faults) -> Option<Found> {
     let rng = &mut Rng::seed_from_u64(seed);
     let cluster = draw::cluster(rng);

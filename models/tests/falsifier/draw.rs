@@ -66,8 +66,8 @@ pub(super) fn claim(rng: &mut Rng) -> Claim {
     let mut most = one_of(rng, &[0, 1, 1, 1, 1, 1, 1, 2]);
     let mut searches = if most == 2 || rng.random_bool(0.15) { MAX_SEARCHES } else { 0 };
     loop {
-        // Only a search can show that a property holds with two faults. With no search left, allow
-        // one.
+        // A claim about two faults needs a search. So if no more searches are allowed, draw a claim
+        // about at most one fault.
         most = if searches == 0 { most.min(1) } else { most };
         let cluster = cluster(rng);
         let is_settled = is_settled(&cluster, promise, most);

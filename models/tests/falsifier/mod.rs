@@ -1,8 +1,9 @@
-//! Tries to refute each "Yes" of `dynamo promises` in random scenarios within its terms. A
-//! refutation fails the test, and prints a scenario for `dynamo check`.
+//! Searches for a counterexample to each "Yes" answer of `dynamo promises`, in random scenarios
+//! that meet the answer's conditions. A counterexample fails the test, which then prints the
+//! scenario for `dynamo check`.
 //!
-//! `cargo test` takes a sample. `FALSIFY=0..10000 cargo test --test models falsifier::no_yes --
-//! --nocapture` takes those seeds.
+//! `cargo test` runs a sample of seeds. To choose the seeds, run `FALSIFY=0..10000 cargo test
+//! --test models falsifier::no_yes -- --nocapture`.
 
 mod deletes;
 mod draw;
@@ -28,7 +29,7 @@ use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::ops::Range;
 
-/// The seeds of the sample.
+/// The random seeds that `cargo test` uses by default.
 const SAMPLE: Range<u64> = 0..80;
 
 /// The state limit of one scenario, in the exhaustive searches.
@@ -54,8 +55,8 @@ fn limits(states: u64) -> Limits {
 
 fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
     let model = model_for(scenario, Some(claim.property)).expect("a cluster");
-    // If the scenario has no abstraction, the first stage of the search gets all the states,
-    // because the later stages would take seconds.
+    // If the scenario has no abstraction, give the whole state limit to the first stage of the
+    // search. The later stages would take seconds.
     let has_abstraction = Abstraction::refusal(scenario).is_none();
     let first_states = if has_abstraction { MAX_STATES / 10 } else { MAX_STATES };
     let strategy = Strategy { first_states, ..limits(MAX_STATES).into() };
@@ -145,14 +146,14 @@ fn false_claims() -> Vec<Claim> {
     let (last, clocks) = (Versioning::LastWriterWins, Versioning::VectorClock { limit: None });
     let sloppy = Settings { versioning: clocks, ..Settings::new(3, 2, 2) };
     let claims: [(u8, Settings, Property, &[Condition]); 6] = [
-        // A node that is not an owner coordinates the get, and a disk is lost.
+        // These claims fail if a node that is not an owner coordinates the get, and a disk is lost.
         (3, strict(2, 1, 2, Versioning::Dotted), MonotonicReads, &[]),
         (3, strict(2, 1, 2, last), Linearizable, &[ClocksAgree]),
-        // A forwarded put arrives late.
+        // These claims fail if a forwarded put arrives late.
         (4, strict(3, 2, 2, last), NoLostWrite, &[OneWriter, ClocksAgree]),
         (4, strict(3, 2, 2, last), ReadYourWrites, &[OneWriter, ClocksAgree]),
         (4, strict(3, 2, 2, last), Regular, &[OneWriter, ClocksAgree]),
-        // The get before the put is stale.
+        // This claim fails if the get before the put returns a stale value.
         (4, sloppy, NoLostWrite, &[OneWriter, GetsFirst]),
     ];
     let claim =

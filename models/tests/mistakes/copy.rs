@@ -1,5 +1,5 @@
-//! A copy of the workspace whose core contains all mistakes. An environment variable selects the
-//! one that a process makes.
+//! Builds a copy of the workspace with all deliberate mistakes planted in its source. At run time,
+//! an environment variable enables one of the mistakes.
 
 use crate::list::{CORE, Mistake, REDUCTIONS, SHELL};
 use crate::weave::{Place, find, weave};
@@ -121,7 +121,8 @@ impl Copy {
             .flat_map(|skipped| CORE_TESTS.map(|tests| (tests, skipped)));
         runs.find_map(|(tests, skipped)| {
             let mut cargo = self.cargo();
-            // Proptest would save the failure and repeat it for the next mistake.
+            // Do not let Proptest save a failing input, because it would run that input again for
+            // the next mistake.
             cargo.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
             run(cargo.args(tests).arg("--").args(skipped), mistake)
         })

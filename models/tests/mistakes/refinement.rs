@@ -4,7 +4,7 @@ use crate::copy::Copy;
 use crate::everything;
 use crate::list::{CORE, Mistake};
 
-/// The limit of states in one scenario, for a mistake that is expected to be caught.
+/// The state limit in one scenario, for a mistake that `refines` is expected to catch.
 const STATES: u64 = 5_000;
 
 /// The state limit in one scenario, for a mistake that `refines` is not expected to catch. The

@@ -24,7 +24,8 @@ fn main() -> ExitCode {
     scenarios.sort_by_cached_key(|(name, _)| size(name));
     for (name, mut scenario) in scenarios {
         (scenario.expect, scenario.reaches) = (vec![(Property::Refines, None)], Vec::new());
-        // A mistake may also make a setup impossible. That says nothing about refinement.
+        // Skip the scenario if the mistake makes its setup steps impossible. That failure is not a
+        // deviation from the proved model.
         let Ok(report) = check(&scenario, &Options::from(limits), &mut |_| true) else { continue };
         if report.refinement() == Refinement::Refuted {
             let trace = report.finding("refines").and_then(|finding| finding.trace);

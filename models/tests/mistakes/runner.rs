@@ -41,7 +41,8 @@ fn main() -> ExitCode {
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
-        // A mistake may also make a setup impossible. That says nothing about the properties.
+        // Skip the scenario if the mistake makes its setup steps impossible. That failure is not a
+        // violation of a property.
         let report = check(scenario, &Options::from(limits), &mut |_| true).ok()?;
         println!("{name}: {} states", report.unique());
         if tells {
@@ -93,7 +94,7 @@ fn tell(report: &Report) {
     }
 }
 
-/// The name and the number of states of a scenario, from a line of the golden file.
+/// Parses a line of the golden file into a scenario's name and its number of states.
 fn size(line: &str) -> Option<(&str, u64)> {
     let (name, counts) = line.split_once(": ")?;
     let of_pass = |pass: &str| pass.trim().split('/').next()?.parse::<u64>().ok();

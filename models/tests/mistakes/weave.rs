@@ -8,7 +8,7 @@ use std::ops::Range;
 /// The source files in which mistakes are planted: name and text.
 pub(crate) type Sources = [(String, String)];
 
-/// A mistake, and the place of the text that it replaces.
+/// A planted mistake: the position of the source text that it replaces, and the new text.
 pub(crate) struct Place {
     /// The index of the file in the sources.
     pub(crate) file: usize,

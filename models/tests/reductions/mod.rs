@@ -1,7 +1,7 @@
-//! Reductions do not change verdicts. There are three: the abstraction, the removal of irrelevant
-//! messages, and symmetry between equal clients. Each small scenario is explored with and without
-//! them. `packed` compares the model with its form for searches. Other tests show that a wrong
-//! reduction is noticed.
+//! Tests that state-space reductions do not change verdicts. There are three reductions: the
+//! abstraction, the removal of irrelevant messages, and symmetry between equal clients. Each small
+//! scenario is explored with and without them. The module `packed` compares the model with the
+//! compact form that searches use. Other tests show that a wrong reduction is noticed.
 
 mod abstraction;
 mod messages;
@@ -42,7 +42,8 @@ fn explored_up_to<S: Space<Action = Action>>(
 /// Maps each violated property and set of faults to the length of its counterexample.
 type Breaks = BTreeMap<(Property, String), usize>;
 
-/// The refutations of an exploration. `model` replays each trace to count its faults.
+/// Returns the length of each counterexample in `done`, by property and set of faults. `model`
+/// replays each trace to count its faults.
 fn found(model: &ClusterModel, done: &Exploration<Action>) -> Breaks {
     let spent = |trace: &[Action]| {
         let step = |state, action: &Action| {
@@ -101,7 +102,8 @@ impl Compared {
     }
 }
 
-/// A cluster with a wrong reduction: `next` drops actions, and `after` changes states.
+/// A cluster model with a deliberately wrong reduction. The function `next` removes some of the
+/// possible actions, and the function `after` edits the state after each step.
 struct Bold {
     model: ClusterModel,
     next: fn(&State, Vec<Action>) -> Vec<Action>,
@@ -155,7 +157,8 @@ fn is_too_bold(
 ) -> bool {
     let asked: Vec<Property> = whole.asked().collect();
     let bold = Bold { model: whole.clone(), next, after };
-    // Some wrong reductions only show in larger scenarios.
+    // Use a higher state limit, because some wrong reductions change the result only in larger
+    // scenarios.
     let most = 3 * MOST_STATES;
     let all = explored_up_to(most, whole, &asked);
     found(whole, &all) != found(whole, &explored_up_to(most, &bold, &asked))

@@ -1,4 +1,4 @@
-//! The symmetry reduction: clients that are alike start in one order only.
+//! Tests the symmetry reduction, which lets interchangeable clients start in only one order.
 
 use super::{Compared, explored, is_too_bold, passes};
 use crate::{sampled, stride};
@@ -94,8 +94,8 @@ fn faults(cluster: &Cluster) -> Vec<Faults> {
     faults
 }
 
-/// One in this many scenarios is tested. `mistakes/reductions.toml` lists the mistakes that the
-/// sample must detect.
+/// The test runs only one of every `SAMPLE` scenarios. This sample must still detect the mistakes
+/// in `mistakes/reductions.toml`.
 const SAMPLE: usize = 7;
 
 #[test]
@@ -137,8 +137,8 @@ fn of_three_that_are_alike_a_sixth_is_explored() {
     );
 }
 
-/// Clients and keys are not interchangeable if something compares their names. Then the reduction
-/// must refuse.
+/// Clients or keys are not interchangeable if the protocol depends on the order of their names. The
+/// model must not use symmetry reduction in such scenarios.
 #[test]
 fn symmetry_is_refused_where_names_have_an_order() {
     let cluster = clusters()[0];
@@ -177,7 +177,8 @@ fn symmetry_is_refused_where_names_have_an_order() {
             .unwrap_or_else(|error| panic!("{error}"));
     joins.clients = vec![joins.clients[0].clone(); 2];
     refused(joins);
-    // Anti-entropy, reaping and hints go through keys in their order.
+    // Anti-entropy, tombstone removal and hinted handoff process keys in sorted order. So with
+    // these features, clients with different keys are not interchangeable.
     let compared = with(cluster, |it| it.anti_entropy = true);
     let reaped = with(cluster, |it| it.reap = true);
     let sloppy = with(cluster, |it| it.quorum = Quorum::Sloppy);
@@ -233,8 +234,9 @@ fn symmetry_that_is_not_there_is_caught() {
     let no = Faults::default();
     let lost = Faults::of([(Fault::DiskLoss, 1)]);
     let worlds: [(&[&[&str]], Faults); 5] = [
-        // A node that has lost its disk refuses all sessions up to the newest one that had started.
-        // So any client but the last may be refused if it starts late.
+        // Clients are not interchangeable after a disk loss. The node then refuses all sessions up
+        // to the newest one that had started, so any client except the last may be refused if it
+        // starts late.
         (ALIKE[1], lost),
         (ALIKE[3], lost),
         (ALIKE[5], lost),

@@ -1,5 +1,6 @@
-//! The keys for failure handling: fallbacks, handoff, anti-entropy, durability, reaping, lost disks
-//! and partitions, and the mechanisms that an exploration must reach.
+//! Tests the scenario settings for failure handling: fallbacks, handoff, anti-entropy, durability,
+//! reaping, lost disks and partitions. Also tests the list of mechanisms that an exploration must
+//! reach.
 
 use super::{GOOD, parse, refused, step, three};
 use dynamo_models::check::{Report, check};

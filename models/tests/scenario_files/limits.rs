@@ -1,4 +1,5 @@
-//! A file at a limit is accepted, a file beyond it is refused.
+//! Tests the size limits of scenario files. A file exactly at a limit is accepted, but a file
+//! beyond the limit is refused.
 
 use super::{GOOD, alone, edited, parse, refused, three};
 use dynamo_models::scenario::{

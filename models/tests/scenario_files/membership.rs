@@ -1,4 +1,4 @@
-//! The table `[membership]`.
+//! Tests the table `[membership]` of scenario files.
 
 use super::{GOOD, parse, refused};
 use dynamo_models::scenario::{Gossip, MAX_OPERATORS, Membership, Move, Order};

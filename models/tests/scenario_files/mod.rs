@@ -257,8 +257,8 @@ fn the_standard_scenario_of_one_node_asks_that_node() {
 
 #[test]
 fn the_hash_is_of_the_content() {
-    // Spell out the two settings with which the hash below was computed. They differ from the
-    // defaults.
+    // The expected hash below was computed with these two settings. They differ from the defaults,
+    // so add them to the file.
     let older = edited("\"blocking\"", "\"blocking\"\nanti-entropy = \"off\"\npartitions = 64");
     let hash = parse(&older).expect("good").content_hash();
     let reordered = older

@@ -1,4 +1,4 @@
-//! The parts that can be left out of a scenario.
+//! Tests how parts can be left out of a scenario.
 
 use super::{GOOD, failure_handling::SLOPPY, parse};
 use dynamo_models::scenario::{Part, Scenario};

@@ -1,4 +1,4 @@
-//! Strategies, weights and zones.
+//! Tests partitioning strategies, weights and zones in scenario files.
 
 use super::{GOOD, parse, refused};
 use dynamo_models::world::ClusterModel;

@@ -1,4 +1,4 @@
-//! The errors for wrong files: line and message.
+//! Tests that an invalid scenario file is refused with the right line number and message.
 
 use super::{GOOD, edited, refused};
 

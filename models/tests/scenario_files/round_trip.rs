@@ -109,8 +109,8 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
     let faults = (budgets, option::of(0..=MAX_BUDGET)).prop_map(|(budgets, total)| Faults {
         budgets: Fault::ALL.iter().copied().zip(budgets).collect(),
         total,
-        // A scenario cannot combine restored disks with the reaping of tombstones, and half of the
-        // generated clusters reap.
+        // Never generate restored disks. A scenario cannot combine them with the reaping of
+        // tombstones, which half of the generated clusters use.
         restored_disks: false,
         unnoticed: false,
         ..Faults::default()

@@ -9,7 +9,8 @@ use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{Found, Trace, counterexample, model_for};
 use dynamo_models::world::ClusterModel;
 
-/// With R + W <= N, a client that reads twice can read an older value the second time.
+/// A scenario that violates `monotonic-reads`. Because R + W <= N, a client's second get can return
+/// an older value than its first get.
 const STALE: &str = r#"format = 1
 title = "Reads of one replica go backwards"
 [cluster]
@@ -56,7 +57,7 @@ fn scenario(text: &str) -> Scenario {
     Scenario::parse(text, "inline.toml").expect("a good scenario")
 }
 
-/// A shortest counterexample.
+/// Returns a shortest counterexample to `property` in the scenario `text`.
 fn refuted(text: &str, property: Property) -> Trace {
     let scenario = scenario(text);
     match counterexample(&scenario, Some(property), Limits::default(), &mut |_| true) {

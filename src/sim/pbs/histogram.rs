@@ -170,7 +170,8 @@ mod tests {
         let Quantile { ms, low, high } = all.quantile(0.9);
         assert!((ms / 900.0 - 1.0).abs() < 0.001, "{ms}");
         assert!((all.mean() / 500.5 - 1.0).abs() < 0.001, "{}", all.mean());
-        // 900 plus or minus 1.96 * sqrt(1000 * 0.9 * 0.1) = 18.6.
+        // The confidence interval should be about 900 plus or minus 18.6, because 1.96 * sqrt(1000
+        // * 0.9 * 0.1) = 18.6.
         assert!((879.0..882.0).contains(&low), "{low}");
         assert!((919.0..922.0).contains(&high.expect("enough samples")), "{high:?}");
         assert_eq!(all.quantile(0.999).high, None, "the greatest of 1000 may be too small");

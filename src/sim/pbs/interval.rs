@@ -72,13 +72,13 @@ mod tests {
 
     #[test]
     fn wilson_s_interval_is_that_of_the_textbook() {
-        // Computed by hand for 1 of 10.
+        // The expected interval was computed by hand, for 1 hit in 10 trials.
         let Proportion { p, low, high } = wilson(1, 10);
         assert_eq!(p, 0.1);
         assert!((low - 0.017_876).abs() < 1e-6 && (high - 0.404_150).abs() < 1e-6, "{low} {high}");
         let all = wilson(10, 10);
         assert_eq!((all.p, all.high), (1.0, 1.0));
-        // n / (n + z^2)
+        // If all n trials are hits, the interval's lower end is n / (n + z^2).
         assert!((all.low - 0.722_467).abs() < 1e-6, "{}", all.low);
         assert_eq!(wilson(0, 10).low, 0.0);
     }

@@ -94,7 +94,7 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Two replicas for each trial, drawn independently.
+    /// Draws two replicas for each trial, independently: one for the write and one for the read.
     fn chosen(&self, random: &mut Xoshiro256PlusPlus) -> [[usize; LANES]; 2] {
         let n = self.replicas.len();
         let one = |u: f64| n.min((u * n as f64).ceil() as usize) - 1;

@@ -33,7 +33,8 @@ fn catches_up(setup: &Setup) -> Outcome {
 
 #[test]
 fn repair_fills_a_narrow_link_and_sends_each_object_once() {
-    // Only the node with the lower id begins an exchange.
+    // Only the node with the lower id begins an anti-entropy exchange. So test both cases: the node
+    // that was down has the higher id, or the lower id.
     for (down, contact) in [(2, 0), (0, 2)] {
         let mut setup = setup("narrow.toml");
         setup.faults.events[0].crash = Some(down);

@@ -188,8 +188,8 @@ fn intervals_enclose_the_truth_as_often_as_they_say() {
         let hits = |outcome: &&Outcome| outcome.consistent().nth(at).unwrap().1.encloses(truth);
         fair(outcomes.iter().filter(hits).count());
     }
-    // The quantile is the t with p_s e^(-rate t) = 1 - q. The write is acknowledged after the first
-    // of three exponential times.
+    // Compute the exact quantiles. For visibility, the quantile q is the time t with p_s e^(-rate
+    // t) = 1 - q. The write latency is the smallest of three exponential times.
     for q in [0.5, 0.9, 0.99] {
         let visibility = (closed::stale(quorum) / (1.0 - q)).ln() / rate;
         let write = -(1.0 - q).ln() / (3.0 * rate);

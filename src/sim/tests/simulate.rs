@@ -147,7 +147,8 @@ fn contexts_do_not_grow_with_the_number_of_outages() {
     let outcome = all(&setup, 1);
     assert!(outcome.counts["faults-crashes"] > 100, "{:?}", outcome.counts);
     assert!(outcome.counts["fallback-puts"] > 30, "{:?}", outcome.counts);
-    // One actor for each node, and one more for the disk that was lost.
+    // A context may have one actor for each node, plus one for the new incarnation after the disk
+    // loss.
     let most = setup.nodes as usize + 1;
     assert!(outcome.actors.0.len() <= most + 1, "{:?}", outcome.actors);
     assert_eq!(outcome.actors.0.iter().sum::<u64>(), 2, "both keys are there in the end");
@@ -271,12 +272,14 @@ think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
         for (probe, (t, pbs)) in probes.iter().zip(pbs.consistent()) {
             assert_eq!(probe.after_ms, t);
             let (p, n) = (probe.fresh as f64 / probe.gets as f64, probe.gets as f64);
-            // Four standard deviations, because there are 14 comparisons. The seed is fixed.
+            // Allow an error of four standard deviations, because the test makes 14 comparisons.
+            // The seed is fixed, so the result does not vary.
             let most = 4.0 * (pbs.p * (1.0 - pbs.p) / n).sqrt() + (pbs.high - pbs.low);
             assert!(n > 10_000.0 && (p - pbs.p).abs() <= most, "R={r} W={w} t={t}: {p} {pbs:?}");
             if (r, w) == (1, 1) {
-                // The read uses the coordinator's own copy. One of the three owners had the value
-                // at once.
+                // With R=1, the read uses only its coordinator's copy. That copy is fresh if this
+                // owner also coordinated the put (one case in three), or if the write has arrived
+                // since.
                 let exact = 1.0 - 2.0 / 3.0 * (-0.1 * t).exp();
                 assert!((p - exact).abs() <= most, "t={t}: {p} {exact}");
             }

@@ -114,7 +114,7 @@ pub struct Clusters {
     real: Option<StartReal>,
 }
 
-/// A cluster with what the page remembers about it.
+/// A running cluster, with the state that the page keeps for it: the user's answers and selections.
 struct Watched {
     plan: Plan,
     cluster: Box<dyn Running>,

@@ -39,7 +39,7 @@ const FIELDS: &[Field<'_>] = &[
 
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The cluster, as the simulator takes it.
+    /// The cluster's description in the simulator's format.
     pub setup: Setup,
     pub gossips: bool,
     pub is_real: bool,

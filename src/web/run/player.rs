@@ -58,7 +58,8 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
     }
 }
 
-/// The kind of the run, and its heading.
+/// Returns two texts for the top of the player: the kind of run, such as "A run that succeeds", and
+/// the run's heading.
 fn headings(world: &World, run: &Trace) -> (&'static str, String) {
     let is_reached = |wanted: &Mechanism| run.reaches().iter().any(|(it, _)| it == wanted);
     let is_example = !world.reaches.is_empty() && world.reaches.iter().all(is_reached);

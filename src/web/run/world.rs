@@ -16,7 +16,8 @@ pub(super) struct World {
     pub(super) scenario: Scenario,
     /// The property that is checked first; the scenario may list others.
     pub(super) property: Option<Property>,
-    /// The mechanisms that the run is to reach, if it is an example and not a counterexample.
+    /// The mechanisms that must occur in the run. Used when the page shows an example run instead
+    /// of a counterexample.
     pub(super) reaches: Vec<Mechanism>,
     /// The link to this scenario, without the steps of a run.
     pub(super) link: Query,
@@ -32,7 +33,7 @@ pub(super) enum Origin {
     Text,
     /// An exhibit of the museum. `is_safe` selects the version in which the bug is fixed.
     Bug { exhibit: &'static Exhibit, is_safe: bool },
-    /// One of the smallest scenarios that can break a guarantee with these faults.
+    /// A small generated scenario that tests the guarantee `promise` with the given `faults`.
     Promise { asked: Query, promise: Promise, faults: FaultCounts },
 }
 
@@ -141,8 +142,8 @@ impl World {
         let Origin::Promise { promise, faults, .. } = self.from else {
             let found =
                 trace::counterexample(&self.scenario, self.property, work.limits, work.report)?;
-            // The run may use another placement of the key. Then its link must carry the scenario's
-            // text.
+            // The search may have changed the scenario to place the key on different nodes. The
+            // link must then contain the text of the changed scenario.
             if let Found::Trace(run) = &found
                 && run.model.scenario().clients != self.scenario.clients
             {
