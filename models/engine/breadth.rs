@@ -308,8 +308,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     fn keep(&mut self, end: bool) {
         let elapsed = self.elapsed();
         let Ledger { expanded, all_refuted, .. } = self.ledger;
-        // The progress can change even if no new state was expanded. That happens if nested
-        // searches have cached results, or if every property is now refuted.
+        // A new checkpoint may be needed even if no new state was expanded: nested searches may
+        // have cached new results, or every property may now be refuted.
         let is_more = all_refuted || self.ledger.known.gave_up().is_some();
         let is_due = |writer: &&mut CheckpointWriter| match end {
             true => is_more || writer.kept != Some(expanded),

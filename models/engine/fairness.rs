@@ -50,7 +50,8 @@ pub(crate) struct Graph {
     /// For each expanded state, the index in `edges` at which that state's edges end.
     ends: Vec<u64>,
     at_goal: Vec<bool>,
-    /// Maps the identifier of each `Duty::Recurring` to a small number, counting from 1.
+    /// Renumbers the recurring fairness duties: maps the 64-bit identifier in each
+    /// `Duty::Recurring` to a small number, counting from 1.
     numbers: HashMap<u64, u32>,
 }
 

@@ -17,7 +17,8 @@ use std::sync::{Arc, OnceLock};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Vec<u64>", into = "Vec<u64>")]
 pub struct Known {
-    /// The read-only entries, shared with all copies that `fork` makes for parallel searches.
+    /// The cached fingerprints that all threads share. A thread only reads this table, and adds its
+    /// new fingerprints to `own`.
     shared: Arc<HashTable<u64>>,
     own: HashTable<u64>,
     limits: Option<(Limits, Instant)>,

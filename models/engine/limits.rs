@@ -79,9 +79,9 @@ impl ProcessMemory {
         };
         let explorations = self.explorations as u64;
         match (self.taken)() {
-            // Several searches may share the limit, and only large ones stop. A search is large if
-            // it uses at least a quarter of its equal share. The threshold is low because the
-            // memory estimate can be off by a small factor.
+            // Several searches may share the limit, and only the large ones stop. A search is large
+            // if it uses at least a quarter of `limit_bytes / explorations`. The threshold is low
+            // because the memory estimate can be wrong by a small factor.
             Some(taken) => {
                 let is_large = explorations == 1 || own >= self.limit_bytes / (4 * explorations);
                 taken + growth_bytes >= self.limit_bytes && is_large

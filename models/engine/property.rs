@@ -17,7 +17,7 @@ pub struct Property {
     pub(crate) kind: PropertyKind,
 }
 
-/// How a search decides a property.
+/// The kind of a property. The kind determines how a search checks the property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PropertyKind {
     /// The property must hold in every reachable state. It is violated if

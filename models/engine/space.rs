@@ -24,9 +24,10 @@ pub trait Space: Sync {
     /// the model that the step has used.
     fn step(&self, state: &Self::State, action: &Self::Action, marks: &mut Marks) -> Self::State;
 
-    /// Like [`Space::step`], but overwrites `after`, a state from an earlier step, so that equal
-    /// parts need not be copied. Derived data that is not in the fingerprint may be left for
-    /// [`Space::judge`] to compute. That saves time, because most successors were visited before.
+    /// Like [`Space::step`], but writes the successor into `after`. That is a state left from an
+    /// earlier step, so its equal parts need not be copied. This method may skip derived data that
+    /// is not in the fingerprint, and let [`Space::judge`] compute it later. That saves time,
+    /// because most successors were visited before and never need that data.
     fn step_into(
         &self,
         after: &mut Self::State,

@@ -57,8 +57,8 @@ impl Visited {
         }
     }
 
-    /// Keeps only the first `len` states. Clears the hash table, so that no state can be found or
-    /// added correctly afterwards: use it only before a checkpoint is written.
+    /// Keeps only the first `len` states. This also clears the hash table, so later look-ups and
+    /// insertions would give wrong results. Call it only to prepare a checkpoint.
     pub(crate) fn truncate(&mut self, len: u32) {
         self.places.clear();
         self.fingerprints.truncate(len as usize);

@@ -117,8 +117,8 @@ impl ClusterModel {
             false => host.clone(),
         };
         let epoch = |(node, &epoch)| if is_down(NodeId(node)) { 0 } else { epoch };
-        // Clear the history, but keep the number of puts. The model computes the nodes' clock from
-        // that number.
+        // Clear the history, but keep the number of puts, because the model computes the time on
+        // the nodes' clocks from that number.
         let mut ghost = Ghost::new(0, false);
         let called = 0..state.run.ghost.called.len();
         ghost.called = called.fold(Puts::default(), |set, put| set.with(Puts::one(put)));

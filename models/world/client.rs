@@ -77,8 +77,9 @@ impl ClusterModel {
         }
     }
 
-    /// Adds the final read: one get of any key through any node, once all scripts have ended and
-    /// the network is empty. Scenarios with a setup have no final read, to keep them small.
+    /// Adds the actions for the *final read*: one extra get, of any key through any node. It is
+    /// possible after all client scripts have ended and the network is empty. Scenarios with a
+    /// `setup` have no final read, to keep their state space small.
     fn final_reads(&self, state: &State, actions: &mut Vec<Action>) {
         let reader = &state.run.clients[self.plan().clients()];
         let unused = reader.done == 0 && reader.waiting.is_none();

@@ -46,8 +46,8 @@ impl ClusterModel {
             }
             Action::Fire { node, timer, .. } => Some(of_timer(*node, *timer)),
             Action::Flush(_) => None,
-            // Restarts and wipes can repeat for ever, if a faulty core refuses every disk. So this
-            // fairness duty is recurring.
+            // A buggy node may refuse to start on every disk. Restarts and wipes then repeat for
+            // ever, so their fairness duty is `Recurring` and not `Once`.
             Action::Recover(_) | Action::Wipe(_) if Kind::Wipe.is_allowed(self.scenario()) => {
                 Some(Duty::Recurring(fingerprint(action)))
             }

@@ -21,8 +21,8 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
 
 impl ClusterModel {
-    /// Adds the actions in which tombstones or hints expire. This rule reads all hosts, so the
-    /// packed model does not cache its result.
+    /// Adds the actions in which tombstones or hints expire. These actions depend on all hosts, so
+    /// the compact model in `packed/` cannot cache them.
     pub(super) fn expiries(&self, state: &State, actions: &mut Vec<Action>) {
         let expiry = self.scenario().expiry;
         let running = || state.nodes.iter().filter_map(|host| host.up());

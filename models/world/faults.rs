@@ -96,8 +96,9 @@ impl ClusterModel {
                 return network
                     .any(|e| (e.from == node || e.to == node) && is_rollback_check(&e.message));
             }
-            // A straggler timeout can be premature only for a put. The put's coordinator then
-            // suspects the replicas that did not answer; a get's coordinator suspects nobody.
+            // A straggler timeout ends the wait for replicas after the quorum is reached. It can be
+            // premature only for a put, because only a put's coordinator then suspects the replicas
+            // that did not answer.
             Timer::Straggler(id) if self.plan().put_of_request(id).is_some() => id,
             _ => return false,
         };
@@ -164,8 +165,9 @@ impl ClusterModel {
             .then(|| Event::Verify(next_incarnation(state), latest_session(state)))
     }
 
-    /// Whether the node's new rollback counter is still on its way to a neighbour. The model
-    /// forbids a crash then, because the protocol cannot detect a rollback to such a recent backup.
+    /// Whether a message with the node's new rollback counter is still in flight to a neighbour.
+    /// The model does not crash the node meanwhile, because the protocol cannot detect a rollback
+    /// to a backup that the neighbours have not heard of.
     fn announces_rollback_counter(&self, state: &State, node: NodeId) -> bool {
         let tells = |e: &Hashed<Envelope>| e.from == node && is_rollback_update(&e.message);
         self.faults().unnoticed && state.network.iter().any(tells)
@@ -211,11 +213,11 @@ impl ClusterModel {
 pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> bool {
     let Envelope { from, to, ref message, .. } = *envelope;
     match timer {
-        // Two nodes run one exchange at a time.
+        // Two nodes start a new anti-entropy exchange only after their previous one has ended.
         Timer::Exchange(peer) => {
             [(node, peer), (peer, node)].contains(&(from, to)) && network::is_exchange(message)
         }
-        // The cluster runs one gossip at a time.
+        // No node starts to gossip while any gossip message is in flight.
         Timer::Gossip(_) => network::is_gossip(message),
         // The reap timer waits for every message that was in flight when the timer was set. The
         // model assumes that no message takes longer than the reap delay.
@@ -240,7 +242,7 @@ fn next_incarnation(state: &State) -> Incarnation {
     Incarnation(u64::from(state.spent.total()))
 }
 
-/// The highest session id that has sent a request.
+/// Returns the highest id among the client sessions that have sent a request.
 fn latest_session(state: &State) -> ClientId {
     let latest = |(client, script): (usize, &Hashed<Client>)| {
         let has_asked = script.waiting.is_some() || script.done > script.session;

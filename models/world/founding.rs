@@ -116,7 +116,8 @@ impl ClusterModel {
             let replaced = past.iter().filter(|other| write.over.contains(&other.write.value));
             let copy =
                 replaced.fold(versioning.empty_object(), |all, other| all.merge(&other.object));
-            // Each write has an epoch of its own, so that all dots differ.
+            // Give each write of this coordinator a different epoch, so that no two writes get the
+            // same dot.
             let taken = past.iter().filter(|other| other.coordinator == coordinator).count();
             let epoch = Epoch(taken as u64);
             let actor = Actor { node: coordinator, incarnation: Incarnation(0), epoch };

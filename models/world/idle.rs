@@ -47,8 +47,9 @@ impl ClusterModel {
         !self.is_unpruned && !self.may_begin_again()
     }
 
-    /// Whether a node can coordinate a finished put a second time. This needs both a duplicated
-    /// message or put, and a museum bug that lets a node with an empty disk accept old sessions.
+    /// Whether a node can coordinate a finished put a second time. That needs two things. A fault
+    /// must duplicate a message or a put. And a deliberate bug from the museum must let a node with
+    /// an empty disk accept old sessions.
     fn may_begin_again(&self) -> bool {
         let policy = self.config().policy();
         self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
@@ -80,7 +81,8 @@ impl ClusterModel {
             || (self.prunes_unchecked && (is_of_finished_request(state, envelope) || is_outdated()))
     }
 
-    /// Whether a layout change can make this message obsolete.
+    /// Whether a change of the cluster's layout can make this message obsolete. That applies to
+    /// gossip, and to messages that are valid only under their sender's layout.
     pub(super) fn has_view(&self, Envelope { message, .. }: &Envelope) -> bool {
         self.scenario().membership.is_some() && (message.is_bound() || is_gossip(message))
     }
@@ -136,9 +138,9 @@ impl ClusterModel {
         })
     }
 
-    /// Whether the node is unchanged after `timer` has fired. A timer that only stops being set
-    /// normally counts as no change. It does count as a change while the node verifies its disk,
-    /// because the node then ignores even timers that have work.
+    /// Whether firing `timer` has left the node unchanged. Normally it does not count as a change
+    /// if the only difference is that `timer` is no longer set. It does count while the node
+    /// verifies its disk, because the node then ignores even timers that have work to do.
     fn is_same(&self, host: &Hashed<Host>, timer: Timer, after: &Handled) -> bool {
         let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {

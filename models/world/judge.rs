@@ -206,8 +206,8 @@ impl ClusterModel {
             let (client, step) = step_of(operation);
             match plan.step(client, step) {
                 Some(step) => plan.key(step) == key,
-                // An operation outside the scripts is the final read. The history contains at most
-                // one final read, and its key is the key being checked.
+                // An operation that is in no client's script is the final read. A history contains
+                // at most one final read, and it reads the key that is being checked.
                 None => true,
             }
         };

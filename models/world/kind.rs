@@ -165,7 +165,7 @@ impl Kind {
             // hint for a new owner that was declared down.
             Kind::Handoff => {
                 let gives_hints = scenario.asks_sloppily() || scenario.declares_down();
-                // Past writes may have left hints.
+                // A hint can exist without any suspicion if the scenario starts with `past` writes.
                 gives_hints && cluster.handoff && (suspects || !scenario.past.is_empty())
             }
             // The anti-entropy timer also drives refills, which follow a lost disk or a layout

@@ -62,7 +62,7 @@ pub(super) fn is_gossip(message: &Message) -> bool {
     matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)))
 }
 
-/// Whether a message belongs to an exchange between two owners, or to a refill.
+/// Whether a message belongs to anti-entropy between two owners, or to a refill.
 pub(super) fn is_exchange(message: &Message) -> bool {
     use SameLayout::{RefillAsk, RefillPage, Roots, Subtree, Swap};
     let Message::SameLayout(message) = message else { return false };

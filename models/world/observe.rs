@@ -18,7 +18,8 @@ use dynamo_protocol::message::{Answer, Request};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Seen {
     pub answers: Vec<Answer>,
-    /// Whether the client has sent its next request, so that a node may already have handled it.
+    /// Whether the client has already sent the request that follows `answers`. If so, a node may
+    /// have handled that request.
     pub has_called: bool,
 }
 

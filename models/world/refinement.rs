@@ -57,8 +57,8 @@ impl ClusterModel {
         let (node, [input]) = (handled.host.up()?, <[_; 1]>::try_from(event.inputs()).ok()?);
         let memory =
             |host: &Host| host.up().map(|it| it.progress(it.pending())).unwrap_or_default();
-        // A disk that can be restored from a backup keeps all writes as buffered. Ignore that
-        // buffer here: the proved model treats a restore as a lost disk.
+        // The model implements a backup by keeping all later writes buffered. Do not report these
+        // writes as buffered, because the proved model treats a restore as a lost disk.
         let disk = handled.host.disk();
         let buffered = (disk.has_buffered() && !disk.goes_back())
             .then(|| disk.writes_since(&disk.after_crash()));

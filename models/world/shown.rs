@@ -29,7 +29,8 @@ pub(super) struct Copy {
     pub(super) key: usize,
     /// The puts whose values or tombstones this copy holds.
     pub(super) held: Puts,
-    /// The number of versions. Larger than the number of puts if a put was coordinated twice.
+    /// The number of versions in this copy. It is larger than the size of `held` if one put was
+    /// coordinated twice, and so created two versions.
     pub(super) siblings: usize,
     /// For a hint, the owner that it is kept for.
     home: Option<NodeId>,

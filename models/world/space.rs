@@ -69,8 +69,9 @@ impl Space for ClusterModel {
 
     fn wanted(&self) -> Marks {
         let mut wanted = Marks::default();
-        // The scenario's `reaches` list names mechanisms that must occur in some run. The main
-        // search looks for them; the extra search with a history (for `linearizable`) does not.
+        // The scenario's `reaches` list names mechanisms, such as read repair, that must occur in
+        // some run. Only the main search looks for them. The separate search for `linearizable`,
+        // which records the order of operations, does not.
         if !self.has_history() {
             self.scenario().reaches.iter().for_each(|&it| wanted.add(it as u32));
         }
@@ -178,8 +179,8 @@ impl ClusterModel {
         if reconciles(state, action, after) {
             marks.add(Mechanism::Reconciled as u32);
         }
-        // A node emits `Note::Refilled` once for each peer, so that note does not mean that the
-        // whole refill is complete. Compare the states before and after the step instead.
+        // Detect the end of a refill by comparing the states before and after the step.
+        // `Note::Refilled` cannot be used for this, because a node emits it once for each peer.
         if let Action::Deliver(envelope) = action
             && let Message::SameLayout(SameLayout::RefillPage { .. }) = envelope.message
             && is_whole(after, envelope.to)

@@ -10,7 +10,7 @@ use alloc::{boxed::Box, collections::BTreeSet, vec, vec::Vec};
 /// A put or a delete, by its number.
 pub type Write = u32;
 
-/// The history of all keys, numbered from 0.
+/// The history of the writes to all keys. Keys are identified by numbers that start at 0.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     writes: Vec<Past>,
@@ -54,9 +54,9 @@ impl History {
         History { keys: vec![KeyHistory::default(); keys], ..History::default() }
     }
 
-    /// Records that a client calls a write, and returns its number. `read` lists the writes of the
-    /// key that the client had read. They must have been called earlier, unless only
-    /// [`History::covered_by`] is used on this history.
+    /// Records that a client calls a write, and returns the write's number. `read` lists the writes
+    /// to `key` that the client had read. Those writes must already be recorded, unless the only
+    /// query made on this history is [`History::covered_by`].
     pub fn call(&mut self, key: u32, read: &[Write]) -> Write {
         self.writes.push(Past { key, read: read.into(), ..Past::default() });
         self.writes.len() as Write - 1

@@ -168,7 +168,8 @@ impl Ghost {
         let ordered =
             others.iter().filter(is_ordered).map(Puts::one).fold(Puts::default(), Puts::with);
         let with_it = 1 + self.most_concurrent(others.without(ordered));
-        // A put that is concurrent with all others is in a largest set.
+        // If `put` is concurrent with all other puts, some largest set contains it. So there is no
+        // need to also search without `put`.
         if ordered.is_empty() { with_it } else { with_it.max(self.most_concurrent(others)) }
     }
 

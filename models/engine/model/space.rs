@@ -13,7 +13,8 @@ type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 pub struct ModelSpace<'a, M: Model> {
     model: &'a M,
     initial: Vec<M::State>,
-    /// The `always` and `sometimes` properties, by their numbers.
+    /// The `always` and `sometimes` properties to check. The engine identifies each property by its
+    /// index in this vector.
     checked: Vec<stateright::Property<M>>,
     /// The condition of the `eventually` property being checked, if any. States that meet the
     /// condition are goal states, and have no successors.

@@ -40,9 +40,9 @@ impl Sweep {
     }
 }
 
-/// Takes one step of the reachability check. Examines the next layer in which more states may now
-/// reach the goal, or ends the search if there is none. If the step is interrupted, `ledger` stays
-/// unchanged.
+/// Takes one step of the reachability check: examines the next breadth-first layer in which more
+/// states may now be known to reach the goal. Ends the search if there is no such layer. If the
+/// step is interrupted, `ledger` stays unchanged.
 pub(super) fn level<S: Space>(
     space: &S,
     worker: &mut Worker,

@@ -20,8 +20,8 @@ pub(super) struct Explorer<'a, S> {
     survey: Survey,
 }
 
-/// The number of steps that are collected before [`Recent`] removes the recently seen fingerprints
-/// from them.
+/// How many steps a worker collects before it filters them through the cache [`Recent`]. The filter
+/// drops each step whose successor the worker has recently seen.
 const STEPS_AT_A_TIME: usize = 256;
 
 /// The violations and counts from expanding one chunk of states.
@@ -122,10 +122,10 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// Computes the state counts after every property is refuted, so that they equal those of the
+    /// Recounts the states after every property is refuted, so that the counts equal those of the
     /// in-memory search. The in-memory search stops at the state whose steps find the last
-    /// violation or wanted coverage flag. The disk search has already gone further. So it repeats
-    /// that state's level, and stops at that state.
+    /// violation or wanted coverage flag. The search on disk has already gone further. So this
+    /// function expands that state's level again, and stops at that state.
     fn count_up_to_the_end(
         &mut self,
         worker: &mut Worker,

@@ -43,13 +43,15 @@ pub(super) enum Phase {
 pub(super) struct Layer {
     /// The number of states in the layer, over all workers.
     pub(super) states: u64,
-    /// The number of chunks that each worker holds for this layer; some may be empty. With `size`
-    /// workers, chunk `c` is stored as segment `c / size` of worker `c % size`.
+    /// The number of chunks of states that each worker holds for this layer; some may be empty.
+    /// Chunks are assigned round-robin: with `size` workers, worker `c % size` stores chunk `c` as
+    /// its segment `c / size`.
     pub(super) rounds: usize,
     pub(super) paths: SegmentList,
     /// The search's counts before any state of this layer was expanded.
     pub(super) before: Counts,
-    /// In the backward phase: the value of [`Ledger::undecided`] when the layer was last examined.
+    /// Used by the reachability check (`backward.rs`): the value of [`Ledger::undecided`] when this
+    /// layer was last examined. The check skips the layer until that value changes.
     pub(super) examined_at: Option<u64>,
 }
 

@@ -234,7 +234,8 @@ impl Worker<'_> {
         self.swap(&vec![mine; self.team.size()])
     }
 
-    /// Stops all workers if one has hit a limit other than the state limit.
+    /// Checks the time and memory limits, and interrupts. If any worker must stop, all stop. The
+    /// state limit is not checked here.
     fn heed_limits(&mut self) -> Result<(), Halt> {
         self.heed(Limits { states: None, ..self.limits })
     }

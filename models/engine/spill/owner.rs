@@ -53,8 +53,8 @@ pub(super) fn place_and_action(step: u32) -> (usize, u16) {
 }
 
 /// A request to look up a fingerprint. The first 8 bytes are the fingerprint's lower 64 bits. The
-/// other 8 hold the step's `Ticket`, and the index of the bucket among those of the receiving
-/// worker.
+/// last 8 bytes hold the `Ticket` of the step that asks, and the index of the hash bucket at the
+/// receiving worker.
 type Query = [u8; 16];
 
 fn parts(query: &Query) -> (u64, Ticket, usize) {
@@ -91,8 +91,8 @@ pub(super) struct Recent(Vec<u64>);
 const RECENT: usize = 1 << 15;
 
 impl Recent {
-    /// Drains `steps`, and queries those that are not in the cache. The first loop is branch-free,
-    /// so that the CPU can overlap its cache misses.
+    /// Empties `steps`. For each fingerprint that is not in this cache, adds a look-up request to
+    /// `outbox`. The first loop has no branches, so that the CPU can overlap its memory accesses.
     pub(super) fn ask(&mut self, steps: &mut Vec<(u128, Ticket)>, outbox: &mut Outbox) {
         let mut kept = 0;
         for place in 0..steps.len() {

@@ -45,7 +45,8 @@ impl Model for Graph {
             Property::eventually("gets marked", |graph: &Graph, at| graph.marked.contains(at)),
             Property::always("unmarked", |graph: &Graph, at| !graph.marked.contains(at)),
             Property::sometimes("marked", |graph: &Graph, at| graph.marked.contains(at)),
-            // This property never fails, so both checkers must visit every state.
+            // This property is never refuted, so neither the engine nor Stateright's checker can
+            // stop before it has visited every state.
             Property::always("true", |_, _| true),
         ]
     }
@@ -72,9 +73,9 @@ impl Graph {
         Graph { initial: vec![0], edges, marked: [last].into(), ..Graph::default() }
     }
 
-    /// Returns the sets of states that runs reach after exactly 0, 1, 2, … steps. A run continues
-    /// only from unmarked states within the boundary. There are more sets than states, so the last
-    /// set is empty unless a run has a cycle.
+    /// Returns, for each n, the set of states that runs reach after exactly n steps. A run
+    /// continues only from unmarked states within the boundary. The list is longer than any run
+    /// without a cycle, so its last set is empty unless some run has a cycle.
     fn layers(&self) -> Vec<BTreeSet<usize>> {
         let first = self.initial.iter().copied().filter(|state| self.within_boundary(state));
         let next = |layer: &BTreeSet<usize>| {

@@ -338,9 +338,9 @@ impl Facts<'_> {
         }
     }
 
-    /// Adds the fact for a handoff confirmation, which names a copy by its hash. If this node knows
-    /// no copy with that hash, there are two cases. A receiver learns nothing from the message. A
-    /// sender gets an impossible claim, so that the check fails.
+    /// Adds the fact for a handoff confirmation, which identifies a copy by its hash. This node may
+    /// know no copy with that hash. If the node received the message, no fact is added. If the node
+    /// sent it, an impossible fact is added, so that the refinement check fails.
     fn handed_off(&mut self, from: NodeId, hash: Hash) {
         let is_it = |copy: &Element| {
             self.universe.object(*copy).is_some_and(|it| Hash::of_object(self.key, it) == hash)

@@ -89,8 +89,8 @@ impl Follower<'_> {
     /// covered. [`Follower::compare`] can then notice a record that covers fewer puts than before.
     fn sessions(&mut self) {
         let (step, all_of) = (self.step, |client| RequestId { client, sequence: u64::MAX });
-        // Skip this for a `Clock` input. It may make the node forget sessions, but it guarantees
-        // that those sessions have not begun yet.
+        // Skip this loop for a `Clock` input. That input may make the node forget sessions, which
+        // is safe because the input guarantees that those sessions have not begun yet.
         for (name, _) in step.writes.iter().filter(|_| !matches!(step.input, Input::Clock { .. })) {
             let last = match (name, (step.records)(name)) {
                 (&RecordKey::Session(client), Some(Record::Session(sequence))) => {
@@ -104,8 +104,8 @@ impl Follower<'_> {
         for (put, id) in Vec::from_iter(self.own_puts()) {
             self.state.learn(Fact::new("admitted", &[put]).is(step.is_admitted(Side::Before, id)));
         }
-        // The node starts without its latest disk. That disk may have admitted any put of any
-        // session up to `latest`.
+        // The node starts with an empty or restored disk. Before it lost its data, it may have
+        // accepted any put of any session up to `latest`, so treat these puts as admitted.
         if let Input::Start(Start::Amnesia { latest, .. } | Start::Restored { latest, .. }) =
             step.input
             && step.memory[0].incarnation != step.memory[1].incarnation
@@ -140,7 +140,8 @@ impl Follower<'_> {
         let first = self.state.universe.attempts.of(RefillId { life, losses: 0 });
         let attempt = self.claims("refill").first().map_or(first, |claim| claim.value);
         self.state.take(action, &[me, disk, attempt])?;
-        // A dot counter that is still on the disk now belongs to the new incarnation.
+        // If the disk still holds a counter for dots, that counter now belongs to the new
+        // incarnation. So take the model's `new_actor` action for it.
         let counters = self.claims("last").into_iter();
         counters
             .map(|last| last.arguments[1])
@@ -292,8 +293,9 @@ impl Follower<'_> {
             "fetched" => self.state.take("fetch", &[me, b, ANY]),
             "refilling" if claim.value == 0 => {
                 for owner in 0..self.state.universe.owners {
-                    // A finished refill deletes its record, so no claim says that the last page was
-                    // merged. Try to take that `fetch` action here.
+                    // The node deletes its refill record when the refill ends, so its new state
+                    // does not show that the last page was merged. So try the model's `fetch`
+                    // action for that page here.
                     self.state.take("fetch", &[me, owner, ANY]).ok();
                 }
                 self.state.take("refilled", &[me])
@@ -306,8 +308,8 @@ impl Follower<'_> {
         let attempts = &self.state.universe.attempts;
         let (old, new) =
             (attempts.get(self.state.get("refill", &[self.me])), attempts.get(attempt));
-        // Refill attempts are numbered upwards within one incarnation. Only a higher number is
-        // certainly new, so treat any other attempt as already requested.
+        // Within one incarnation, refill attempts have increasing numbers. So only an attempt with
+        // a higher number is certainly new. Treat any other attempt as already requested.
         if old.life != new.life || old.losses >= new.losses {
             self.state.learn(Fact::new("requested", &[self.me, attempt]));
         }
@@ -357,7 +359,7 @@ impl Follower<'_> {
             return Err(format!("no action of the model leads to {}", state.show_fact(claim)));
         }
         // The node must not forget which replicas it has asked, or which puts it has admitted. Some
-        // guards of the model hold only when these facts are absent.
+        // guards require these facts to be false, so forgetting could allow a forbidden step.
         let nodes = 0..state.universe.nodes.size();
         for (put, id) in self.own_puts() {
             let pairs =

@@ -91,9 +91,9 @@ pub enum Outside {
 }
 
 impl Outside {
-    /// Why the model does not describe a put or a get with this quorum; `None` if it does. A
-    /// request that waits for more than R or W replicas also has R or W of them, so the model
-    /// allows it.
+    /// Returns [`Outside::Levels`] if this put or get may wait for fewer replicas than the
+    /// cluster's W or R, and `None` otherwise. The proved model covers requests that wait for more
+    /// replicas, because a larger quorum contains a quorum of the usual size.
     pub fn of_request(
         settings: &Settings,
         is_put: bool,

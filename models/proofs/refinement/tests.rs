@@ -21,8 +21,9 @@ fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
     let absent =
         BTreeSet::from_iter(read_by_guards().into_iter().filter(|it| !it.1).map(|it| it.0));
     let fixed = ["coordinator", "owner", "reads", "sees", "sibling", "stands_for"];
-    // A node knows these facts completely. `Follower::compare` checks that the model's values equal
-    // the node's, except for `requested`, which `Follower::fetch_again` sets.
+    // A node knows all facts of these symbols, so it also knows which ones are false.
+    // `Follower::compare` checks that the model and the node agree on them. The exception is
+    // `requested`, which `Follower::fetch_again` sets.
     let own = ["admitted", "asked", "dot_of", "refill", "refilling", "requested", "stored"];
     assert_eq!(absent, BTreeSet::from_iter(fixed.into_iter().chain(own)));
 }

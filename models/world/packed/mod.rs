@@ -267,9 +267,9 @@ impl Space for Packed {
     }
 
     fn agreement(&self, state: &PackedState) -> Agreement {
-        // Pruning leaves only messages that can still have an effect, and replicas do not count as
-        // agreed while such a message is in flight. Most states have a message, so this test
-        // usually avoids unpacking the state.
+        // With pruning on, every message in flight can still have an effect, so the replicas count
+        // as agreed only if the network is empty. Test that first: most states have a message in
+        // flight, and then need not be unpacked.
         match state.network.is_empty() || !self.model.prunes() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,

@@ -18,7 +18,8 @@ pub(crate) const MOST_STATES_AHEAD: usize = 20_000;
 /// Which interleavings to explore, from the fewest to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Orders {
-    /// No anti-entropy. Answers arrive at once, and messages that cannot arrive are lost at once.
+    /// Explores no anti-entropy. Responses are delivered immediately, and messages that cannot
+    /// arrive are lost immediately.
     Prompt,
     NoAntiEntropy,
     All,

@@ -86,7 +86,8 @@ pub(super) struct Scene {
     pub(super) faults: u128,
     /// The hash of the history.
     pub(super) ghost: u128,
-    /// For each node, its clock (high 16 bits) and its fresh epoch (low 16 bits).
+    /// For each node, the time on its clock (high 16 bits) and the number of its next epoch (low 16
+    /// bits).
     pub(super) ambients: [u32; MAX_NODES as usize],
     /// The set of nodes that clients wait for.
     pub(super) awaited: u8,

@@ -60,8 +60,8 @@ impl Packed {
         action: PackedAction,
         marks: &mut Marks,
     ) {
-        // A cached change prunes only the messages that the step affects, so the old state must
-        // already be pruned. The initial state is not, so its steps use the unpacked model.
+        // A cached step prunes only the messages that it affects, so it is correct only if `state`
+        // is already pruned. The initial state is not pruned, so its steps bypass the cache.
         let change = self.change(caches, state, action).filter(|_| state.sum != self.initial.sum);
         let Some(change) = change else { return self.go_unpacked(after, state, action, marks) };
         let node = usize::from(action.node);
@@ -258,7 +258,7 @@ impl Packed {
         let before = self.unpack_without_network(state);
         let (mut after, mut marks, mut reads) = (before.clone(), Marks::default(), Reads::Host);
         if action.kind == Kind::Expire {
-            // Tombstones expire on several hosts at once.
+            // Tombstones expire on several hosts in the same step, so the step cannot be cached.
             reads = Reads::All;
         }
         let mut watch = |effect: &Effect| match effect {

@@ -12,8 +12,8 @@ use alloc::{
     vec::Vec,
 };
 
-/// The maximum number of possible sums to enumerate for a final read. Beyond it, only the lowest
-/// and highest sums are checked.
+/// The maximum number of possible sums that are listed to check a final read of a counter. If there
+/// are more, the read is compared only with the lowest and the highest sum.
 const MOST_SUMS: usize = 4096;
 
 #[derive(Debug, Default)]

@@ -39,7 +39,7 @@ const NO_FINAL_READ: &str =
 impl Findings {
     pub(super) fn new(store: Store) -> Findings {
         let mut judged = Vec::from([
-            // Stays `NotJudged` until there is a final read.
+            // The verdict on `no-lost-write` stays `NotJudged` until the history has a final read.
             Property::NoLostWrite,
             Property::ReadYourWrites,
             Property::MonotonicReads,
@@ -50,7 +50,8 @@ impl Findings {
             judged.push(Property::NoFalseConcurrency);
         }
         if store == Store::Counter {
-            // A sum does not show which adds a session has read.
+            // Skip the session guarantees for a counter. A read returns only a sum, which does not
+            // show which adds the session has seen.
             judged.retain(|it| !matches!(it, Property::ReadYourWrites | Property::MonotonicReads));
         }
         let finding =

@@ -21,7 +21,7 @@ use alloc::{
 /// writes that are not yet replaced are kept.
 const OWN_WRITES: usize = 16;
 
-/// How many contexts of a key are remembered for each client.
+/// How many read contexts the checker remembers for each client and key.
 const CONTEXTS: usize = 2;
 
 #[derive(Debug)]
@@ -34,8 +34,8 @@ pub(super) struct Key {
     pub(super) sessions: BTreeMap<Name, Session>,
     /// The open reads, by client.
     reads: BTreeMap<Name, Begun>,
-    /// Whether the checker has lost track of what some write replaced. It then stops checking this
-    /// key.
+    /// True if the checker could not determine which values some write replaced. The checker then
+    /// stops checking this key.
     is_lost: bool,
     content: Content,
     /// A logical clock. It counts calls and answers.
@@ -84,7 +84,7 @@ enum Kind {
         is_final: bool,
     },
     Write(Number),
-    /// A write of a set or a counter.
+    /// A write to a key that holds a set or a counter.
     Update,
 }
 
@@ -189,7 +189,7 @@ impl Key {
         (write, effect)
     }
 
-    /// The writes that a client had read when it sent a write with this context.
+    /// Returns the earlier writes that `client` had read when it sent a write with this `context`.
     fn read_by(
         &mut self,
         line: u64,

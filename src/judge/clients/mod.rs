@@ -204,8 +204,8 @@ impl Judge {
         match (open, what) {
             (None, EventKind::Call(key, operation)) => self.call(*line, name, key, operation),
             (Some(open), EventKind::Call(key, operation)) => {
-                // The client sent a new call without an answer to the last one, whose outcome is
-                // therefore unknown.
+                // The client's previous call was never answered. So end it with an unknown outcome
+                // before starting the new call.
                 self.end(open, answer(&EventKind::Unknown))?;
                 self.call(*line, name, key, operation)
             }

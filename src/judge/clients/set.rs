@@ -35,8 +35,8 @@ struct Write {
     line: u64,
 }
 
-/// The adds or the removes of one element. Both lists are sorted by `called` and also by
-/// `acknowledged`.
+/// Either all adds or all removes of one set element. The lists `youngest` and `oldest` are each
+/// sorted by call time, and also by time of acknowledgement.
 #[derive(Debug, Default)]
 struct Writes {
     /// Acknowledged writes, in order of acknowledgement. A write is appended only if it started
@@ -73,8 +73,8 @@ impl Writes {
         self.youngest[..self.youngest.partition_point(|it| it.acknowledged < moment)].last()
     }
 
-    /// Returns the earliest start time among the writes that survive a write that starts at
-    /// `moment`. A write survives unless it was acknowledged before `moment`.
+    /// Returns the earliest call time among the writes that are unanswered, or were acknowledged at
+    /// `moment` or later. A write that is called at `moment` does not replace these writes.
     fn surviving(&self, moment: u64) -> Option<u64> {
         let first = self.oldest.get(self.oldest.partition_point(|it| it.acknowledged < moment));
         first.map(|it| it.called).into_iter().chain(self.unanswered.first().copied()).min()

@@ -111,7 +111,8 @@ impl Writes {
         number
     }
 
-    /// Records that a write is acknowledged. It replaces the writes that it covers.
+    /// Records that `write` is acknowledged, and marks the older writes that it overwrote as
+    /// replaced.
     pub(super) fn acknowledge(&mut self, write: Number) {
         self.moment += 1;
         let moment = self.moment;
@@ -130,8 +131,8 @@ impl Writes {
         self.end_delete(write);
     }
 
-    /// Marks a finished delete in a sibling store as replaced, because it leaves nothing that a
-    /// read must return.
+    /// If `write` is a delete in a store with siblings, marks it as replaced. A delete leaves no
+    /// value, so later reads are not required to return it.
     pub(super) fn end_delete(&mut self, write: Number) {
         let (moment, is_register) = (self.moment, self.is_register);
         let delete = self.get_mut(write).filter(|past| past.is_delete && !is_register);
@@ -224,9 +225,9 @@ impl Writes {
             }
         };
         let missed: Vec<&Past> = wanted.into_iter().filter(is_missed).collect();
-        // A returned value that is unknown may come from a forgotten write, which can have replaced
-        // only older writes. So a missed write is certainly a violation if it is newer than all
-        // forgotten writes.
+        // If the read returned an unknown value, that value may come from a write that the checker
+        // has forgotten. Such a write can have replaced only older writes. So missing a write is
+        // then a certain violation only if that write is newer than all forgotten ones.
         let is_sure = |past: &&&Past| {
             returned.unknown.is_none() || self.forgotten.is_none_or(|(old, _)| past.number > old)
         };

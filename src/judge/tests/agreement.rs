@@ -4,7 +4,8 @@ use dynamo_judge::long::{Begun, History, Write};
 use dynamo_judge::small::{Ghost, MAX_PUTS, Puts};
 use proptest::prelude::*;
 
-/// One random event. A number selects a put, modulo the number of puts called so far.
+/// One random event of a history. A `usize` field selects a put, modulo the number of puts called
+/// so far.
 #[derive(Clone, Debug)]
 enum Step {
     /// A client calls a new write. The number is a bit set of the writes that the client had read.

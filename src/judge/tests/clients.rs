@@ -128,7 +128,8 @@ impl World {
         let is_applied = |world: &World, write| world.states.iter().any(|it| it.contains(&write));
         match open.write {
             _ if what.is_multiple_of(8) => {
-                // Without an answer, the session ends.
+                // The client gets no answer, so it starts a new session. It keeps only its latest
+                // read.
                 let read = self.clients[client].read.take();
                 self.clients[client] = Client { read, ..Client::default() };
                 EventKind::Unknown

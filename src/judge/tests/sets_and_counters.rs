@@ -144,8 +144,8 @@ fn compare(store: Store, steps: &[(usize, u8)]) -> Result<(), TestCaseError> {
     let mut judge = Judge::new(store);
     events.iter().try_for_each(|event| judge.take(event)).map_err(TestCaseError::fail)?;
     let linearizable = is_linearizable(&calls, 0, 0, &mut BTreeSet::new());
-    // A read may have returned a write that is refused later. Only the `linearizable` check detects
-    // that case.
+    // A read may return the value of a write that is refused later. Only the `linearizable` check
+    // detects that, so `regular` may miss a violation if the history has a refusal.
     let has_refusal = events.iter().any(|event| event.what == EventKind::Refused);
     for finding in judge.findings() {
         let is_refuted = finding.verdict == Verdict::Refuted;

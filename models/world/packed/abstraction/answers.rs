@@ -82,8 +82,8 @@ impl Abstraction {
         }
         let after = self.go(caches, state, action);
         let acknowledged = |it: &AbstractState| parts.scenes[it.real.scene].run.ghost.acknowledged;
-        // Under last-writer-wins a put may replace writes acknowledged before it, so an early
-        // acknowledgement could hide a lost write.
+        // Under last-writer-wins, a put is allowed to replace every write that was acknowledged
+        // before it. So do not deliver an acknowledgement early: that could hide a lost write.
         let excuses = self.model().is_register() && acknowledged(state) != acknowledged(&after);
         let writes = parts.hosts[host].shown != parts.hosts[after.real.hosts[node]].shown;
         if excuses || writes || !is_allowed(&after) {

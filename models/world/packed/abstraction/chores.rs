@@ -49,8 +49,9 @@ impl Abstraction {
     ) {
         let (sent, ..) = self.real.effect(caches, &state.real, action);
         if sent.iter().all(|packet| self.facts(caches, *packet).role == Role::Repair) {
-            // The refill from this peer is finished, so the timer starts ordinary anti-entropy.
-            // That needs no step: the abstraction already lets owners merge at any time.
+            // The refill from this peer is finished, so the timer only starts ordinary
+            // anti-entropy. Emit no step for that, because the abstraction already lets owners
+            // merge at any time.
             return;
         }
         let pair = [action.node, peer];

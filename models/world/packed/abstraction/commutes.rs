@@ -89,7 +89,8 @@ impl Abstraction {
             .filter(|packet| self.role(packet) != Role::Repair)
             .map(|packet| packet.short_hash());
         let answers = effects.0.iter().filter_map(|effect| match effect {
-            // Ignore the number of replicas that responded: no client reads it.
+            // Do not hash the error's count of replicas that responded, because no client reads
+            // that count.
             Effect::Reply { id, answer: Answer::QuorumUnavailable { .. } } => Some(fingerprint(id)),
             Effect::Reply { id, answer } => Some(fingerprint(&(id, answer))),
             _ => None,

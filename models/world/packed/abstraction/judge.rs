@@ -100,7 +100,8 @@ impl Abstraction {
         let terms = [self.real.shown(&state.real), ghost, self.pools[state.pool].hash];
         let read = terms.into_iter().fold(self.real.up(&state.real).into(), u128::wrapping_add);
         let (violated, is_visible) = cached(caches, |answers| &mut answers.stores, read, ask);
-        // Also check the real state, whose messages can carry objects that no disk has held.
+        // Also check the underlying real state, because its messages in flight can carry objects
+        // that were never on a disk.
         (violated.with(self.real.false_of_stores(caches, &state.real)), is_visible)
     }
 
@@ -148,8 +149,8 @@ impl Abstraction {
         cleared.into_iter().map(|(state, _)| state).collect()
     }
 
-    /// Emits an explicit step for each way to empty the network that costs a fault. Without these
-    /// steps, a candidate counterexample would not list all its faults.
+    /// Emits a step for each way to empty the network that uses the fault budget. These steps are
+    /// explicit so that a counterexample lists all the faults that it needs.
     pub(super) fn rests_by_faults(
         &self,
         caches: &mut Caches,
@@ -185,8 +186,8 @@ impl Abstraction {
         })
     }
 
-    /// A cache key for everything that convergence depends on: the hosts and the history, plus the
-    /// whole scene if some node is down.
+    /// Returns a cache key for everything that convergence depends on. The key covers the hosts and
+    /// the history. If some node is down, it also covers the clients and the faults so far.
     fn hosts_hash(&self, real: &PackedState) -> u128 {
         let scene = &self.real.parts.scenes[real.scene];
         match self.real.hosts(real).all(|host| host.is_up) {

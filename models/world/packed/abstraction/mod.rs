@@ -51,7 +51,7 @@ pub struct Abstraction {
     real: Packed,
     pools: Pool<Objects>,
     met: Mutex<Met>,
-    /// The sets of nodes that `available-*` takes down.
+    /// The bit sets of nodes that are taken down to check `available-reads` and `available-writes`.
     sets_down: Vec<u32>,
     asks_convergence: bool,
     /// Whether a coordinator can send a request to fallbacks after a timeout, while it still

@@ -157,7 +157,7 @@ impl Abstraction {
                 continue;
             }
             // After a refill has finished, its timer sends nothing and is not set again. Put the
-            // timer back, so that the comparison below ignores this difference.
+            // timer back, so that the check below does not count the missing timer as a change.
             if network::sent(&effects, site.node).next().is_none() {
                 after.timers.insert(timer);
             }
@@ -212,7 +212,8 @@ impl Abstraction {
         let (Some(id), Some(node)) = (self.straggler(host), host.up()) else { return Ok(()) };
         let plan = self.model().plan();
         let step = plan.step(client_of(id.client), id.sequence as usize - 1);
-        // The id of the final read does not identify its key.
+        // The final read is in no script, so its key is known only if the scenario has just one
+        // key.
         let key = step.map(|step| plan.key(step)).or((plan.keys().len() == 1).then_some(0));
         let objects =
             site.objects.iter().filter(|it| key.is_some_and(|key| plan.keys()[key] == it.0));

@@ -68,7 +68,7 @@ impl Abstraction {
         self.rests_by_faults(caches, state, meet);
     }
 
-    /// The actions of clients, as if the network were empty.
+    /// Returns the actions that clients could take in `state` if no message were in flight.
     fn client_actions(&self, caches: &mut Caches, state: &AbstractState) -> Vec<PackedAction> {
         let (scene, mut actions) = (&self.real.parts.scenes[state.real.scene], Vec::new());
         let up = self.real.up(&state.real);

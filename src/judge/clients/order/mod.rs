@@ -29,8 +29,8 @@ pub(super) type Id = u64;
 /// as unanswered.
 const MOST_WAITING: usize = 4096;
 
-/// The maximum number of configurations to try between two reads that fix the value. Beyond it, the
-/// key is inconclusive.
+/// The maximum number of configurations to try since the last read that overlapped no write. If the
+/// search needs more, the verdict for this key is inconclusive.
 const MOST_TRIED: usize = 2_000_000;
 
 /// A placeholder for all values that no read returns, so that the search treats them as one.
@@ -72,7 +72,7 @@ struct Operation {
 }
 
 impl Operation {
-    /// The values that this operation must observe.
+    /// The values that the key must hold when this operation takes effect.
     fn wants(&self) -> &[Name] {
         match &self.action {
             Some(Action::Read(values)) => values,
@@ -241,8 +241,8 @@ impl Order {
             self.furthest.1.insert(self.configuration.values.clone());
         }
         let before = self.configuration.clone();
-        // Skip memoisation before the first choice: the search never returns there, and a large set
-        // would fill the memory.
+        // Do not record failed configurations before the first choice. The search never backtracks
+        // that far, so recording them would only waste memory.
         let is_first = self.choices.is_empty() && self.failed.is_empty();
         let is_new = is_first || self.failed.insert((self.place, before.clone()));
         if self.failed.len() > MOST_TRIED {
@@ -367,7 +367,7 @@ impl Order {
             }
         }
         next.extend(self.writes.iter().filter(is_open).filter(is_tried).rev());
-        // Prefer the operation itself, or a write that it has read.
+        // Prefer the operation `id` itself or, if it is a read, a write whose value it returned.
         let returned = match &self.operations[&id].action {
             Some(Action::Read(values)) => &values[..],
             _ => &[],
