@@ -22,7 +22,8 @@ impl Carrier {
     }
 
     pub(super) fn take(&self, due: Instant, to: SocketAddr, datagram: Vec<u8>) {
-        // Sending fails only if the thread has exited, and the thread outlives this value.
+        // Ignore the result: sending fails only after the thread has exited, and the thread runs
+        // until the `Carrier` is dropped.
         let _ = self.0.send((due, to, datagram));
     }
 }

@@ -120,7 +120,8 @@ pub(super) struct Faults {
 
 impl Faults {
     pub(super) fn new(config: FaultConfig, node: NodeId, now: Instant) -> Result<Faults> {
-        // Spreads the ids, so that nodes with the same `seed` draw different numbers.
+        // Mix the node's id into the seed, so that nodes with the same `seed` setting draw
+        // different numbers.
         let seed = config.seed.wrapping_add(node.0.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         let until = config.until_ms.map(|ms| now + Duration::from_millis(ms));
         let (dice, latency) = (StdRng::seed_from_u64(seed), stream(config.seed, node.0));

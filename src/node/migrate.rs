@@ -24,7 +24,8 @@ pub(super) fn migrate(folder: &Path) -> Result<(), DiskError> {
     let io = |error| DiskError::io(folder, error);
     let (store, repaired) = (folder.join(STORE), folder.join(REPAIRED));
     if !store.exists() && repaired.exists() {
-        // An earlier version was interrupted between the last two steps of its repair. Finish it.
+        // An earlier version of this program was stopped just before the last step of a repair. Do
+        // that step now.
         fs::rename(repaired, &store).map_err(io)?;
     }
     if !is_database(&store) {

@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 /// small compared with the reserve.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// The part of the reserve, in MiB, that deletes must leave free. If half of the reserve is less,
-/// they leave that half. Compaction needs this room for one log file.
+/// The part of the disk reserve, in MiB, that even deletes must leave free, because compaction
+/// needs room for one log file. It is capped at half of the reserve.
 const KEPT_FROM_DELETES_MIB: u64 = 128;
 
 #[derive(Debug, Default)]

@@ -135,7 +135,7 @@ impl Server {
             self.name
         );
         self.shell.node_mut().store_mut().flush()?;
-        // This unlocks the data folder.
+        // Drop the old shell first, because it holds the lock on the data folder.
         drop(self.shell);
         let (protocol, started, verify) = start_core(config, false)?;
         let about =
@@ -248,7 +248,8 @@ impl Server {
             Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error.into()),
             _ => {}
         }
-        // Any wake-up counts as readable: after a stop request the socket may still hold requests.
+        // Treat the socket as readable after any event, even a request to stop, because the socket
+        // may still hold client requests.
         let is_held_due = self.socket.next_held().is_some_and(|due| due <= Instant::now());
         self.readable |= !events.is_empty() || is_held_due;
         Ok(())

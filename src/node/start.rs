@@ -11,8 +11,8 @@
 //! A backup of a whole data folder looks like the original. So a node that starts without
 //! `--bootstrap` also asks the other nodes whether its data is old (`marks.rs` in the core).
 //!
-//! After `Start::Restored` or `Start::Amnesia`, the node accepts writes at once, but its copies
-//! count for reads only when it has finished refilling.
+//! After `Start::Restored` or `Start::Amnesia`, the node accepts writes immediately, but it counts
+//! towards read quorums only when it has finished refilling.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -33,8 +33,8 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::trees::WithTrees;
 use std::sync::Arc;
 
-/// Bits of a random node id that stay 0. The id then fits into a JSON number (53 bits) and is short
-/// enough to type.
+/// How many bits of a random node id are always 0. This makes the id fit into a JSON number (53
+/// bits), and short enough to type.
 const UNUSED_ID_BITS: u32 = 16;
 
 /// Opens the disk and starts the core on it. `bootstrap` says that the node is new. The returned

@@ -6,7 +6,7 @@
 //! any datagram that depends on it leaves, the node writes the number to the file `promised` beside
 //! the store. A store that ends before the watermark lacks acknowledged writes. The node then
 //! starts as `Start::Restored`: it keeps its objects and hints, begins a new incarnation, and
-//! counts for reads only after refilling.
+//! counts towards read quorums only after refilling.
 //!
 //! The file is synced only when a new generation of the log begins. That is enough: a process crash
 //! cannot lose the write, and a power cut can only leave a lower watermark, which raises no false
@@ -54,7 +54,7 @@ impl Watermark {
     /// commit.
     pub(super) fn exceeds(self, last: Option<Commit>) -> bool {
         match (self, last) {
-            // A new store.
+            // Without a watermark and without a commit, the store is new and lacks nothing.
             (Watermark::Nothing, None) => false,
             (Watermark::Nothing | Watermark::Unknown, _) => true,
             (Watermark::Until { number, .. }, None) => number > 0,

@@ -99,8 +99,9 @@ impl Line {
         self.0.waits_since.set(Instant::now());
     }
 
-    /// Called when a reply is ready. If the reply was slow, checks now whether the client has
-    /// closed. During the next command, the same close would look like a harmless half-close.
+    /// Call this when a reply is ready. If the reply was slow, it checks whether the client has
+    /// given up and closed the connection. The check cannot wait, because during the next command
+    /// the close would look like a half-close by a client that still reads replies.
     pub(crate) fn end_wait(&self) {
         if self.is_slow() {
             self.peer();

@@ -117,8 +117,8 @@ impl Store<'_> {
         let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
         let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
         if writing.is_some() {
-            // Check for a half-close now. If it were first seen after a slow read, it would count
-            // as the client giving up.
+            // Check now whether the client has closed its sending half. If the gateway first saw
+            // that after a slow read, it would conclude that the client has given up.
             self.line.peer();
         }
         let may_write =
@@ -187,8 +187,8 @@ impl Store<'_> {
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
-            // Drop the writes whose client has given up, even for a key that had no value. Such a
-            // write could hide a later one, or replace it under last-writer-wins.
+            // Drop the writes whose client has given up, even if the key had no value. Such a write
+            // could hide a later write of the key, or replace it under last-writer-wins.
             let peer = self.line.peer();
             let is_abandoned = |write: &mut Write| match peer {
                 Peer::Open => false,

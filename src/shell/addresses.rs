@@ -72,7 +72,8 @@ impl AddressBook {
         self.listed = addresses(membership);
         for (node, known) in &mut self.listed {
             if known.is_empty() {
-                // A scenario's layout lists no addresses, so use the configured one.
+                // The layout of a model-checking scenario has no addresses, so use the node's
+                // address from the configuration.
                 known.extend(self.seeds.get(node));
             }
         }

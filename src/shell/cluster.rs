@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::ops::{Deref, DerefMut};
 
-/// The `[cluster]` table: the cluster's settings, plus the keys that a scenario uses to describe
-/// its nodes. So a table copied from a scenario is accepted, if those keys match the nodes listed
-/// in the file. The table dereferences to its settings.
+/// The `[cluster]` table of a configuration file. It holds the cluster's settings, and dereferences
+/// to them. It also accepts the keys with which a scenario describes its nodes, so that users can
+/// copy the table from a scenario. Those keys must match the file's nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterTable {
     #[serde(flatten)]

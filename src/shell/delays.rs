@@ -125,7 +125,7 @@ impl Delays {
             // Jitter, so that nodes that were started together do not all exchange at once.
             (Delay::Exchange, _) => ms(lengths.exchange_ms).mul_f64(0.5 + chance),
             (Delay::Reap, _) => ms(lengths.reap_ms),
-            // All peers share one clock: see `gossip.rs`.
+            // There is no separate timer for each peer: one gossip clock serves all (`gossip.rs`).
             (Delay::Gossip, _) => ms(lengths.gossip_ms),
             (Delay::Settle, _) => ms(lengths.settle_ms),
         }

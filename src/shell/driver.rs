@@ -23,7 +23,7 @@ pub enum Commit {
     Pending,
 }
 
-/// The clock, network and disk under a [`Shell`].
+/// Provides a [`Shell`] with a clock, a network and a disk.
 pub trait Driver {
     /// A failure of the disk or the socket. The node must stop, and sends nothing more.
     type Error;

@@ -34,7 +34,8 @@ pub fn parse<T: DeserializeOwned>(
         let value = error.key.and_then(|key| entries?.get(key)).or(cluster);
         bad(value.map_or(0, |value| value.span().start), error.to_string())
     };
-    // Parse the table here first, because `toml` would report the line of the whole table.
+    // Check the `[cluster]` table here, so that an error names the line of the wrong key. The
+    // `toml` crate would name only the line of the whole table.
     if let Some(entries) = entries {
         if let Some((key, _)) =
             entries.iter().find(|(key, _)| !CLUSTER_KEYS.contains(&key.get_ref().as_ref()))

@@ -15,9 +15,9 @@ use std::ops::{Deref, DerefMut};
 pub struct WithTrees<S> {
     store: S,
     trees: Trees,
-    /// A cache of the first tree record, cleared when that record may change. Every search for
-    /// hints that finds none ends at this record, and a node that leaves the cluster searches after
-    /// each input.
+    /// A cache of the first tree record, cleared when that record may change. The record is read
+    /// often: a search for hints reaches it if there are no hints, and a node that is leaving the
+    /// cluster searches after each input.
     first: OnceCell<Option<(RangeId, Path, TreeNode)>>,
     /// Whether the core knows that the trees were lost: it has begun to rebuild them, or has
     /// rewritten the identity record.

@@ -39,7 +39,7 @@ type Parcel = (usize, u64, usize, ByteBuf);
 pub struct Timely {
     index: usize,
     size: usize,
-    /// `None` once a worker is lost.
+    /// The running dataflow. It becomes `None` when the connection to any worker is lost.
     dataflow: Option<Dataflow>,
 }
 
@@ -145,7 +145,8 @@ impl Dataflow {
     }
 }
 
-/// Prints no message for the panics by which timely reports a broken connection.
+/// Installs a panic hook that hides the panics by which timely dataflow reports a broken
+/// connection.
 fn silence_broken_connections() {
     let print = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {

@@ -10,7 +10,7 @@ use dynamo_shell::log::{Generation, Log, Opened};
 use std::io::Result;
 use std::path::Path;
 
-/// The room that a copy needs beyond its records.
+/// The extra disk space, in MiB, that a copy of the log needs besides the space for its records.
 const SPARE_MIB: u64 = 2;
 
 /// Repairs `log`, and returns a log without a gap. `next` holds the store's new generation, and the
@@ -53,8 +53,9 @@ fn patch(
     (life, number): (Generation, u64),
     watermark_file: &mut WatermarkFile,
 ) -> Result<Log<LogFiles>> {
-    // Write the new generation to the watermark first. No batch has it yet, so until the node's
-    // first commit, each start treats the store as rolled back.
+    // Write the new generation to the watermark file before patching. No batch in the log has that
+    // generation yet. So until the node's first commit, each start sees the mismatch and treats the
+    // store as rolled back.
     watermark_file.keep(life, number).and_then(|()| sync_folder(folder))?;
     log.patch()?;
     let opened = open(folder, Some((life, number)))?;

@@ -23,7 +23,7 @@ named! {
 #[derive(Default)]
 pub(super) struct Saboteur {
     mistake: Option<Sabotage>,
-    /// Whether a commit was reported and not carried out.
+    /// Whether the disk has reported a commit as done, but has not written it yet.
     owes_commit: bool,
     /// The first object that was written since the last commit.
     object: Option<RecordKey>,

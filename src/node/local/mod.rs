@@ -182,7 +182,8 @@ impl LocalCluster {
         let (mut inputs, running) = (Vec::new(), configs.len());
         for config in &configs {
             let file = write_config(folder, config)?;
-            // If an earlier first start was interrupted, some nodes may exist already.
+            // Bootstrap only the nodes that have no store. Some may have one already, if the
+            // cluster's first start was interrupted.
             let is_born = Disk::exists(&config.data);
             inputs.push(Some(spawn(binary, &file, is_new && !is_born, config.name(), events)?));
         }

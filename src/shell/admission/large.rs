@@ -24,8 +24,8 @@ const MAX_WAIT: Duration = Duration::from_secs(1);
 /// The interval at which an otherwise idle node checks its waiting requests.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// This many requests are always admitted, whatever their size. One can then arrive while the other
-/// is being replicated.
+/// While fewer than this many large requests are in progress, a node admits a request of any size.
+/// So one request can arrive while another is being replicated.
 const MIN_REQUESTS: usize = 2;
 
 /// An idle node admits this many bytes for each millisecond of the request timeout. At 10 Mbit/s,

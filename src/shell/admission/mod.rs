@@ -37,8 +37,9 @@ pub const MAX_PAUSE: Duration = Duration::from_millis(16);
 /// latency. The bound scales with latency because a slow machine also needs longer for each page.
 const LATENCIES_A_PAUSE: u32 = 4;
 
-/// The longest pause in bulk work during a layout change. Up to eight page requests may be queued,
-/// each waiting for one pause, and an export gives up after 3 s by default.
+/// The longest pause in bulk work during a layout change. A request for a page may wait behind
+/// eight others, with one pause for each. The total must stay below 3 s, because by default an
+/// export then gives up.
 const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
 /// Requests are counted per group of keys, and this is the number of groups. A key's hash selects
@@ -149,7 +150,8 @@ impl Admission {
         self.window.latencies += latency.min(self.target);
     }
 
-    /// Records that bulk work is running in this window, for work that keeps its own schedule.
+    /// Records that bulk work is running in the current measurement window. Unlike `bulk`, this
+    /// starts no pause, because the caller schedules the work itself.
     pub(crate) fn has_backlog(&mut self) {
         self.window.has_bulk = true;
     }
@@ -172,8 +174,8 @@ impl Admission {
             true => MIN_ALLOWANCE.max(self.allowance / 2),
             false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
         };
-        // If bulk work began before the clients did, the usual latency is unknown. Then the clients
-        // count as disturbed, and get priority.
+        // Clients count as disturbed if bulk work makes their requests 25 % slower than usual. If
+        // the usual latency is not known yet, any bulk work counts as disturbing them.
         let has_bulk = window.has_bulk || self.is_changing;
         let is_disturbed = has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
         let pause = match is_congested || is_disturbed {

@@ -137,8 +137,7 @@ impl Delay {
             Delay::Constant(ms) => [*ms; LANES],
             Delay::Uniform { low, high } => each(uniform, |u| low + (high - low) * u),
             Delay::Normal { mean, deviation } => {
-                // The quantile of exactly 1 is infinite, so take the middle of the last step
-                // instead.
+                // The quantile at `u` = 1 is infinite, so cap `u`.
                 let quantile = |u: f64| normal_quantile(u.min(1.0 - f64::EPSILON / 4.0));
                 each(uniform, |u| (mean + deviation * quantile(u)).max(0.0))
             }
@@ -225,7 +224,8 @@ fn mixture(parts: &[Part], uniform: &[f64; LANES]) -> [f64; LANES] {
         *end += part.weight / total;
         Some((from, total / part.weight))
     });
-    // For each lane, the position of its number within the chosen part.
+    // Each part owns a subinterval of (0, 1]. Rescale each uniform number from the subinterval that
+    // contains it back to (0, 1].
     let mut within = *uniform;
     for (from, inverse) in starts.clone() {
         for lane in 0..LANES {

@@ -20,9 +20,11 @@ pub(super) struct Layout<'a> {
     /// The cells of the heading row. Empty if the file has no heading.
     pub(super) heading: Vec<&'a str>,
     pub(super) column: usize,
-    /// The unit of a number that is written without one, in milliseconds.
+    /// The default unit, for numbers that have no unit. It is given in milliseconds, so 1000 means
+    /// seconds.
     pub(super) unit: f64,
-    /// The last line before the data: the heading, or the row of units below it.
+    /// The line number of the heading, or of the row of units below it. The data starts after this
+    /// line.
     pub(super) end: usize,
 }
 
@@ -127,8 +129,8 @@ fn heading_of_list<'r, 'a>(first: &'r [Row<'a>]) -> Option<&'r Row<'a>> {
         .or_else(|| above().find(|row| !row.is_comment || names_delays(row.cell(0))))
 }
 
-/// Whether a row above the heading looks like a data row. A label with one value, such as
-/// `Samples,5`, does not.
+/// Whether `row`, which is above the heading, looks like a data row. A row with just a label and
+/// one value, such as `Samples,5`, is not data.
 fn is_sample(row: &Row<'_>, heading: &Row<'_>, column: usize) -> bool {
     let is_detail = row.filled() == 2 && !is_number(row.cell(0));
     !row.is_comment && !is_detail && row.filled() >= heading.filled() && is_number(row.cell(column))

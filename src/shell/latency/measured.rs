@@ -37,7 +37,8 @@ struct Sample<'a> {
     number: Option<Number>,
     /// The summary word from [`SUMMARIES`] that appears in this cell's row, if any.
     label: Option<&'static str>,
-    /// Whether this cell's row has fewer non-empty cells than the last unlabelled row before it.
+    /// Whether this cell's row has fewer non-empty cells than the nearest earlier row that has no
+    /// summary word.
     is_sparse: bool,
 }
 

@@ -145,7 +145,7 @@ fn from_file(path: &Path) -> Result<Legs> {
     legs.load(path.parent().unwrap_or(Path::new(""))).with_context(|| path.display().to_string())
 }
 
-/// Reads a file. An error names it.
+/// Reads a text file. Error messages include the file's path.
 pub fn read(path: &Path) -> Result<String> {
     text::read(path, text::MAX_BYTES)
 }

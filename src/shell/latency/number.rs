@@ -1,6 +1,6 @@
 //! Delays as people write them: with a unit, a decimal comma, or marks between thousands.
 
-/// The units by their names, and how many milliseconds each has.
+/// Each time unit, as its accepted names and its length in milliseconds.
 const UNITS: [(&[&str], f64); 4] = [
     (&["ns", "nanos", "nanosecond", "nanoseconds"], 1e-6),
     (&["us", "µs", "μs", "micros", "microsecond", "microseconds"], 1e-3),

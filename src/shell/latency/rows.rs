@@ -78,7 +78,8 @@ fn cells(text: &str, separator: Option<char>) -> (Vec<&str>, usize) {
 /// closed.
 fn quoted_length(text: &str, separator: Option<char>) -> usize {
     let mut rest = text.trim_start_matches(' ');
-    // A doubled quote closes one part and opens the next.
+    // A quote inside a cell is written `""`. The loop reads that as the end of one quoted part and
+    // the start of another.
     while let Some(inside) = rest.strip_prefix('"') {
         let Some(end) = inside.find('"') else { return 0 };
         rest = &inside[end + 1..];

@@ -5,10 +5,11 @@
 //! | magic | length | checksum | generation | number | durable | oldest | entries ...
 //! ```
 //!
-//! Numbers are little-endian. `length` is that of the entries; the checksum is the CRC-32 of all
-//! that follows it. An entry is the length of its name (2 bytes), that of its content (4 bytes; all
-//! ones removes the record), name and content (`records.rs`). Zeros may follow the last batch of a
-//! file. An entry that is longer than its batch is padding.
+//! Numbers are little-endian. `length` is the total length of the entries. The checksum is the
+//! CRC-32 of the rest of the batch. An entry has four parts: the name's length (2 bytes), the
+//! content's length (4 bytes), the name and the content (`records.rs`). A content length of
+//! `u32::MAX` removes the record. Zeros may follow the last batch of a file. An entry that is
+//! longer than its batch is padding.
 
 pub(super) const HEAD_BYTES: usize = 44;
 const MAGIC: [u8; 4] = *b"dlog";

@@ -16,8 +16,9 @@ const SLACK_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 /// The minimum number of bytes of old files that a commit scans during compaction.
 const LEAST_STEP: usize = if cfg!(test) { 1 << 10 } else { 64 << 10 };
 
-/// The number of bytes that one step of [`Log::compact`] scans. A step also leaves this much disk
-/// space free, and does nothing if fewer bytes are outdated.
+/// The number of bytes that one step of [`Log::compact`] scans. The same number sets two more
+/// limits: a step leaves this much disk space free, and it runs only if at least this many bytes
+/// are outdated.
 const STEP_BYTES: u64 = if cfg!(test) { 1 << 12 } else { 1 << 20 };
 
 /// [`Log::compact`] copies at most this many live bytes for each byte that it frees.

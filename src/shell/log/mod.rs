@@ -55,7 +55,8 @@ const RECENT_BYTES: usize = if cfg!(test) { 1 << 14 } else { 4 << 20 };
 /// `Log::take_over` commits each time that it has copied more than this many bytes.
 const COPIED_TOGETHER: usize = 1 << 20;
 
-/// Where a record lies: its file, the beginning of its name, and the lengths of name and content.
+/// The position of a record in the log. `at` is the offset in `file` at which the record's name
+/// starts. `name` and `content` are lengths in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Place {
     file: u32,
@@ -171,8 +172,9 @@ impl<F: Files> Log<F> {
     /// The first record after `name`, or the first of all.
     pub fn next(&self, name: Option<&RecordKey>) -> Result<Option<(RecordKey, Record)>, Failure> {
         let Some((name, place)) = self.index.after(name).next() else { return Ok(None) };
-        // Use the cached record if there is one. A search for hints that finds none ends at the
-        // membership record, and decoding that record takes as long as a hundred puts.
+        // Use the cached record if there is one. This matters because a search for hints in a store
+        // without hints reaches the membership record, and decoding that record takes as long as a
+        // hundred puts.
         let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
         Ok(Some((name, record)))
     }

@@ -71,16 +71,17 @@ impl<F: Files> Log<F> {
             self.files.remove(*file)?;
         }
         self.sealed.retain(|_, length| *length > 0);
-        // Append an empty batch whose header names the oldest needed file, in case the log's first
-        // files were lost.
+        // The log's first files may have been lost. So append an empty batch, whose header records
+        // which file is now the oldest.
         self.append(true).map(|()| true)
     }
 
     fn patches(&self, gap: &Gap) -> Option<Vec<Patch>> {
         let (end, room) = (gap.next.number, (gap.bytes.len() / HEAD_BYTES) as u64);
         let first = gap.before.map_or(end.checked_sub(1), |before| before.checked_add(1))?;
-        // Empty batches for the commits from `middle` on overwrite the damaged bytes. Those for
-        // earlier commits are appended to the previous file.
+        // Each lost commit needs an empty batch, but the damaged bytes may be too few for all.
+        // Batches from number `middle` on overwrite the damaged bytes. Batches with lower numbers
+        // are appended to the previous file.
         let middle = end - end.checked_sub(first)?.min(room);
         let mut patches = Vec::new();
         if first < middle {

@@ -56,7 +56,8 @@ impl<F: Files> Log<F> {
             log.gaps.has_unreadable_page |= !is_whole;
             let durable = match Some(number) == last_file {
                 true => durable_in(&bytes, answered),
-                // All of an earlier file was durable: a file is synced before the next one begins.
+                // This is not the last file, so all its commits were durable: the log syncs a file
+                // before it starts the next file.
                 false => u64::MAX,
             };
             log.current = number;
@@ -80,7 +81,8 @@ impl<F: Files> Log<F> {
             let Some(place) = log.index.get(&Name::of(name)) else { continue };
             match log.read(place) {
                 Ok(record) => _ = log.singles.insert(name.clone(), record),
-                // The record's batch is intact, so a different program version wrote it.
+                // The record cannot be decoded although its batch is intact. So a different version
+                // of this program wrote it.
                 Err(Failure::Unread(_)) => survey.is_foreign = true,
                 Err(Failure::Io(error)) => return Err(error),
             }
@@ -138,8 +140,8 @@ struct Survey {
     last: Option<Commit>,
     /// The first file that the last commit needs.
     oldest: u64,
-    /// Any generation of this store. It contains the store's id, which identifies batches after
-    /// damage.
+    /// One of this store's generations. Only the store id in it matters: recovery searches for that
+    /// id to find the next batch after damaged bytes.
     life: Generation,
     has_gap: bool,
     /// Whether some file contained no intact batch at all.

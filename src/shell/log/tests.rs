@@ -337,7 +337,8 @@ fn a_log_without_writes_is_compacted_within_its_free_space_and_through_power_cut
                 break;
             }
             if random.next_u64().is_multiple_of(8) {
-                // The power fails before an outdated file is removed.
+                // Simulate a power cut just before compaction removes a file: put the removed files
+                // back.
                 for (number, file) in files {
                     history.disk.0.borrow_mut().entry(number).or_insert(file);
                 }

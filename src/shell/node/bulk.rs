@@ -17,8 +17,8 @@ impl Shell {
         if !span.values {
             copies.objects.values_mut().for_each(|object| _ = object.replace_values(Vec::new()));
         }
-        // Only a refill of all data counts as lacking. Copies that this node gains in a layout
-        // change can still be read from their old owners.
+        // Set `lacks` only if the node is refilling all its data. If it only fetches copies that it
+        // gains in a layout change, the scan still gets those from the old owners.
         let refill = self.node.store().get(&RecordKey::Refill);
         let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
         // `holders` is the number of nodes sure to hold an acknowledged write. It is W only with

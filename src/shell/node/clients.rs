@@ -61,7 +61,8 @@ impl Shell {
         match upload {
             None => self.serve(address, request, is_admitted),
             Some(message) if is_admitted => self.endpoint.resume_upload(address, message),
-            // The core records the refusal, so it never applies another copy of this put.
+            // Pass the refused put to the core too. The core records the refusal, so that it never
+            // applies a duplicate of this put.
             Some(message) if self.endpoint.refuse_upload(address, message, self.now.at) => {
                 self.serve(address, request, false);
             }
@@ -134,9 +135,9 @@ impl Shell {
     }
 
     /// Refuses a put if its session's start time is more than [`MAX_SESSION_LEAD_MS`] in the
-    /// future. Session ids grow with time, and a node keeps the sessions with the highest ids. So
-    /// such sessions would permanently displace those of all other clients. The answer tells the
-    /// client which session ids are accepted.
+    /// future. Session ids grow with the start time, and a node keeps only the sessions with the
+    /// highest ids. So sessions from the future would permanently displace all other sessions. The
+    /// answer tells the client which session ids are accepted.
     pub(super) fn refuses_session(&mut self, address: SocketAddr, id: RequestId) -> bool {
         let now_ms = self.now.clock_us / 1000;
         let is_refused = session_started_ms(id.client) > now_ms + MAX_SESSION_LEAD_MS;
@@ -149,9 +150,10 @@ impl Shell {
         is_refused
     }
 
-    /// Repairs the core's record of forgotten sessions after the clock was set back. The core
-    /// refuses puts from sessions up to the last one that it forgot. If the clock was ahead, that
-    /// session's start is in the future, and this node would refuse all puts until then.
+    /// Makes the core accept new client sessions again after the clock was set back. The core
+    /// refuses puts from every session that started no later than the last session it forgot. If
+    /// the clock was ahead, that start time is now in the future. Without this correction, the node
+    /// would refuse all puts until that time.
     pub(super) fn correct_forgotten_sessions(&mut self) {
         let now_ms = self.now.clock_us / 1000;
         if self.node.forgotten_sessions() > Some(last_session_of(now_ms + MAX_SESSION_LEAD_MS)) {

@@ -31,8 +31,9 @@ const MAX_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Comparisons {
-    /// Queued comparisons, keyed by `(depth, arrival number)`. The deepest and newest is served
-    /// first, because only leaves lead to repairs and old subtree hashes are outdated.
+    /// Queued comparisons of Merkle subtrees, keyed by `(depth, arrival number)`. The deepest goes
+    /// first, because only leaves lead to repairs. At equal depth the newest goes first, because
+    /// older hashes may be outdated.
     waiting: BTreeMap<(usize, u64), (SocketAddr, Frame)>,
     arrivals: u64,
     due: Duration,

@@ -18,7 +18,8 @@ use std::time::Duration;
 
 const MISSED_PINGS: u32 = 4;
 
-/// A very short `request-timeout-ms` must not flood the network with pings.
+/// The minimum length of a heartbeat round. Without it, a very short `request-timeout-ms` would
+/// flood the network with pings.
 const SHORTEST_ROUND: Duration = Duration::from_millis(50);
 
 #[derive(Debug)]

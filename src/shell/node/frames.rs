@@ -18,8 +18,9 @@ fn is_bulk(frame: &Frame) -> bool {
         Frame::Peer { message, .. } => {
             matches!(message, Message::SameLayout(SameLayout::RefillAsk { .. }))
         }
-        // A scan of hints is not paced. There are usually no hints, and a paced page of objects
-        // follows each page of hints.
+        // A scan of hints need not wait, because there are usually no hints. The scan as a whole is
+        // still slowed down, because each page of hints is followed by a page of objects, which
+        // does wait.
         Frame::Scan { scan, .. } => !scan.hints,
         Frame::Import { .. } | Frame::AskWhole { .. } => true,
         _ => false,
@@ -32,8 +33,8 @@ impl Shell {
         if !is_bulk(&frame) {
             return self.frame(from, frame);
         }
-        // Drop duplicates. A node repeats a request that waits long, and each duplicate would use
-        // up the time slot of one page.
+        // Drop duplicates. The sender repeats a request if the answer is late, and serving each
+        // duplicate would delay the other pages by one pause.
         if self.deferred.iter().any(|(at, waiting)| (at, waiting) == (&from, &frame)) {
             return;
         }

@@ -66,7 +66,8 @@ impl Shell {
     /// If `message` carries a peer's Merkle roots, compares them with this node's, and records
     /// which ranges are equal.
     pub(super) fn confirm(&mut self, peer: NodeId, view: View, message: &Message) {
-        // A peer sends `AskMark` after each restart, so it may have missed writes.
+        // `AskMark` shows that the peer has restarted. It may have missed writes, so the ranges
+        // shared with it no longer count as equal.
         if matches!(message, Message::AnyLayout(AnyLayout::AskMark { .. })) {
             self.confirmations.take_back(peer);
         }
@@ -121,8 +122,9 @@ impl Shell {
             (self.node.is_verifying(), "starting"),
             (!self.node.is_member(), "no member"),
             (self.is_cut_off(), "cut off"),
-            // A node that only fetches newly gained copies stays ready. When N, R or W change, all
-            // members fetch at once, and a load balancer must not drop them all.
+            // A node stays ready if it only fetches copies that it gains in a layout change. When
+            // N, R or W change, all members fetch at the same time, so a load balancer would
+            // otherwise drop them all.
             (self.node.is_refilling() && !self.node.only_gains(), "refilling"),
             (self.node.store().is_full(), "disk full"),
         ];
@@ -154,10 +156,10 @@ fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<
         Quorum::Strict | Quorum::Level(_) => {
             own_lists(ring, me).map(|it| reached(it.primaries())).max().unwrap_or(0)
         }
-        // Any node can be a fallback.
+        // With a sloppy quorum any node can be a fallback, so count all reachable nodes.
         Quorum::Sloppy => reached(ring.nodes()),
     };
-    // 0 means that the node owns no range.
+    // If `most` is 0, the node owns no range, and does not count as cut off.
     (1..usize::from(settings.r.max(settings.w))).contains(&most)
 }
 

@@ -45,7 +45,8 @@ pub(super) struct Inflow {
     source: Option<Source>,
     /// When this node last received a large object from a repair, handoff or refill.
     last_object: Option<Duration>,
-    /// The member that is sending repairs, its address, and when to check whether it has finished.
+    /// The member that is sending repairs to this node, as `(id, address, time of the next check)`.
+    /// When a check finds that it has finished, the next anti-entropy exchange starts early.
     next_exchange: Option<(NodeId, SocketAddr, Duration)>,
     /// The members for which this node has queued large repairs.
     repaired: BTreeMap<NodeId, SocketAddr>,
@@ -54,7 +55,7 @@ pub(super) struct Inflow {
 #[derive(Clone, Copy, Debug)]
 struct Source {
     address: SocketAddr,
-    /// The time of its last comparison or object.
+    /// When this member last took part in a tree comparison or sent a large object.
     active: Duration,
     /// Whether the source sends hints or refill pages. If so, even comparisons with the source
     /// wait, because they would find the same objects again.
@@ -109,8 +110,9 @@ impl Shell {
         if large_background(message).is_none() {
             return;
         }
-        // With a full disk, treat repairs like batches and start no early exchange. The node drops
-        // the objects, so the exchange would only fetch them again.
+        // If the disk is full, set `sends_batches` even for a repair, so that no anti-entropy
+        // exchange starts early. A full node drops the objects, so the exchange would only fetch
+        // them again.
         let (now, sends_batches) =
             (self.now.at, !is_repair(message) || self.node.store().is_full());
         if sends_batches || self.partners().include(address) {
@@ -127,8 +129,9 @@ impl Shell {
     pub(super) fn watch_outflow(&mut self, to: NodeId, message: &Message) {
         self.watch_puts(message);
         if is_repair(message) && large_background(message).is_some() && self.is_quiet() {
-            // Skip nodes of earlier releases, recognised by not reading outlines. With a full disk,
-            // such a node would drop the objects and ask for them again at once.
+            // Start no early exchange with a node that runs an earlier release. If its disk were
+            // full, it would drop the objects and immediately ask for them again. Such a node is
+            // recognised because it does not support outlines.
             let address =
                 self.book.of(to).first().copied().filter(|it| self.endpoint.reads_outlines(*it));
             self.inflow.repaired.extend(address.map(|address| (to, address)));

@@ -5,10 +5,10 @@ use super::Shell;
 use dynamo_protocol::door::Input;
 use std::time::Duration;
 
-/// While the disk keeps changing, its rollback counters are incremented at this interval times the
-/// number of members. The interval scales because every member may have to store the new value. The
-/// first change after a quiet period increments the counters at once. So a restored backup is
-/// detected, unless it was made within one interval before the node stopped.
+/// The interval between increments of the rollback counters while the disk keeps changing. It is
+/// multiplied by the number of members, because every member may have to store the new value. After
+/// a quiet period, the first change increments the counters immediately. So peers detect a restored
+/// backup, unless it was made within one interval before the node stopped.
 const MARK_EVERY: Duration = Duration::from_millis(50);
 
 /// The interval between increments of the rollback counters while the disk does not change. They

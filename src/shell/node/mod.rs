@@ -109,7 +109,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     comparisons: Comparisons,
     inflow: Inflow,
     outlines: Outlines,
-    /// The pending requests of clients.
+    /// Admission control, which also tracks the pending requests of clients.
     admission: Admission,
     /// Requests whose answers wait for the commit.
     answered: Vec<Waiting>,
@@ -135,7 +135,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     examined: Examined,
     examinations: Examinations,
     confirmations: Confirmations,
-    /// Hints offered to their homes and not yet released.
+    /// For each owner of hints, how many of the hints sent to it are still unconfirmed.
     offers: Offers,
     /// The memberships already sent in this event-loop iteration, as `(receiver, digest)`.
     told: BTreeSet<(NodeId, LayoutHash)>,
@@ -163,8 +163,8 @@ impl<S: Store> Shell<S> {
         now: Now,
     ) -> Shell<S> {
         let About { me, config, founders, lengths, pace, queue_bytes } = about;
-        // Gossip at a random phase, so that nodes that were started together do not all gossip at
-        // once.
+        // Delay the first gossip by a random time, so that nodes that were started together do not
+        // all gossip at the same moment.
         let slow = Duration::from_millis(lengths.gossip_ms);
         let first = now.at + slow.mul_f64(chance(&mut random));
         let book = AddressBook::new(node.id(), founders);
@@ -226,7 +226,7 @@ impl<S: Store> Shell<S> {
         &self.node
     }
 
-    /// The node, for the driver that commits its store.
+    /// Gives the driver access to the protocol core, so that it can commit the core's store.
     pub fn node_mut(&mut self) -> &mut Node<S> {
         &mut self.node
     }
@@ -273,12 +273,12 @@ impl Shell {
         self.inputs
     }
 
-    /// Whether a large frame is on its way.
+    /// Whether a frame of several datagrams is being sent.
     pub fn is_sending(&self) -> bool {
         self.endpoint.is_sending()
     }
 
-    /// Whether `address` is a member's.
+    /// Whether `address` belongs to a member.
     pub fn trusts(&self, address: SocketAddr) -> bool {
         self.endpoint.trusts(address)
     }
@@ -365,7 +365,7 @@ impl Shell {
     /// Whether a graceful shutdown has finished or timed out. [`Shell::tick`] explains
     /// `is_drained`.
     pub fn has_closed(&self, is_drained: bool) -> bool {
-        // Puts that other nodes have forwarded count too.
+        // The pending requests include puts that other nodes have forwarded to this node.
         let is_idle = || self.node.pending().all(|id| self.node.is_answered(id));
         let is_done = || is_drained && !self.endpoint.is_answering() && is_idle();
         self.closes.is_some_and(|end| is_done() || self.now.at >= end)
@@ -391,7 +391,7 @@ impl Shell {
         }
     }
 
-    /// Gossips with one peer if it is time. The core's gossip timers only list the candidates.
+    /// Gossips with one peer if the gossip clock is due. The clock picks the peer at random.
     fn gossip(&mut self) {
         let change = self.node.membership().and_then(|membership| membership.change());
         let random = &mut self.random;
@@ -432,7 +432,7 @@ impl Shell {
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
         let effects = self.node.handle(input);
-        // Check after every input: a large iteration commits in parts, which resets `has_news`.
+        // Read `has_news` after every input, because a commit in mid-iteration would reset it.
         self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
         let done = self.offers.follow(&effects.0);

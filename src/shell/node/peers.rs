@@ -44,8 +44,8 @@ impl Shell {
             return self.endpoint.counters.count("refused-unexpected");
         }
         self.heard(node);
-        // Only the answer to a retry ping ends a suspicion. A suspect may answer heartbeats and
-        // still be too slow or too full to serve requests.
+        // Only the answer to a retry ping ends a suspicion. The answer to a heartbeat does not,
+        // because the suspect may still be too slow, or its disk too full, to serve requests.
         if nonce != self.detector.nonce {
             self.retries.remove(&node);
             self.timers.cancel(Timer::Retry(node));
@@ -64,8 +64,8 @@ impl Shell {
 pub(super) struct Offers(BTreeMap<NodeId, usize>);
 
 impl Offers {
-    /// Counts the offers and releases among `effects`, and returns the homes that have merged their
-    /// whole batch.
+    /// Counts the hints that `effects` send to their owners, and those that the owners have
+    /// confirmed. Returns the owners that have now confirmed their whole batch.
     pub(super) fn follow(&mut self, effects: &[Effect]) -> Vec<NodeId> {
         let mut offered: BTreeMap<NodeId, usize> = BTreeMap::new();
         let mut done = Vec::new();

@@ -33,13 +33,13 @@ use dynamo_protocol::versions::{Incarnation, Object};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
-/// The version of this format. Datagrams of any other version are refused. Raise it whenever
-/// something inside [`Frame`] changes. A new variant at the end of an enum is no change: earlier
-/// nodes drop what they cannot read.
+/// The version of the wire format. Datagrams of any other version are refused. Raise it whenever
+/// something inside [`Frame`] changes. A new variant at the end of an enum needs no new version,
+/// because nodes of earlier releases drop frames that they cannot read.
 pub const FORMAT_VERSION: u8 = 8;
 
-/// The largest datagram, in bytes. Every path that carries QUIC carries 1200 bytes, so no router
-/// splits it.
+/// The maximum size of a datagram, in bytes. QUIC requires network paths to carry 1200 bytes, so
+/// routers do not fragment datagrams of this size.
 pub const MAX_DATAGRAM_BYTES: usize = 1200;
 
 pub const HEADER_BYTES: usize = 20;
@@ -391,8 +391,8 @@ impl Acknowledgement<'_> {
         ahead.checked_sub(1).and_then(bit).unwrap_or(false)
     }
 
-    /// Encodes the acknowledgement in at most `max_bytes`. Leaves out the last pieces if they do
-    /// not fit.
+    /// Encodes the acknowledgement in at most `max_bytes`. If the bitmap `ahead` does not fit, its
+    /// end is cut off.
     pub fn datagram(&self, max_bytes: usize) -> Vec<u8> {
         let room = max_bytes.saturating_sub(HEADER_BYTES).min(self.ahead.len());
         let mut datagram = vec![0; HEADER_BYTES];

@@ -42,8 +42,8 @@ pub struct Fragments<T = Duration> {
     limits: Limits,
     frames: BTreeMap<Name, Incomplete<T>>,
     bytes: usize,
-    /// Recently completed or refused frames. The value is the index to acknowledge: the number of
-    /// pieces, or the special index that means refusal.
+    /// Recently completed or refused frames. The value is the `index` to send in an
+    /// acknowledgement: the number of pieces for a completed frame, or `REFUSAL` for a refused one.
     complete: BTreeMap<Name, u16>,
     /// The frames in `complete` with their completion times, oldest first.
     completed: VecDeque<(T, Name)>,

@@ -31,9 +31,9 @@ use dynamo_protocol::membership::Membership;
 /// at which the session began, in milliseconds since 1970.
 pub const SESSION_RANDOM_BITS: u32 = 22;
 
-/// How far a client's clock may be ahead of a node's, in milliseconds. A node refuses a session
-/// whose start time is further in the future. So while the node's clock is right, no session that
-/// it has forgotten can have a later start time.
+/// How far a client's clock may be ahead of a node's clock, in milliseconds. A node refuses a
+/// session whose start time is further in the future. So if a node has forgotten a session that
+/// starts further in the future, the node's own clock must have been set back.
 pub const MAX_SESSION_LEAD_MS: u64 = 15_000;
 
 /// When a client session began, by the client's clock, in milliseconds since 1970.

@@ -62,11 +62,11 @@ pub(super) struct Receiver<T> {
     /// number of the transmission.
     flights: BTreeMap<u64, Flight<T>>,
     next_flight: u64,
-    /// The last transmission that was acknowledged.
+    /// The highest sequence number of an acknowledged transmission.
     last_arrived: u64,
     pub(super) window: Window,
-    /// Transmissions with a lower number were in flight while the congestion window was full. Only
-    /// their acknowledgements may grow the window.
+    /// Transmissions numbered below `filled` were in flight while the congestion window was full.
+    /// Only acknowledgements of those transmissions may grow the window.
     filled: u64,
     /// The transfer that sent the last piece.
     served: u64,
@@ -156,7 +156,8 @@ impl<T: Moment> Receiver<T> {
         found.is_some_and(|delivered| delivered.is_none_or(|at| now < at + NOT_REPEATED))
     }
 
-    /// Whether background work has queued as much as the link has lately carried.
+    /// Whether the queue of background work is full: it holds at least as many bytes as the link
+    /// has recently carried, and at least `MIN_BACKGROUND_BYTES`.
     pub(super) fn is_saturated(&self, now: T) -> bool {
         self.background_bytes >= self.carried.get(now).max(MIN_BACKGROUND_BYTES)
     }
@@ -169,7 +170,8 @@ impl<T: Moment> Receiver<T> {
         first.map_or(Duration::ZERO, |transfer| now.since(transfer.queued))
     }
 
-    /// When this receiver needs attention next; `None` if it can be forgotten.
+    /// Returns when there is next a piece to send or a timeout to handle for this receiver. `None`
+    /// if the receiver has been idle so long that its state can be dropped.
     pub(super) fn next_turn(&self, now: T) -> Option<T> {
         let Some((ends, _)) = self.next_end() else {
             let forgotten = self.active + REMEMBERED;
@@ -305,9 +307,9 @@ impl<T: Moment> Receiver<T> {
         }
     }
 
-    /// Returns the time and id of the transfer that will be given up first if nothing progresses.
-    /// Each started transfer must make its own progress, because a restarted receiver has lost its
-    /// first pieces and can never complete it.
+    /// Returns the earliest time at which a transfer will be given up, and that transfer's id. Each
+    /// started transfer has its own deadline for progress. That is needed because a receiver that
+    /// restarts loses the first pieces of a transfer, and can never complete that transfer.
     fn next_end(&self) -> Option<(T, u64)> {
         let (&message, oldest) = self.transfers.first_key_value()?;
         let ends = oldest.ends.min(oldest.queued.max(self.progressed) + MAX_AGE);

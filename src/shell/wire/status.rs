@@ -13,8 +13,8 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     pub hints: u64,
-    /// Whether the node is refilling. Its copies then do not count for reads until it has merged
-    /// those of the other owners.
+    /// Whether the node is refilling, that is, fetching its data from the other owners. Until it
+    /// has merged their copies, it does not count towards read quorums.
     pub refilling: bool,
     pub suspects: Vec<NodeId>,
     /// The number of requests that the node is coordinating or has forwarded.

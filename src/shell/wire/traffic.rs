@@ -15,7 +15,8 @@ pub(crate) enum Traffic {
     Request,
     /// Any other frame that a client or an operator waits for.
     Foreground,
-    /// A hint, or a page of a refill. The next batch follows only after the answer.
+    /// A hint, or a page of a refill. The sender waits for the answer before it sends the next
+    /// batch.
     Batch(Fingerprint),
     /// An object sent by anti-entropy or read repair. It is safe to drop, because the next exchange
     /// finds the difference again.

@@ -24,7 +24,8 @@ pub(crate) struct Upload {
 }
 
 impl Upload {
-    /// `None` unless this is the first piece of a long put.
+    /// Recognises the first piece of a put that has more than `SHORT_PIECES` pieces. Returns `None`
+    /// for any other piece.
     pub(super) fn of(from: SocketAddr, header: Header, piece: &[u8]) -> Option<Upload> {
         if header.index > 0 || header.count <= SHORT_PIECES {
             return None;

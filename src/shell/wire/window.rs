@@ -17,8 +17,8 @@ const FIRST_THRESHOLD: f64 = 64.0;
 const LEAST: f64 = 4.0;
 const MOST: f64 = 256.0;
 
-/// The window after a timeout, in pieces. A request that waits for admission gets no
-/// acknowledgement, so it repeats this many pieces.
+/// The congestion window after a timeout, in pieces. A request that waits for admission gets no
+/// acknowledgement, so its sender repeats this many pieces at each timeout.
 const AFTER_TIMEOUT: f64 = 2.0;
 
 /// The factor by which the window shrinks after a loss.
@@ -41,9 +41,10 @@ pub(super) struct Window {
     pub(super) least_round_trip: Option<Duration>,
     /// Timeouts since the last acknowledgement. Each doubles the next timeout.
     timeouts: u32,
-    /// The window and its threshold before these timeouts.
+    /// The window size and the slow-start threshold before the current series of timeouts.
     before_timeouts: (f64, f64),
-    /// A loss among transmissions before this number does not shrink the window again.
+    /// The number of the first transmission after the window last shrank. The loss of an earlier
+    /// transmission does not shrink the window again.
     answered: u64,
 }
 

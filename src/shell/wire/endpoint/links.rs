@@ -24,7 +24,7 @@ impl Endpoint {
         self.to_peers.receiver(member).is_some_and(|receiver| receiver.is_saturated(now))
     }
 
-    /// Whether a large frame of background work is on its way to this member.
+    /// Whether a large frame of background work is being sent to `member`.
     pub(crate) fn sends_background(&self, member: SocketAddr) -> bool {
         self.to_peers.receiver(member).is_some_and(|receiver| receiver.background_bytes > 0)
     }
@@ -71,7 +71,7 @@ mod tests {
             let frame = Frame::Obeyed { nonce: 0, result: Err("x".repeat(400_000)) };
             sender.queue(address, &frame, Duration::ZERO);
             sender.release(Duration::ZERO);
-            // 340 pieces, one every 10 ms.
+            // The frame has 340 pieces. Deliver one piece every 10 ms.
             for now in (0..500).map(|step| Duration::from_millis(10 * step)) {
                 let Some(piece) = sender.next(now) else { continue };
                 frames += receiver.receive(address, &piece.bytes, now).len();

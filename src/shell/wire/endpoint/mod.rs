@@ -78,8 +78,8 @@ const MAX_IMPORTERS: usize = 16;
 /// Turns frames into datagrams and back. All times are measured from the driver's start.
 #[derive(Debug)]
 pub struct Endpoint {
-    /// The addresses of members. They may send large frames. `None` trusts everybody, as a client
-    /// does.
+    /// The addresses that may send large frames: those of the members. `None` allows every address,
+    /// and is what a client uses.
     pub trusted: Option<BTreeSet<SocketAddr>>,
     /// Addresses that have imported lately. They may send whole objects, as members do.
     importers: VecDeque<SocketAddr>,
@@ -106,8 +106,8 @@ pub struct Endpoint {
     ready: VecDeque<Datagram>,
     next_expiry: Duration,
     rooms: Rooms,
-    /// If the oldest queued frame has waited longer than this, new frames of requests are dropped
-    /// instead of queued. They would arrive too late.
+    /// The longest acceptable wait in a send queue. Once the oldest queued frame has waited longer,
+    /// new frames that belong to client requests are dropped, because they would arrive too late.
     max_delay: Duration,
 }
 
@@ -139,7 +139,7 @@ impl Endpoint {
         }
     }
 
-    /// Whether `address` is a member's.
+    /// Whether `address` belongs to a member. Always true on a client.
     pub fn trusts(&self, address: SocketAddr) -> bool {
         self.trusted.as_ref().is_none_or(|trusted| trusted.contains(&address))
     }
@@ -201,8 +201,8 @@ impl Endpoint {
     ) -> Result<Vec<Frame>, Refused> {
         let (header, piece) = Header::parse(datagram)?;
         if header.is_acknowledgement() {
-            // The receiver may have become a member since the frame was queued, so look in both
-            // queues.
+            // Look for the acknowledged frame in the queues for members and for clients, because
+            // its receiver may have become a member since the frame was queued.
             let Header { message, index: before, .. } = header;
             let told = Acknowledgement { message, before, ahead: piece };
             let heard = self.to_peers.acknowledged(from, &told, now);
@@ -214,8 +214,8 @@ impl Endpoint {
             return codec::decode_all(piece);
         }
         let is_peer = self.trusts(from) || self.importers.contains(&from);
-        // With encryption, a node picks the reassembly pool by the sender's role. In a shared pool,
-        // a client could inject a piece into a member's frame.
+        // With encryption, the sender's authenticated role decides which reassembly buffer gets the
+        // piece. Otherwise a client could inject a piece into a member's frame.
         let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
@@ -298,8 +298,9 @@ impl Endpoint {
         {
             return;
         }
-        // Every release that supports encryption also reads shared datagrams. Without sharing, a
-        // first burst would overflow the queue that waits for the handshake.
+        // Let later frames share this datagram if the receiver supports that. With encryption it
+        // always does, since no release has encryption without sharing. Sharing matters there,
+        // because a first burst would otherwise overflow the handshake's queue.
         if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
@@ -316,7 +317,7 @@ impl Endpoint {
             || self.to_clients.bytes_to(client) > self.rooms.clients.to_one / 2
     }
 
-    /// Whether a frame of several datagrams is on its way.
+    /// Whether a frame of several datagrams is being sent.
     pub fn is_sending(&self) -> bool {
         self.to_peers.bytes() + self.to_clients.bytes() > 0
     }

@@ -108,7 +108,8 @@ struct Greeting {
     hello: Token,
     /// When to send the hello again.
     due: Duration,
-    /// When a datagram last asked for the channel.
+    /// The creation time of the newest datagram that needed this channel. The handshake is given up
+    /// `MAX_WAIT` after this time.
     wanted: Duration,
     waiting: VecDeque<(Duration, Datagram)>,
 }
@@ -127,9 +128,11 @@ impl Seal {
     /// the datagram waits for one. `at` is when the datagram was made.
     pub fn send(&mut self, datagram: Datagram, at: Duration) {
         let Datagram { to, leg, .. } = datagram;
-        // The address may have become a member's since its channel was opened.
+        // Check again that the channel's peer is allowed at this address, because a member may have
+        // taken the address since the channel was opened.
         let name = self.current.get(&to).filter(|name| self.may_be_at(to, name));
-        // A node cannot start a handshake with a client, so it never abandons a client's channel.
+        // Keep a client's channel even if the client is silent, because a node cannot start a new
+        // handshake with a client.
         let is_kept = name.is_some_and(|name| self.role(name) != Some(self.secrets.role()));
         if let Some(channel) = name.and_then(|name| self.channels.get_mut(name))
             && (is_kept || at < *channel.unanswered.get_or_insert(at) + MAX_SILENCE)

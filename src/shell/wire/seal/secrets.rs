@@ -40,7 +40,7 @@ impl Secret {
     }
 }
 
-/// Leaves the bytes out, so that no log shows them.
+/// Prints only the role, so that the secret never appears in a log.
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "secret of a {:?}", self.role)
