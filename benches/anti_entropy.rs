@@ -27,7 +27,7 @@ fn key(i: u64) -> Key {
 }
 
 /// Yields numbers below `size`, evenly spread and out of order. The stride 7919 is a prime that
-/// divides none of the sizes in use.
+/// divides none of the sizes in use, so the first `size` numbers are all different.
 fn sampled(size: u64) -> impl Iterator<Item = u64> {
     (1..).map(move |i| i * 7919 % size)
 }
@@ -44,8 +44,8 @@ fn one_differing_key(size: u64, mine: &mut Replica) {
     let mut theirs = mine.clone();
     let mut all: Vec<Traffic> = Vec::new();
     for (sample, i) in (1..=SAMPLES).zip(sampled(size)) {
-        // Set a bit that this key does not have yet. In small partitions the same key is sampled
-        // several times.
+        // Make this key differ by setting a bit that it does not have yet. A small partition
+        // samples the same key several times, so each pass sets a different bit.
         mine.merge(&key(i), 2 << (sample / size.min(SAMPLES)));
         all.push(exchange(mine, &mut theirs));
         assert_eq!(differences(mine, &theirs), 0);

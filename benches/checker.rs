@@ -97,7 +97,7 @@ fn load(name: &str) -> Scenario {
     file.and_then(Scenario::load).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// The scenarios of the default suite; only those named on the command line, if any.
+/// Loads the scenarios of the default suite. If `names` is not empty, loads only those scenarios.
 fn suite(names: &[String]) -> Vec<(String, Scenario)> {
     let mut suite = Scenario::load_all(FOLDER).unwrap_or_else(|error| panic!("{error}"));
     let is_asked = |name: &str| names.is_empty() || names.iter().any(|n| name.contains(n.as_str()));
@@ -284,16 +284,17 @@ fn alike(ours: &Run, actors: &Run) -> String {
     }
 }
 
-/// The longest run within a round.
+/// The time limit for one engine on one scenario, in a round of speed measurements.
 const TURN: Duration = Duration::from_secs(2);
 
-/// Prints unique states a second. The engines take turns; the table has the medians of all rounds.
+/// Measures each engine's speed in unique states per second. The engines run in turn for several
+/// rounds, and the printed table shows the medians.
 fn speeds(compared: &[String], sizes: &[[Run; 4]], settings: &Settings) {
     println!(
         "| scenario | depth-first, unique/s | breadth-first | Stateright, cluster | Stateright, actors | depth-first/cluster | depth-first/actors | breadth-first/cluster | breadth-first/actors |"
     );
     println!("|---|---:|---:|---:|---:|---:|---:|---:|---:|");
-    // For each round and engine: states and seconds.
+    // For each round and engine, the number of states and the seconds, summed over all scenarios.
     let mut sums = vec![[(0.0, 0.0); 4]; settings.rounds];
     for (name, _) in compared.iter().zip(sizes).filter(|(_, runs)| is_long(runs)) {
         let mut rates = Vec::new();

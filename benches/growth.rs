@@ -36,7 +36,7 @@ const TURNS: u64 = 1_000;
 const BATCH: u64 = 1_000;
 
 fn main() {
-    // Cargo adds arguments of its own.
+    // Use the first argument that is a number, because Cargo adds arguments of its own.
     let given = std::env::args().skip(1).find_map(|argument| argument.parse().ok());
     let most: u64 = given.unwrap_or(sized(100_000, 1_000));
     println!(
@@ -65,7 +65,8 @@ impl Host {
         Host { node: Node::new(config.clone(), NodeId(0), disk), turns: Vec::new(), sequence: 0 }
     }
 
-    /// A new node. The other nodes only exist in its configuration.
+    /// Creates one node of a cluster with `nodes` nodes. The other nodes are listed in its
+    /// configuration, but do not run.
     fn new(nodes: u16, durability: Mode, folder: &Path) -> (Arc<Config>, Host) {
         let cluster = Settings { durability, ..Settings::new(1, 1, 1) };
         let plan = Plan { nodes, cluster, ..Plan::default() };

@@ -27,7 +27,7 @@ fn value() -> String {
     "v".repeat(100)
 }
 
-/// An owner that holds one version.
+/// Creates a node that owns the benchmark's key and stores one version of it.
 fn owner() -> Host {
     let mut host = USUAL.node(0);
     host.hear(1, repair(version(1)));

@@ -36,7 +36,7 @@ fn main() {
     if std::env::args().any(|argument| argument == "journal") {
         return compare();
     }
-    // Cargo adds arguments of its own.
+    // Use the first argument that is a number, because Cargo adds arguments of its own.
     let given = std::env::args().skip(1).find_map(|argument| argument.parse().ok());
     let turn = Duration::from_millis(sized(1_000 * given.unwrap_or(3), 50));
     let folder = tempfile::tempdir().expect("a folder");

@@ -53,11 +53,12 @@ fn routing(rounds: usize) {
     );
     for round in 0..=rounds {
         for is_put in [true, false] {
-            // In microseconds.
+            // Histograms of latencies, in microseconds.
             let new = || Histogram::new_with_max(60_000_000, 3).expect("a histogram");
             let mut latencies = [new(), new()];
             for i in 0..sized(REQUESTS, 20) {
-                // The first request of a pair may warm up something for the second, so take turns.
+                // Alternate which routing method goes first, because the first request of a pair
+                // may warm up caches for the second.
                 for side in [i % 2, (i + 1) % 2] {
                     let client = match side {
                         0 => &mut any[rand::random_range(0..5)],
@@ -67,7 +68,7 @@ fn routing(rounds: usize) {
                     latencies[side].saturating_record(took.as_micros() as u64);
                 }
             }
-            // The first round warms up.
+            // Do not print round 0, because it only warms up the cluster.
             if round > 0 {
                 print(round, is_put, &latencies);
             }
@@ -117,7 +118,8 @@ fn gossip(rounds: usize) {
                 cluster.write_config(&cluster.configs[node]);
                 cluster.restart(node);
             }
-            // New nodes copy the gossip pace from the first node's file.
+            // Start the nodes that will join. They copy their gossip settings from the first node's
+            // configuration file.
             let joiners: Vec<usize> = (0..sized(3, 1)).map(|_| cluster.start_joiner()).collect();
             print!("{round} {pace:?}: {:.1} datagrams/s when idle", idle(&cluster, 3));
             for (joiner, version) in joiners.into_iter().zip(1..) {
@@ -145,11 +147,12 @@ fn change(cluster: &Cluster, nodes: &[usize], version: u64) -> f64 {
     started.elapsed().as_secs_f64()
 }
 
-/// Datagrams a second that the nodes send while clients are idle.
+/// Returns how many datagrams per second the nodes send while there are no client requests.
 fn idle(cluster: &Cluster, nodes: usize) -> f64 {
     sleep(sized(CALM, Duration::ZERO));
     let sent = || -> u64 { (0..nodes).map(|node| cluster.status(node).counters["sent"]).sum() };
-    // Subtract the datagrams that answer the status request itself.
+    // Reading the counters makes the nodes send datagrams too. Read them twice in a row to measure
+    // that overhead, and subtract it below.
     let (first, second, started) = (sent(), sent(), Instant::now());
     sleep(sized(IDLE, Duration::from_millis(10)));
     let all = sent() - second;

@@ -1,4 +1,4 @@
-//! etcd: a cluster of three.
+//! The benchmark driver for an etcd cluster of three servers.
 
 use super::lines;
 use super::servers::{Servers, wait_for};

@@ -1,4 +1,5 @@
-//! With the feature `page`, builds the WebAssembly engine of the offline web page into the program.
+//! The build script. If the feature `page` is on, it compiles the WebAssembly engine of the offline
+//! web page, so that the program can embed it.
 
 #[path = "lab/web/engine.rs"]
 mod engine;

@@ -1,5 +1,5 @@
-//! `dynamo completions`: completions for shells, and man pages. Both are made from the definitions
-//! of the verbs.
+//! `dynamo completions`: completions for shells, and man pages. Both are generated from the clap
+//! definitions of the subcommands.
 
 use super::{Cli, say};
 use anyhow::Context as _;

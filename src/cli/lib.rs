@@ -1,5 +1,5 @@
-//! The command line: one file for each verb. A verb parses its arguments, calls a library and
-//! prints the result.
+//! The `dynamo` command line, with one file for each subcommand (verb). A subcommand parses its
+//! arguments, calls a library and prints the result.
 
 #![warn(missing_docs)]
 
@@ -27,7 +27,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A Dynamo store that is checked exhaustively, simulated, and run over UDP by the same code.
+/// A Dynamo store whose code is model-checked exhaustively, simulated, and run over UDP.
 #[derive(Parser)]
 #[command(name = "dynamo", version, max_term_width = 100, help_template = help_template())]
 #[command(subcommand_value_name = "VERB")]
@@ -233,7 +233,7 @@ fn tell(text: impl Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-/// The largest trace or result that is read.
+/// The maximum size of a trace file or result file that a command reads, in bytes.
 #[cfg(feature = "lab")]
 const MAX_TEXT_BYTES: u64 = 256 << 20;
 
@@ -269,7 +269,7 @@ fn is_closed_output(error: &anyhow::Error) -> bool {
 /// The exit code that shells report for a program killed by SIGPIPE: 128 + 13.
 const CLOSED_OUTPUT: u8 = 141;
 
-/// The exit code of bad usage or input, as `sysexits.h` has it.
+/// The exit code for bad usage or input: `EX_USAGE` in `sysexits.h`.
 const BAD_USAGE: u8 = 64;
 
 #[cfg(test)]

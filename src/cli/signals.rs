@@ -1,5 +1,5 @@
-//! The signals that stop a verb cleanly: Ctrl-C, SIGTERM, and SIGHUP unless `nohup` has turned it
-//! off.
+//! Handles the signals that stop a command cleanly: Ctrl-C, SIGTERM and SIGHUP. SIGHUP stays
+//! ignored under `nohup`.
 
 use anyhow::{Context as _, Result};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};

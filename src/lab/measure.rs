@@ -41,10 +41,10 @@ pub struct Options {
     #[arg(long, value_name = "MS", num_args = 1.., allow_negative_numbers = true,
         default_values_t = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0])]
     pub t: Vec<f64>,
-    /// Puts; each is followed by one get
+    /// Number of puts. Each is followed by one get
     #[arg(long, default_value_t = 20_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub puts: u64,
-    /// Clients that ask at the same time
+    /// Number of concurrent clients
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=256))]
     pub clients: u64,
 }
@@ -166,7 +166,7 @@ fn connect(nodes: &[SocketAddr]) -> Result<Vec<Client>> {
     nodes.iter().map(connect).collect()
 }
 
-/// One put, one get, and a ping to compare them with.
+/// The timings of one put, the get that follows it, and a ping that serves as a baseline.
 struct Sample {
     put: Duration,
     /// The time that the client actually waited between the put and the get.

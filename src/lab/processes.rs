@@ -37,8 +37,8 @@ pub(crate) struct Node {
     pub(crate) config: NodeConfig,
     address: SocketAddr,
     process: Option<NodeProcess>,
-    /// Keeps other processes from taking the address while the node is down. Datagrams sent there
-    /// are lost.
+    /// A socket that holds the node's address while the node is down, so that no other process
+    /// takes it. Datagrams sent to this socket are lost.
     socket: Option<UdpSocket>,
 }
 
@@ -70,7 +70,8 @@ impl Processes {
         ensure!(is_empty, "{} is not empty; choose another --data", folder.display());
         let (binary, folder, nodes) = (binary.into(), folder.into(), Vec::new());
         let mut all = Processes { binary, folder, nodes, adjust };
-        // Another process may take a port before the node does. Then try other ports.
+        // Another process may take a free port before the node binds it. In that case, try again
+        // with different ports.
         for _ in 0..TRIES {
             if all.try_start(plan, stop)? {
                 return Ok(all);

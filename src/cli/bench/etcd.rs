@@ -8,7 +8,8 @@ use anyhow::{Result, ensure};
 /// The largest value. A request must fit one frame of HTTP/2.
 pub const MAX_VALUE_BYTES: u32 = 16_000;
 
-/// The HTTP/2 flow-control window: the bytes that etcd may send before it needs a window update.
+/// The HTTP/2 flow-control window: how many bytes etcd may send before it must wait for a window
+/// update from this client.
 const CREDIT: u32 = 1 << 30;
 
 #[derive(Clone, Default)]

@@ -43,13 +43,13 @@ pub struct Load {
     /// The distribution of requests over keys
     #[arg(long, default_value = "zipfian")]
     pub distribution: Distribution,
-    /// Keys that are written before the measurement
+    /// Number of keys to write before the measurement
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub keys: u64,
-    /// Bytes of a value
+    /// Size of each value, in bytes
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=1 << 20))]
     pub value_bytes: u32,
-    /// Clients, each with one request at a time
+    /// Number of clients. Each sends one request at a time
     #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=4096))]
     pub clients: u16,
     /// Operations per second, in an open loop [default: a closed loop, as fast as the store
@@ -59,7 +59,7 @@ pub struct Load {
     /// How long to measure
     #[arg(long, default_value_t = 10.0)]
     pub seconds: f64,
-    /// The same seed gives the same operations on the same keys
+    /// Random seed. The same seed gives the same operations on the same keys
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
 }
@@ -183,7 +183,8 @@ struct Keys<'a> {
     load: &'a Load,
     ranks: Ranks,
     /// The number of the first key that the workload inserts. It is random, so that two benchmark
-    /// runs do not insert the same key. A second put without a context would create a sibling.
+    /// runs do not insert the same key. Otherwise the second run's put, which has no context, would
+    /// create a sibling.
     first_new: u64,
     inserted: AtomicU64,
 }
@@ -199,8 +200,8 @@ impl Keys<'_> {
         if operation == Operation::Insert {
             return key(self.first_new + self.inserted.fetch_add(1, Relaxed));
         }
-        // In workload D the newest keys are the most popular. The very newest inserts may still be
-        // in flight.
+        // In workload D the newest keys are the most popular, so the inserted keys get the first
+        // ranks. A read may pick a key whose insert is still in flight.
         let new = if self.load.workload == Workload::D { self.inserted.load(Relaxed) } else { 0 };
         let rank = self.ranks.draw(random);
         key(if rank < new { self.first_new + new - 1 - rank } else { rank - new })

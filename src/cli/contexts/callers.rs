@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use std::fs;
 
-/// A running process. Process ids are reused, so its start time identifies it too.
+/// Identifies a running process by its id and its start time. The id alone is not enough, because
+/// process ids are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Process {
     id: u32,
@@ -47,8 +48,8 @@ pub(super) fn script(callers: &[Process]) -> &[Process] {
     &callers[..same]
 }
 
-/// Returns this process. It counts as a caller too, because a shell or script may have replaced
-/// itself with this command (`exec`).
+/// Returns the current process. It can own a saved context just as its ancestors can, because a
+/// shell or script may have replaced itself with this command (`exec`).
 pub(super) fn myself() -> Process {
     let id = std::process::id();
     Process { id, started: Stat::of(id).map_or(0, |stat| stat.started) }
@@ -64,7 +65,8 @@ pub(super) fn machine() -> String {
 }
 
 impl Process {
-    /// Whether the process still runs. True if there is no `/proc` to find out.
+    /// Whether the process still runs. Without `/proc` this cannot be checked, so the result is
+    /// true.
     pub(super) fn runs(self) -> bool {
         let is_same = |stat: Stat| stat.started == self.started && !stat.has_ended;
         self.started == 0 || Stat::of(self.id).is_some_and(is_same)

@@ -187,7 +187,8 @@ impl Contexts {
             file.parent().map_or(Ok(()), fs::create_dir_all)?;
             fs::write(file, &text)
         };
-        // Try twice: a put of another program may remove the empty folder in between.
+        // Try twice, because a concurrent `dynamo put` may remove the empty folder before the file
+        // is written.
         let written = write().or_else(|_| write());
         written.with_context(|| format!(
                 "cannot keep what was read in {}; make that folder writable, or use --context FILE or \
@@ -224,7 +225,7 @@ impl Contexts {
         }
     }
 
-    /// Forgets a context after a put has used it.
+    /// Deletes a saved context after a put has used it.
     pub fn clear(&self, Loaded { file, .. }: &Loaded) {
         // A failure to remove the file is harmless. A later put would reuse the old context, which
         // cannot replace any newer value.

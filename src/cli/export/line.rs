@@ -147,8 +147,8 @@ impl Entry {
     /// Builds the object to import into a cluster that uses `versioning`.
     pub(super) fn object(&self, versioning: Versioning) -> Result<Object> {
         let Some(object) = self.exported()? else { return self.with_new_versions(versioning) };
-        // Refuse an object of a different versioning scheme. If the import gave it new versions
-        // instead, a later import would not replace the values of this one.
+        // Refuse an object that uses a different versioning scheme. Converting it would create new
+        // versions, so importing a later export would not replace its values.
         let other = "it is of another `versioning`; to import it once, remove each `context`";
         ensure!(versioning.admits(&object), other);
         Ok(object)

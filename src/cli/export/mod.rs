@@ -1,7 +1,7 @@
-//! Exports a cluster to JSON lines, and imports them. Both hold one page in memory, and can resume
-//! after an interruption.
+//! Exports a cluster to JSON lines, and imports them. Export and import each hold only one page of
+//! keys in memory, and can resume after an interruption.
 //!
-//! Each `step` does one page, so that the caller can show progress and stop.
+//! Each `step` processes one page, so that the caller can show progress and stop.
 
 mod line;
 mod reader;
@@ -101,7 +101,7 @@ pub struct Import {
     first: u64,
     /// The number of lines read so far.
     pub lines: u64,
-    /// The number of keys since the last head line or end line.
+    /// The number of keys read since the last header line or end line.
     keys: u64,
     /// Whether the reader is between an export's header line and its end line.
     is_open: bool,
@@ -112,8 +112,8 @@ impl Import {
         Import { file, versioning, first, lines: 0, keys: 0, is_open: false }
     }
 
-    /// Returns the next objects, and whether more follow. At an invalid line, returns the objects
-    /// before it and the error.
+    /// Reads the next batch of objects, and returns it with a flag that says whether more follow.
+    /// At an invalid line, returns the objects before that line, and an error in place of the flag.
     pub fn step(&mut self) -> (Vec<(Key, Object)>, Result<bool>) {
         let (mut objects, mut bytes) = (Vec::new(), 0);
         for _ in 0..MAX_OBJECTS {

@@ -10,7 +10,7 @@ use std::io::{BufRead, Read as _};
 /// The longest line: the largest object that nodes can send, with room for escapes.
 const MAX_LINE_BYTES: usize = 256 << 20;
 
-/// The bytes that are read at once. A line shorter than this skips the size checks.
+/// The number of bytes read at a time. A line shorter than this skips the size checks.
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// The maximum number of characters in one JSON string. It exceeds the size limit of a value,

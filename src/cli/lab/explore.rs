@@ -37,8 +37,8 @@ Examples:
   dynamo explore hint-handoff-off --property converges --port 0
   dynamo explore --n 3 --r 1 --w 1")]
 pub(crate) struct ExploreArgs {
-    /// A scenario of the default suite by its name, a scenario file, a trace file (.json), or a bug
-    /// of the museum
+    /// What to explore: the name of a scenario in the default suite, a scenario file, a trace file
+    /// (.json), or the id of a museum bug
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
     scenario: Option<PathBuf>,
 
@@ -48,12 +48,12 @@ pub(crate) struct ExploreArgs {
     #[command(flatten)]
     search: Search,
 
-    /// Stop the check after this time; undecided properties are inconclusive. The search for
-    /// examples of the scenario's mechanisms gets the same time again
+    /// Time limit for the check. Properties that are undecided by then are inconclusive. A second
+    /// search, for example runs of the scenario's mechanisms, has the same limit
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20s")]
     timeout: Duration,
 
-    /// The port of the page; 0 takes a free one
+    /// The port on which the page is served. 0 picks a free port
     #[arg(long, default_value_t = 3000)]
     port: u16,
 }
@@ -150,8 +150,8 @@ impl Results {
     }
 }
 
-/// Prints the link, and serves until Ctrl-C. The listener queues the requests that come before the
-/// server runs.
+/// Prints the Explorer's URL, and serves the page until Ctrl-C. It is safe to print the URL first,
+/// because `listener` queues requests that arrive before the server runs.
 fn serve<M: Encodes>(explorer: Explorer<M>, listener: TcpListener) -> anyhow::Result<ExitCode> {
     let print = std::panic::take_hook();
     // A panic in one of the checker's threads ends the command, too.

@@ -1,5 +1,5 @@
-//! `--minimise`: given a property that a long run violates, finds the shortest run of the model
-//! that violates it.
+//! `--minimise`: takes a property that was violated in a long simulated or real run, and searches
+//! the model for the shortest run that violates the same property.
 
 use super::{interruptible, is_interrupted, say};
 use anyhow::{Context as _, Result};

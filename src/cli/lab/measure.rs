@@ -29,8 +29,8 @@ const STATISTICS: [Statistic; 3] = [
 ///
 /// The command runs N nodes on this machine, each with a socket and a disk of its own, and delays
 /// their messages. Clients put new keys, wait t ms after the acknowledgement, and get them. There
-/// is no read repair, no anti-entropy and no fault. Messages that would take more than 2 s are
-/// lost, requests that take more than 1 s fail and do not count.
+/// is no read repair, no anti-entropy and no fault. A message that would take more than 2 s is
+/// lost. A request that takes more than 1 s fails, and is left out of the results.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 the nodes fail, 2 Ctrl-C came first (what was measured until then is printed), 64 \
@@ -40,7 +40,7 @@ Examples:
   dynamo measure --distribution exponential:0.1:1 --t 0 1 2 5 10 20 50
   dynamo measure --distribution lnkd-disk --r 2 --puts 2000 --json")]
 pub(crate) struct MeasureArgs {
-    /// Delays, as for `dynamo pbs`, except wan
+    /// The distribution of message delays. Takes the same values as in `dynamo pbs`, except wan
     #[arg(long, value_name = "NAME")]
     distribution: String,
     #[command(flatten)]

@@ -1,4 +1,5 @@
-//! The members in a node's configuration file, for the verbs that take `--config`.
+//! Reads the cluster's members from a node's configuration file, for the subcommands that take
+//! `--config`.
 
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::ids::NodeId;

@@ -1,4 +1,5 @@
-//! The verbs of the feature `lab`: checker, museum, simulator, reports, and tests of real nodes.
+//! The subcommands that need the Cargo feature `lab`: checker, museum, simulator, reports, and
+//! tests of real nodes.
 
 mod audit;
 mod check;
@@ -31,7 +32,7 @@ use dynamo_models::explore::{Limits, ProcessMemory};
 use std::num::NonZeroUsize;
 use std::process::ExitCode;
 
-/// Verbs that search for counterexamples, and those that simulate.
+/// Subcommands that search for counterexamples or run simulations.
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant)] // There is one in a process.
 pub(super) enum Ask {
@@ -68,7 +69,7 @@ impl Ask {
     }
 }
 
-/// Verbs that start real nodes to see what they do.
+/// Subcommands that test real node processes.
 #[derive(Subcommand)]
 pub(super) enum Test {
     Replay(replay::ReplayArgs),
@@ -92,7 +93,8 @@ impl Test {
     }
 }
 
-/// The exit code if a limit or Ctrl-C came first, or if a part could not be checked.
+/// The exit code of an inconclusive check: a limit or Ctrl-C stopped it, or a part could not be
+/// checked.
 const INCONCLUSIVE: u8 = 2;
 
 /// Returns the exit code of a check: 1 if it found a violation, otherwise 2 if it is incomplete,

@@ -22,8 +22,8 @@ const FOLDER: &str = "models/museum";
 
 /// Show known bugs of stores like Dynamo, and that this protocol does not have them.
 ///
-/// Each exhibit is a small scenario and one wrong decision. With the decision a property is
-/// violated; without it the property holds.
+/// Each exhibit is a small scenario with one wrong design decision. The check shows that a property
+/// is violated with that decision, and holds without it.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every bug shows and the protocol does not have it, 1 one differs, 2 inconclusive (a limit \
@@ -34,7 +34,7 @@ Examples:
   dynamo museum D1 --trace
   dynamo museum D1 --print > d1.toml")]
 pub(crate) struct MuseumArgs {
-    /// Bugs by their ids [default: all]
+    /// The ids of the bugs to show [default: all]
     #[arg(value_name = "BUG")]
     bugs: Vec<String>,
     /// Show the counterexamples step by step

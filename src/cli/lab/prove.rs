@@ -14,8 +14,8 @@ use std::time::Duration;
 /// Prove the protocol's abstract model for any number of nodes, writes and faults.
 ///
 /// The theorems: no acknowledged write is lost, strict reads are fresh, siblings are exact, and
-/// replicas converge. They are proved of the model. `dynamo check` shows that the code follows the
-/// model in every step explored. Needs z3 or cvc5 on the PATH.
+/// replicas converge. The proofs cover the abstract model, not the code. `dynamo check` shows that
+/// the code follows the model in every step explored. Needs z3 or cvc5 on the PATH.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 all is proved, 1 an obligation has a counterexample, 2 a limit or Ctrl-C came first, 64 bad usage or \

@@ -19,9 +19,9 @@ use std::time::{Duration, Instant};
 
 /// Repeat runs of the model in the simulator and on real node processes, and compare every node.
 ///
-/// A trace says in which order messages arrive, timers fire, and nodes crash. After each step the
-/// state of every node must be the one that the model had: memory and disk, compared by their
-/// digests. On `udp` the nodes are processes with real sockets and disks; a crash is `kill -9`.
+/// A trace says in which order messages arrive, timers fire, and nodes crash. After each step, the
+/// memory and disk of every node must match the model. They are compared by their digests. On `udp`
+/// the nodes are processes with real sockets and disks; a crash is `kill -9`.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 everything is equal, 1 a step differs, 2 Ctrl-C came first, 64 bad usage or input.
@@ -31,20 +31,20 @@ Examples:
   dynamo replay museum.json                      # from dynamo museum --json > museum.json
   dynamo replay hints --runs 1000 --on sim       # random runs")]
 pub(crate) struct ReplayArgs {
-    /// Files with traces (from `dynamo trace --save`, or from `--json` of check, museum and
-    /// theorems), or scenarios, of which random runs are taken
+    /// Trace files (from `dynamo trace --save`, or from `--json` of check, museum and theorems), or
+    /// scenarios. For a scenario, random runs are generated and replayed
     #[arg(value_name = "TRACE|SCENARIO", required = true)]
     files: Vec<PathBuf>,
-    /// Where to repeat them [default: everywhere]
+    /// Where to replay the runs [default: everywhere]
     #[arg(long, value_enum, value_name = "WHERE", value_delimiter = ',')]
     on: Vec<Venue>,
-    /// Random runs of each scenario
+    /// Number of random runs of each scenario
     #[arg(long, value_name = "N", default_value_t = 10)]
     runs: u64,
     /// Longest random run, in steps
     #[arg(long, value_name = "N", default_value_t = 100)]
     steps: usize,
-    /// Seed of the first random run; the next ones count up from it
+    /// Seed of the first random run. Each further run uses the next seed
     #[arg(long, default_value_t = 0)]
     seed: u64,
     /// Show each step with what it changes, and wait for Enter

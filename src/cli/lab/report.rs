@@ -27,7 +27,7 @@ Examples:
   dynamo report --out /tmp/reports
   dynamo report museum --out /tmp/reports")]
 pub(crate) struct ReportArgs {
-    /// Parts [default: all]
+    /// The parts of the report to write [default: all]
     #[arg(value_enum, value_name = "PART")]
     parts: Vec<PartName>,
     /// The folder to write to
@@ -53,11 +53,11 @@ enum PartName {
     Museum,
     /// Verdicts on the scenarios
     Suite,
-    /// The kinds of action that the suite takes
+    /// How often the suite takes each kind of action
     Coverage,
     /// The scenarios as Stateright actors, compared with the cluster model
     Actors,
-    /// The figures of earlier work, simulated again
+    /// The figures of earlier papers and reports, reproduced by simulation
     Seeds,
 }
 

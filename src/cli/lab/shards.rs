@@ -101,8 +101,9 @@ pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
                 whole.get_or_insert_with(|| part.clone()).of == part.of,
                 "{file} has other scenarios or configurations than the files before it, or is of another version"
             );
-            // If a shard ran twice, an item has two results. Prefer the conclusive result. If both
-            // are conclusive, keep the worse one.
+            // If a shard ran twice, an item has two results. Prefer a conclusive result to an
+            // inconclusive one. If both are conclusive, keep the worse outcome, so that no failure
+            // is hidden.
             let weight = |outcome| (outcome != Outcome::Inconclusive, outcome);
             if answers.get(&part.place).is_none_or(|(old, _)| weight(*old) < weight(outcome)) {
                 answers.insert(part.place, (outcome, answer));

@@ -16,9 +16,9 @@ use std::time::Duration;
 
 /// Show the smallest sets of faults that break each property, for many configurations.
 ///
-/// Each property is checked in the smallest clusters that can break it: a client puts a key,
-/// another one gets it twice, from any nodes. The whole table takes minutes; with --resume the same
-/// command continues it.
+/// Each property is checked in the smallest clusters that can break it: one client puts a key, and
+/// a second client gets it twice, from any nodes. The whole table takes minutes. With --resume,
+/// running the same command again continues an interrupted table.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 the table is complete, 2 a limit or Ctrl-C came first, 64 bad usage or input.
@@ -32,18 +32,18 @@ pub(crate) struct TheoremsArgs {
     /// sloppy, with each kind of read repair]
     #[arg(value_name = "NRW-QUORUM-REPAIR")]
     configurations: Vec<Configuration>,
-    /// Highest number of faults, of all kinds together
+    /// The maximum number of faults in one run, counting all kinds together
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: u8,
     /// Stop one search after this time, as in 30s, 5m or 1h; results with fewer faults are kept
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
-    /// Number of gets in a scenario. 3 takes ten times as long, and finds every fault that breaks a
-    /// sloppy read
+    /// Number of gets in a scenario. With 3 the search takes ten times as long, but finds every
+    /// minimal set of faults that breaks a read with sloppy quorums
     #[arg(long, value_name = "2|3", default_value_t = Gets::Two)]
     gets: Gets,
-    /// Search large scenarios in an abstraction. `off` takes longer, and always finds the shortest
-    /// counterexamples
+    /// Search an abstraction of each large scenario. `off` takes longer, but always finds the
+    /// shortest counterexamples
     #[arg(long, value_name = "on|off", default_value_t = Switch::On)]
     reductions: Switch,
     #[command(flatten)]

@@ -35,13 +35,13 @@ const TELLING: &[&str] = &[
 /// Fault-inject a real cluster under load, and check that no acknowledged write is lost.
 ///
 /// The command starts nodes on free ports. While clients read, write and delete, messages are lost,
-/// duplicated and delayed, and two nodes are killed, one of them with its data erased. Their clocks
-/// are wrong when they are back. After the first minute a node is killed, paused or cut off every
-/// 15 seconds. In runs of two minutes or more a new node joins. Then the faults end. Once all
-/// replicas are equal, every key is read from every node, and the journals of the nodes are
-/// compared with the protocol core (`dynamo audit`). With --disks three nodes run in this process:
-/// files are damaged, or the power fails, and the nodes start again. A seed repeats the plan, not
-/// the timing of the operating system.
+/// duplicated and delayed, and two nodes are killed. One of the two also loses its data. Both
+/// restart with wrong clocks. After the first minute a node is killed, paused or cut off every 15
+/// seconds. In runs of two minutes or more a new node joins. Then the faults end. Once all replicas
+/// are equal, every key is read from every node, and the journals of the nodes are compared with
+/// the protocol core (`dynamo audit`). With --disks, three nodes run in this process: files are
+/// damaged, or the power fails, and the nodes start again. The same seed gives the same plan of
+/// requests and faults, but the timing still depends on the operating system.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 nothing is lost, 1 a write is lost, the replicas stay different or a node differs from the core, 2 Ctrl-C came first, 64 \
@@ -51,25 +51,25 @@ Examples:
   dynamo torture --minutes 10
   dynamo torture --disks 500")]
 pub(crate) struct TortureArgs {
-    /// Length of load and faults, in seconds
+    /// How long the load and the faults last, in seconds
     #[arg(long, value_name = "S", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     seconds: u64,
-    /// Length of load and faults, in minutes
+    /// How long the load and the faults last, in minutes
     #[arg(long, value_name = "M", conflicts_with = "seconds", value_parser = clap::value_parser!(u64).range(1..=1_440))]
     minutes: Option<u64>,
-    /// Time for the replicas to become equal afterwards, in seconds
+    /// Time limit for the replicas to converge after the faults end, in seconds
     #[arg(long, value_name = "S", default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     settle: u64,
-    /// Seed of the plan [default: a random one, which is printed]
+    /// Seed for the plan of requests and faults [default: a random seed, which is printed]
     #[arg(long)]
     seed: Option<u64>,
-    /// Nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(3..=64))]
     nodes: u16,
-    /// Clients
+    /// Number of clients
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=256))]
     clients: u64,
-    /// Keys
+    /// Number of keys
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     keys: u64,
     /// Probability that a message is lost
@@ -86,7 +86,8 @@ pub(crate) struct TortureArgs {
     no_kills: bool,
     #[command(flatten)]
     settings: SettingFlags,
-    /// Damage a disk in COUNT trials instead, and cut the power in half as many
+    /// Test disk faults instead: run COUNT trials with a damaged disk, and half as many with a
+    /// power cut
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     disks: Option<u64>,
     /// Empty folder for data and logs [default: a new one that is removed at the end]

@@ -19,12 +19,13 @@ use std::process::ExitCode;
 
 /// Show the shortest run that violates a property or reaches a mechanism.
 ///
-/// Each action says what a client, a node or a fault does, what changes on disk, and which property
-/// is false from then on. In a large scenario a shorter run may exist, and the command says so.
+/// For each action, the output shows what a client, a node or a fault does, what changes on disk,
+/// and which property becomes false. In a large scenario a shorter run may exist, and the command
+/// says so.
 ///
-/// If no property is refuted, the command says so, and shows a run that succeeds: the shortest that
-/// reaches the mechanisms under `reaches` in the scenario. With --property it shows counterexamples
-/// only.
+/// If no property is refuted, the command says so, and shows a run that succeeds: the shortest run
+/// that uses the mechanisms in the scenario's `reaches` list. With --property it shows
+/// counterexamples only.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 a run was printed, 1 there is none within the scenario's bounds (the property holds, or no run \
@@ -47,18 +48,18 @@ pub(crate) struct TraceArgs {
     #[arg(help = faults_help())]
     #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: Option<u8>,
-    /// The property to refute [default: the first that the scenario expects to be refuted, else the
-    /// first that is]
+    /// The property to refute [default: the first property that the scenario expects to be refuted,
+    /// or else the first that the search refutes]
     #[arg(long, value_name = "PROPERTY")]
     property: Option<Property>,
     /// Show the shortest run that reaches these mechanisms, such as hint-delivered, and look for no
     /// counterexample
     #[arg(long, value_name = "MECHANISM,...", value_delimiter = ',', conflicts_with_all = ["property", "from"])]
     reaches: Vec<Mechanism>,
-    /// The model to search. Actors are searched by Stateright's checker
+    /// The encoding of the model. The actor encoding is searched by Stateright's checker
     #[arg(long, value_enum, default_value_t, conflicts_with = "from")]
     encoding: Encoding,
-    /// How to print it
+    /// The output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
     /// Save the run as a file for `dynamo replay`, too
@@ -141,7 +142,8 @@ impl TraceArgs {
             }
             eprintln!("Searching a run to {mechanism} alone; --reaches names another mechanism.");
             match self.example(scenario, &[mechanism])? {
-                // Keep the earlier result, so that an inconclusive search stays inconclusive.
+                // No run reaches this mechanism. Do not overwrite `found`, so that an earlier
+                // inconclusive result stays inconclusive.
                 Found::Holds => {}
                 other => found = other,
             }
@@ -164,7 +166,7 @@ impl TraceArgs {
         Ok(found)
     }
 
-    /// Searches a run that reaches all `mechanisms`, and says so if it finds none.
+    /// Searches for a run that reaches all `mechanisms`, and says so if it finds none.
     fn example(&self, scenario: &Scenario, mechanisms: &[Mechanism]) -> anyhow::Result<Found> {
         let what = listed(mechanisms);
         let search = |limits, report: Report<'_>| {

@@ -19,9 +19,9 @@ const PERCENTILES: [(&str, f64); 4] = [("p50", 0.5), ("p99", 0.99), ("p99.9", 0.
 
 /// Measure throughput and latency of a cluster, or of a Redis or an etcd.
 ///
-/// It writes keys that begin with `dynamo-bench:`, and leaves them. Find the highest rate without
-/// --rate. Then measure latency with a lower --rate: only then does a stall count for all
-/// operations that had to wait.
+/// The command writes keys that begin with `dynamo-bench:`, and does not delete them. First run it
+/// without --rate to find the highest rate. Then measure latency with a lower --rate. Only with
+/// --rate does the latency include the time that operations wait behind a stall.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 all operations succeeded, 1 some did not, 64 bad usage or input.
@@ -33,15 +33,15 @@ Examples:
 pub(crate) struct BenchArgs {
     #[command(flatten)]
     load: Load,
-    /// The keys exist from an earlier run: do not write them first. A read that finds nothing
-    /// counts as succeeded
+    /// Do not write the keys first, because an earlier run has written them. A read that finds
+    /// nothing still counts as a success
     #[arg(long)]
     no_fill: bool,
     /// Send each request to an owner of its key, and follow changes of the layout. Otherwise each
-    /// client keeps to one node
+    /// client always uses the same node
     #[arg(long, conflicts_with_all = ["redis", "etcd"])]
     partition_aware: bool,
-    /// Measure the Redis, or the `dynamo resp`, at this address
+    /// Measure the Redis server or `dynamo resp` gateway at this address
     #[arg(long, value_name = "ADDR", value_parser = resolve, conflicts_with = "etcd")]
     redis: Option<SocketAddr>,
     /// Replicas of Redis that each write waits for
@@ -50,7 +50,7 @@ pub(crate) struct BenchArgs {
     /// Measure the etcd at these addresses
     #[arg(long, value_name = "ADDR", value_parser = resolve, value_delimiter = ',')]
     etcd: Vec<SocketAddr>,
-    /// Draw latency over percentile, as SVG
+    /// Write a plot of the latency at each percentile to this file, as SVG
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
     /// Print one JSON object

@@ -15,10 +15,10 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// List the keys that have a value, in their order.
+/// List the keys that have a value, in sorted order.
 ///
-/// The list has every key that was stored before and is not deleted meanwhile. It needs all but W-1
-/// of the nodes.
+/// The list includes every key that was stored before the command began and is not deleted while it
+/// runs. At most W-1 nodes may be down.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 too few nodes answer, 64 bad usage or input.
@@ -71,8 +71,9 @@ pub(crate) struct ExportArgs {
 /// Merge the keys of an export into a cluster: restore a backup, or move data.
 ///
 /// An import merges and can be repeated. It does not undo a later write, or a delete whose
-/// tombstone still exists. It needs all nodes, and the members' secrets if there are any. Other
-/// programs can write the file: one line {"key":"k","values":["v"]} for each key.
+/// tombstone still exists. All nodes must be up. If the cluster uses secrets, the import needs the
+/// members' secrets file. Other programs can create the file to import, with one line
+/// {"key":"k","values":["v"]} for each key.
 #[derive(clap::Args)]
 #[command(
     alias = "restore",
@@ -86,7 +87,7 @@ Examples:
 pub(crate) struct ImportArgs {
     /// The file; `-` is standard input
     file: PathBuf,
-    /// Leave out the keys before this line
+    /// Start at this line of the file, and skip the keys on earlier lines
     #[arg(long, value_name = "LINE", default_value_t = 1)]
     from_line: u64,
     /// Print the result as one JSON object

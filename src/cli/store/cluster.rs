@@ -21,9 +21,9 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Start a cluster on this machine, one process per node.
 ///
-/// Ctrl-C stops it. With --data the same cluster continues the next time, and its nodes, quorums
-/// and versions stay as they were. Start nodes that joined it later yourself, with `dynamo node`.
-/// Without --data the data is removed on exit.
+/// Ctrl-C stops it. With --data, the next start continues the same cluster, with the same nodes,
+/// quorums and versioning scheme. Nodes that joined later are not restarted: start them with
+/// `dynamo node`. Without --data the data is removed on exit.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stopped by Ctrl-C, 1 the nodes do not start or all have exited, 64 bad usage or input.
@@ -32,7 +32,7 @@ Examples:
   dynamo cluster
   dynamo cluster --nodes 3 --r 1 --w 3 --data /tmp/three --port 7500")]
 pub(crate) struct ClusterArgs {
-    /// Nodes [default: 5]
+    /// Number of nodes [default: 5]
     #[arg(long)]
     nodes: Option<u16>,
     #[command(flatten)]
@@ -40,10 +40,11 @@ pub(crate) struct ClusterArgs {
     /// Folder for the data of all nodes [default: a new one that is removed at the end]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Folder for the journals of all nodes, which `dynamo audit` compares with the core
+    /// Record a journal of each node in this folder. `dynamo audit` checks the journals against the
+    /// protocol core
     #[arg(long, value_name = "DIR")]
     journal: Option<PathBuf>,
-    /// Port of the first node; the others have the next ones [default: 7400]
+    /// Port of the first node. The other nodes use the following ports [default: 7400]
     #[arg(long)]
     port: Option<u16>,
 }

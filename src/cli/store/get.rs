@@ -21,16 +21,16 @@ const CONFLICT: u8 = 2;
 
 /// Read a key.
 ///
-/// A file or a pipe gets the value byte for byte. A terminal gets one line per sibling, with
-/// control characters escaped.
+/// If standard output is a file or a pipe, the value is written byte for byte. A terminal shows one
+/// line per sibling, with control characters escaped.
 ///
-/// Several siblings are a conflict: writers did not know of each other's values. A terminal, --into
-/// and --json get all of them, and the next put replaces them all. A file or a pipe gets nothing,
-/// and the next put replaces nothing.
+/// Several siblings are a conflict: writers did not know of each other's values. On a terminal, or
+/// with --into or --json, the command outputs all siblings, and the next put replaces them all. To
+/// a file or a pipe it writes nothing, so the next put replaces nothing.
 ///
-/// The context of what was read is kept for this shell or script, until its next put of the key.
-/// Other terminals and scripts do not use it. Commands with no shell or script in common, or that
-/// run side by side, each need --context FILE.
+/// The read's context is saved for the calling shell or script until its next put of the key. Other
+/// terminals and scripts do not use that context. Use --context FILE if the get and the put do not
+/// run in the same shell or script. Commands that run concurrently each need their own file.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 found, 1 no value or no quorum, 2 a file or a pipe got nothing because of siblings, 64 bad \

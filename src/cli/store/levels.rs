@@ -8,7 +8,7 @@ pub(super) struct ReadLevel {
     /// in the zone of --node [default: R of the cluster]
     #[arg(long, value_name = "LEVEL")]
     r: Option<Count>,
-    /// How many of them must be owners of the key, instead of fallbacks
+    /// How many of the replicas that answer the read must be owners of the key, not fallbacks
     #[arg(long, value_name = "LEVEL")]
     pr: Option<Count>,
 }
@@ -19,7 +19,7 @@ pub(super) struct WriteLevel {
     /// in the zone of --node [default: W of the cluster]
     #[arg(long, value_name = "LEVEL")]
     w: Option<Count>,
-    /// How many of them must be owners of the key, instead of fallbacks
+    /// How many of the replicas that acknowledge the write must be owners of the key, not fallbacks
     #[arg(long, value_name = "LEVEL")]
     pw: Option<Count>,
 }

@@ -1,4 +1,5 @@
-//! The verbs of a production build: they run nodes and send requests to them.
+//! The subcommands that every build has, including production builds. They run nodes and send
+//! requests to them.
 
 pub(super) mod admin;
 pub(super) mod bench;

@@ -15,8 +15,8 @@ use std::time::Duration;
 /// Let redis-cli and the Redis libraries of any language use a cluster.
 ///
 /// The gateway speaks RESP 2 and 3: GET, SET, DEL, EXISTS, MGET and SCAN, and DYNAMO.GET,
-/// DYNAMO.SET and DYNAMO.DEL with contexts and siblings. It keeps no data, so run one beside each
-/// program. docs/clients.md says what differs from Redis.
+/// DYNAMO.SET and DYNAMO.DEL with contexts and siblings. The gateway stores no data, so you can run
+/// one next to each application. docs/clients.md says what differs from Redis.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stopped by Ctrl-C, 1 it cannot listen, 64 bad usage or input.
@@ -25,7 +25,7 @@ Examples:
   dynamo resp
   dynamo resp --listen 0.0.0.0:6379 --password-file pw --tls-cert cert.pem --tls-key key.pem")]
 pub(crate) struct RespArgs {
-    /// The address for clients. Beyond loopback it needs a password and TLS
+    /// The address on which to listen for clients. A non-loopback address needs a password and TLS
     #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:6379", value_parser = resolve)]
     listen: SocketAddr,
     /// A file whose first line is the password
@@ -34,16 +34,17 @@ pub(crate) struct RespArgs {
     /// The certificate chain, in PEM. Needs a build with `--features tls`
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<PathBuf>,
-    /// Its private key, in PEM
+    /// The certificate's private key, in PEM
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
-    /// Listen beyond loopback without a password or TLS
+    /// Allow a non-loopback address without a password or TLS
     #[arg(long)]
     insecure: bool,
     /// The maximum number of connections; further ones are refused
     #[arg(long, value_name = "COUNT", default_value = "1024")]
     max_connections: NonZeroUsize,
-    /// Time for a client to log in, to finish a command, and to take a reply, in milliseconds
+    /// Time limit for a client to log in, to finish sending a command, or to read a reply, in
+    /// milliseconds
     #[arg(long = "patience-ms", value_name = "MS", default_value = "10000", value_parser = milliseconds())]
     patience: Duration,
     #[command(flatten)]

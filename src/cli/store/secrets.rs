@@ -10,10 +10,10 @@ use std::process::ExitCode;
 
 /// Make the secrets that seal (encrypt and authenticate) all datagrams.
 ///
-/// FOLDER/member.secrets is for nodes (`secrets` in their files) and operators.
-/// FOLDER/client.secrets lets a program read and write, and nothing else. To rotate them: --add,
-/// give both files out and restart all that use them, one after the other; then the same with
-/// --retire.
+/// FOLDER/member.secrets is for operators and nodes (the setting `secrets` in a node's
+/// configuration file). FOLDER/client.secrets lets a program read and write, and nothing else. To
+/// rotate the secrets, run this command with --add, distribute both files, and restart the nodes
+/// and clients one at a time. Then repeat these steps with --retire.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -26,7 +26,7 @@ pub(crate) struct SecretsArgs {
     /// Add new secrets beside the old ones
     #[arg(long)]
     add: bool,
-    /// Remove the old ones
+    /// Remove the old secrets, after --add
     #[arg(long, conflicts_with = "add")]
     retire: bool,
 }
@@ -67,8 +67,8 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// A warning if every user of this machine may read or change a file of secrets. Group access is
-/// allowed: containers get secrets that way.
+/// Returns a warning if every user of this machine may read or change the secrets file. Access by
+/// the file's group gives no warning, because containers receive their secrets that way.
 pub(super) fn exposure(file: &Path) -> Option<String> {
     let (found, name) = (std::fs::metadata(file).ok()?, file.display());
     let is_exposed = found.is_file() && found.permissions().mode() & 0o006 != 0;

@@ -35,7 +35,8 @@ pub(super) struct Chart {
     pub(super) series: Vec<Series>,
 }
 
-/// A series of points, and where they come from (see `figures.toml`).
+/// One data series of a chart, as `figures.toml` defines it: the source of its points, and how to
+/// draw them.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Series {
@@ -64,7 +65,8 @@ pub(super) enum Mark {
     #[default]
     Line,
     Circles,
-    /// Bars of this width, to the right of their points.
+    /// Draws a bar of this width for each point. The bar starts at the point's x and extends to the
+    /// right.
     Bars(f64),
 }
 

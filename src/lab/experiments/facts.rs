@@ -25,8 +25,8 @@ pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<F
             ("puts-1", format!("{:+.0}", more(at(3, 4), at(2, 4)))),
         ],
         "simulator-6" => {
-            // The smallest number of fresh copies that a get found, for each row. Only the fourth
-            // and the last row have published values.
+            // Returns the smallest number of up-to-date copies that any get found in this table
+            // row. Only the fourth and the last row have published values.
             let fewest = |row: usize| (0..=5).find(|copies| at(row, copies + 2) > 0.0).unwrap_or(0);
             let [two, four] = [0..3, 4..7].map(|rows| rows.map(fewest));
             let below = two.clone().filter(|fewest| *fewest < 2).count()

@@ -11,7 +11,8 @@ use dynamo_sim::{Contact, Event, Outcome, Probe, Seeds, Setup, Shard, sweep};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-/// The trials of a PBS study in the published report.
+/// The number of trials of each PBS (probabilistically bounded staleness) estimate in the published
+/// report.
 const SAMPLES: u64 = 1_000_000;
 
 /// The settings for all measurements.
@@ -49,8 +50,9 @@ impl Cell {
         Cell { text: text.into(), number: text.parse().ok() }
     }
 
-    /// A cell whose text is rounded to `decimals`; its number stays exact. Without `decimals`, both
-    /// have four significant digits.
+    /// Creates a table cell for `number`. With `decimals`, the cell's text is rounded to that many
+    /// places, but its stored number stays exact. Without `decimals`, both are rounded to four
+    /// significant digits.
     pub(super) fn of(number: f64, decimals: Option<usize>) -> Cell {
         match decimals {
             Some(decimals) => Cell { text: format!("{number:.decimals$}"), number: Some(number) },
@@ -147,7 +149,7 @@ impl<'a> Measurement<'a> {
                 let stale = |probe: &Probe| (probe.gets - probe.fresh) as f64;
                 self.simulate(setup)?.probes.iter().map(stale).sum()
             }
-            // The number of gets per thousand that found this many fresh copies.
+            // Out of 1,000 gets, how many found exactly `place` up-to-date copies.
             "copies" => {
                 let tally = &self.simulate(setup)?.fresh_copies.0;
                 let all = tally.iter().sum::<u64>().max(1) as f64;
@@ -160,7 +162,8 @@ impl<'a> Measurement<'a> {
             }
             "consistent" => 100.0 * self.number(setup, "share", of)?,
             "share" => self.race(setup)?.consistent().nth(place).context("a time")?.1.p,
-            // Seconds that all requests of one client take, one after the other.
+            // `total` is the time in seconds that one client needs for all its requests, sent one
+            // after the other. `both` is the mean of the totals for gets and for puts.
             "total" if of == "both" => {
                 (self.number(setup, what, "get")? + self.number(setup, what, "put")?) / 2.0
             }
@@ -234,8 +237,8 @@ impl<'a> Measurement<'a> {
                 self.figure.runs
             };
             let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-            // When sampling is reduced below a tenth, almost no seeds remain to be dropped. Shorten
-            // each run as well in that case.
+            // Fast runs use fewer seeds. Below a tenth of the full sample size, almost no seeds are
+            // left to drop, so also shorten each run.
             let shorter = |whole: u64| self.lab.scaled(10 * whole).max(200).min(whole);
             let mut sample = setup.clone();
             if setup.load.probes_ms.is_empty() {

@@ -181,8 +181,8 @@ mod tests {
         assert!(read("seeds/simulator-1-1.svg").contains("<polyline"));
     }
 
-    /// Each key of `means` in `figures.toml` must occur in some table. A misspelled key would be
-    /// ignored silently.
+    /// Each key of the table `means` in `figures.toml` must occur in some figure's table. Without
+    /// this test, a misspelled key would be ignored silently.
     #[test]
     fn every_meaning_is_used() {
         let mut words = BTreeSet::new();

@@ -31,8 +31,8 @@ pub(super) fn event(entry: &Entry, kind: &Kind, caveats: &mut Caveats) -> Result
 }
 
 /// Returns a name for the entry's context. The name gets a suffix, so that it never equals the name
-/// of a value. The history checker would mistake a write whose context and value have the same name
-/// for an operation on a set.
+/// of a value. Otherwise the history checker would mistake a write whose context and value have the
+/// same name for an operation on a set.
 fn context(entry: &Entry) -> Option<Name> {
     entry.context.as_ref().map(|context| Name::unique(context, "\0context"))
 }
@@ -109,7 +109,8 @@ fn returned(entry: &Entry, kind: &Kind) -> Result<Vec<Name>> {
         (Some(Data::List(versions) | Data::Set(versions)), _) => versions,
         (Some(other), _) => bail!("`values` is {}; use a list", other.text()),
         (None, Data::Nothing) => return Ok(vec![]),
-        // A store that appends starts with an empty string, which is not a written value.
+        // In a store whose writes append to a string, each key starts as the empty string. No
+        // client wrote that value, so the read counts as empty.
         (None, Data::Text(text)) if text.is_empty() && kind.appends => return Ok(vec![]),
         (None, Data::Set(values) | Data::List(values)) if kind.store == Store::Siblings => values,
         (None, value) if kind.is_set => {

@@ -110,7 +110,7 @@ pub(super) fn compare_values(
     Ok(())
 }
 
-/// Counts the written keys that are never read, or have no final read.
+/// Records a caveat for each written key that is never read, or that has no read marked as `final`.
 pub(super) fn count_unread(entries: &[Entry], pairs: &Pairs, caveats: &mut Caveats) {
     let (mut written, mut read, mut read_finally) =
         (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());

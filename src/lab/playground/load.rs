@@ -90,7 +90,7 @@ struct Worker {
     shared: Arc<Shared>,
     client: Client,
     keys: Keys,
-    /// The share of gets among all tasks.
+    /// The probability that the client's next operation is a get.
     gets: f64,
     /// This client's latest read of each key: the context, and the writes that it returned. The
     /// client's next put of the key uses and removes the entry.

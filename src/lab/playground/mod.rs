@@ -36,7 +36,7 @@ const COUNT_EVERY: u32 = 5;
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(150);
 
-/// Real nodes, and the threads that look after them.
+/// A cluster of real node processes, and the threads that control and poll them.
 struct RealCluster {
     shared: Arc<Shared>,
     setup: dynamo_sim::Setup,
@@ -77,7 +77,7 @@ fn latest(nodes: &[NodeSnapshot]) -> Option<Arc<Membership>> {
     Some(Arc::clone(&latest.membership))
 }
 
-/// Whether a node still takes part in a change of the members.
+/// Whether any node reports that a membership change is still in progress.
 fn is_changing(nodes: &[NodeSnapshot]) -> bool {
     let mut all = nodes.iter().filter_map(|seen| seen.status.as_ref()?.members.as_ref());
     all.any(|members| members.membership.change().is_some())
@@ -232,7 +232,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Refuses a second change of the members while one is under way.
+    /// Fails if a membership change is in progress, so that the caller does not start a second one.
     fn must_be_settled(&self) -> Result<()> {
         let is_changing = is_changing(&locked(&self.nodes));
         ensure!(!is_changing, "the members are changing; wait until the change is complete");

@@ -18,7 +18,8 @@ use std::path::PathBuf;
 /// The first line that the parent sends. It tells the process which node to run, and how.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Opening {
-    /// The scenario of the trace. It holds the configuration of the core.
+    /// The text of the trace's scenario file. The process reads the protocol's configuration from
+    /// it.
     pub scenario: String,
     pub node: usize,
     /// The address for messages to each node, indexed by node number.

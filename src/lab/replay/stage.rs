@@ -1,4 +1,4 @@
-//! Follows a trace on a cluster outside the model.
+//! Replays a trace of the model on another cluster: the simulator, or real processes.
 //!
 //! The model decides which input each node gets. A message can be delivered only if a node of the
 //! replaying cluster has really sent it. After each step, the messages sent, the answers to clients
@@ -22,7 +22,8 @@ pub enum Output {
 
 /// A cluster that takes the steps of a trace.
 pub trait Cluster {
-    /// Lets a node handle an input. A message comes over the network of the cluster.
+    /// Gives `input` to a node. If the input is a message, it is delivered over this cluster's
+    /// network.
     fn handle(&mut self, node: NodeId, input: Input) -> Result<()>;
 
     /// Crashes a node. `before` and `after` are the model's states around the crash. The node's

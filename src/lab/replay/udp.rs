@@ -49,11 +49,11 @@ pub struct Cluster {
     scenario: String,
     /// Whether a crash rolls a disk back to its last flush.
     goes_back: bool,
-    /// The subfolder of a node's data that a crash rolls back. It is either `STORE`, a rollback
-    /// that the node can detect by itself, or `""` for the whole data folder.
+    /// The subfolder of a node's data folder that a crash rolls back. `STORE` rolls back only the
+    /// database, which the node can detect by itself. `""` rolls back the whole data folder.
     backed_up: &'static str,
     sabotage: Option<(NodeId, Sabotage)>,
-    /// The socket of all clients.
+    /// The socket that all clients share.
     clients: Caller,
     /// Messages and answers that the nodes have sent and the replay has not consumed yet.
     outputs: VecDeque<Output>,

@@ -73,7 +73,7 @@ fn total(reports: &[Checked]) -> (Sheet, Vec<String>) {
     (sheet(all, |_| true), sentences)
 }
 
-/// For each kind of action: the scenarios that allow it but never took it.
+/// For each kind of action, lists the scenarios that allow the action but in which no run took it.
 fn idle(reports: &[Checked]) -> Vec<String> {
     let idle = |kind: Kind| {
         let never = |(_, report): &&Checked| report.never_taken().any(|never| never == kind);

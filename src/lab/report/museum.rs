@@ -19,7 +19,7 @@ pub struct Record {
     pub title: String,
     pub source: String,
     property: String,
-    /// The decisions and settings that re-create the bug.
+    /// The protocol decisions and settings that are changed to re-create the bug.
     changes: Vec<(String, String)>,
     /// The exhibit's stated limit on the length of its counterexample. The length counts client
     /// operations, faults and anti-entropy exchanges. `None` for a bug that is shown by enumerating
@@ -138,8 +138,9 @@ fn named(outcome: Outcome) -> String {
     .into()
 }
 
-/// Returns the cache key of an exhibit's result. It combines hashes of the source code and of the
-/// correct and the buggy scenario with the counterexample's length limit.
+/// Returns the cache key of an exhibit's result. The key has four parts: a hash of the source code,
+/// a hash of the correct scenario, a hash of the buggy scenario, and the length limit of the
+/// counterexample.
 pub fn key(exhibit: &Exhibit) -> String {
     let worlds = [&exhibit.safe, &exhibit.broken].map(|world| world.content_hash());
     format!("{}-{}-{}-{}", &SOURCES[..16], &worlds[0][..16], &worlds[1][..16], exhibit.within)

@@ -11,7 +11,7 @@ use std::time::Duration;
 pub struct Tally {
     /// Properties that hold, as expected or with no expectation.
     pub holding: usize,
-    /// Properties that are refuted as expected.
+    /// Properties that are refuted, as their scenario expects.
     pub on_purpose: usize,
     /// Properties that are refuted, and for which the scenario states no expected verdict.
     pub refuted: usize,

@@ -14,7 +14,7 @@ pub struct Topic {
     pub example: (&'static str, Property),
 }
 
-/// All topics, in the order in which a newcomer understands them.
+/// All topics, in the best order for a newcomer to read them.
 pub const TOPICS: &[Topic] = &[
     Topic {
         folder: "quorums",

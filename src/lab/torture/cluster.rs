@@ -31,7 +31,8 @@ use std::time::Duration;
 
 pub(super) const NODES: usize = 3;
 
-/// The nodes must finish refilling within this time.
+/// The time limit for refilling, in which a node that lost data fetches it again from the other
+/// replicas.
 const PATIENCE: Duration = Duration::from_secs(40);
 
 /// The step by which the simulated clock advances.
@@ -145,7 +146,8 @@ impl Cluster {
         Request { id, key: key.clone(), operation, quorum: None }
     }
 
-    /// Lets time pass until no node is refilling any more.
+    /// Ends any partition, and advances the simulated clock until no node is still refilling
+    /// (fetching lost data from other replicas).
     pub(super) fn settle(&mut self) -> Result<()> {
         self.cut_off = None;
         let end = self.now + PATIENCE;

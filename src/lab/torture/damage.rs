@@ -77,9 +77,9 @@ impl Damage {
     }
 }
 
-/// Splits the last file of the log in two, as the node does when a file is full.
+/// Splits the last log file into two files, as a node does when a log file is full.
 pub(super) fn seal_half(files: &mut Files) -> Option<()> {
-    /// The first bytes of each batch.
+    /// The magic bytes with which each batch in the log begins.
     const BATCH: &[u8] = b"dlog";
     let is_log = |path: &&PathBuf| path.extension().is_some_and(|extension| extension == "log");
     let path = files.keys().rfind(is_log)?.clone();

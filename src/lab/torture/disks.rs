@@ -157,8 +157,9 @@ impl History {
                 if path.extension().is_some_and(|extension| extension == "log") {
                     *bytes = tear(synced, bytes, dice);
                 } else if path == Path::new(PROMISED) {
-                    // The commit watermark is written after the commit and synced later, so a power
-                    // cut leaves one of its older versions.
+                    // The node writes its commit watermark (the last commit that it has answered)
+                    // after the commit, and syncs it even later. So a power cut leaves an older
+                    // version of that file.
                     *bytes = if dice.random() { synced } else { self.now[node][path].as_slice() }
                         .to_vec();
                 }
@@ -230,8 +231,8 @@ impl Clients {
         let key = dice.random_range(0..KEYS);
         let other = (through + dice.random_range(1..NODES)) % NODES;
         let cut_off = (0..NODES).find(|node| *node != through && *node != other);
-        // The read uses the copies of the other two nodes, so the coordinator of the write may lack
-        // the latest version.
+        // Cut off the write's coordinator during the read. The context then comes from the other
+        // two nodes, and may cover a version that the coordinator lacks.
         cluster.cut_off = Some(through);
         let Some(context) = self.read(cluster, other, key)? else { return Ok(()) };
         cluster.cut_off = cut_off;
@@ -269,7 +270,8 @@ impl Clients {
 }
 
 impl Cluster {
-    /// Lets a node commit a put, and drops the messages that follow: the power fails in between.
+    /// Makes a node commit a put, and drops the messages that it would send next. This simulates a
+    /// power cut between the commit and the sending.
     fn commit_and_send_nothing(
         &mut self,
         node: usize,

@@ -42,8 +42,8 @@ pub struct Wrongs {
     /// Acknowledged writes that a final read did not return, and that no returned write has
     /// replaced.
     pub lost: Vec<String>,
-    /// Writes that a read returned, although no client made them, they were refused, or they had a
-    /// different value.
+    /// Writes that a read must not have returned: no client made the write, the write was refused,
+    /// or the client wrote a different value.
     pub invented: Vec<String>,
     /// Writes that a read returned together with a newer write that had replaced them.
     pub outlived: Vec<String>,
@@ -221,7 +221,8 @@ mod tests {
     fn a_store_that_drops_a_write_is_found_whichever_it_is() {
         assert!(run(20, None).is_empty());
         for dropped in 1..=20 {
-            // Other writes may be reported too: those that only the dropped write had replaced.
+            // Do not require `lost` to have only one entry. It may also list older writes that only
+            // the dropped write had replaced.
             let lost = run(20, Some(dropped)).lost;
             assert!(lost.contains(&format!("c1.{dropped} of k at node 0")), "{dropped}: {lost:?}");
         }

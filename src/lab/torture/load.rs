@@ -33,7 +33,7 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    /// Client number `name` of the cluster at `nodes`.
+    /// Creates client number `name`, which sends its requests to `nodes`.
     pub(super) fn new(
         name: u64,
         nodes: &[SocketAddr],

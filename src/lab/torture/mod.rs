@@ -58,7 +58,7 @@ pub struct Report {
     pub counters: BTreeMap<String, u64>,
     /// How long the cluster needed to converge after load and faults; `None` if it did not in time.
     pub rest_after_ms: Option<u64>,
-    /// What still kept the cluster from converging at the deadline.
+    /// The conditions that still prevented convergence at the deadline.
     pub unrest: Option<Unrest>,
     pub acknowledged: usize,
     /// Number of final reads: each key from each node.
@@ -204,8 +204,8 @@ impl Run<'_> {
                 self.collect(node);
                 self.nodes.kill(node)?;
             }
-            // Nothing to do for a partition: the nodes inject it themselves, by their `[faults]`
-            // table.
+            // Nothing to do for a network partition, because the nodes inject it themselves. It is
+            // scheduled in the `[faults]` table of their configuration.
             _ => {}
         }
         (self.tell)(&format!("{name} is {done} after {at:.1?}"));

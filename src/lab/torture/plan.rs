@@ -167,7 +167,7 @@ pub enum Kind {
     Pause,
     /// A network partition splits the nodes into two groups.
     Split,
-    /// No outage: a new node joins the cluster.
+    /// A new node joins the cluster. No node goes down.
     Join,
 }
 

@@ -1,4 +1,4 @@
-//! Waits until a cluster has converged: no change of the members, no hints, no refilling node, no
+//! Waits until a cluster has converged: no membership change, no hints, no refilling node, no
 //! pending request, and equal copies on all replicas.
 
 use crate::processes::examine;
@@ -16,14 +16,14 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long a node may take to read all its objects.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What keeps a cluster from having converged.
+/// The conditions that show that a cluster has not converged yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Unrest {
     pub silent: Vec<usize>,
     /// Nodes that are refilling after they lost their disk.
     pub refilling: Vec<usize>,
-    /// Nodes that take part in a change of the members.
+    /// Nodes that report a membership change in progress.
     pub changing: Vec<usize>,
     pub hints: u64,
     /// The number of pending requests.

@@ -47,7 +47,8 @@ pub struct Study {
     pub seed: u64,
 }
 
-/// The result for one number of tokens.
+/// The efficiency of the three partitioning strategies for one value of T, the number of tokens per
+/// node.
 #[derive(Clone, Copy, Debug)]
 pub struct Point {
     /// Tokens of a node, T.
@@ -128,8 +129,8 @@ impl std::fmt::Display for Study {
     }
 }
 
-/// The load of the average node divided by that of the hottest one, if all keys are equally popular
-/// (paper §6.2, "load balancing efficiency").
+/// Returns the ring's load-balancing efficiency (paper §6.2): the mean load of a node divided by
+/// the highest load. Assumes that all keys are equally popular.
 fn efficiency(ring: &Ring) -> f64 {
     let loads: Vec<f64> = ring.load().into_values().map(|positions| positions as f64).collect();
     let mean = loads.iter().sum::<f64>() / loads.len() as f64;

@@ -84,8 +84,8 @@ impl ClientVerdicts {
         })
     }
 
-    /// The first property that an answer violates, as input for `--minimise`; `None` if there is
-    /// none.
+    /// Describes the first violated property as input for `--minimise`. Returns `None` if no answer
+    /// to a client violated a property.
     pub(super) fn incident(&self) -> Option<Incident> {
         let property = self.broken().next()?;
         let operations: Vec<_> = Op::ALL.iter().map(|op| (*op, true)).collect();
@@ -146,8 +146,8 @@ impl Clients {
         ];
         let operations = judge.operations();
         let mut findings = judge.findings();
-        // Lost writes can only be checked after the cluster has converged, and no journal shows
-        // that.
+        // Drop the properties without a verdict. A check for lost writes needs a converged cluster,
+        // and journals do not show whether the cluster has converged.
         findings.retain(|finding| finding.verdict != Verdict::NotJudged);
         ClientVerdicts { operations, end, findings, cluster, faults }
     }

@@ -22,7 +22,7 @@ pub(super) enum Kind {
     Set,
     /// Each write adds a number
     Counter,
-    /// A write replaces what its context names; concurrent writes are all kept
+    /// A write replaces the versions that its context covers. Concurrent writes are all kept
     Siblings,
 }
 

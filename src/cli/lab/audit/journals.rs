@@ -158,8 +158,8 @@ fn joined<'a>(
     let runs = journals.iter().enumerate().map(|(at, Journal { header, segments })| {
         let progress = progress.clone();
         let open = move |path: PathBuf| {
-            // The progress bar counts whole buffers: counting each frame would take a tenth of the
-            // run time.
+            // Count progress below the buffer, once for each buffer that is read. Updating the
+            // progress bar for each journal frame would take a tenth of the run time.
             let file = File::open(&path).map(|file| BufReader::new(progress.wrap_read(file)));
             (path.display().to_string(), file)
         };

@@ -12,18 +12,19 @@ use dynamo_models::scenario::Fault;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Judge what real nodes did, by their journals or by what their clients saw
+/// Check what real nodes did, from their journals or from a history of their clients
 ///
-/// A node that keeps a journal (`dynamo node --journal DIR`) writes down its inputs and what its
-/// store answered. The command gives the same inputs to the protocol core, and compares every
-/// effect and every write. It names the first step that differs, and finds a store that has lost or
-/// changed a record. It also compares each step with the model that `dynamo prove` proves. Then it
-/// judges the answers to clients.
+/// A node that keeps a journal (`dynamo node --journal DIR`) records its inputs and its store's
+/// answers. The command gives the same inputs to the protocol core, and compares every effect and
+/// every write. It names the first step that differs, and finds a store that has lost or changed a
+/// record. It also compares each step with the model that `dynamo prove` proves. Then it checks the
+/// answers to clients.
 ///
 /// --history reads the calls and answers of all clients, from `dynamo torture --history`, from
 /// Jepsen (EDN), or from your own program (JSON lines). The store is a black box: its clocks are
-/// not trusted. The store must be empty at the start, or have the value of --initial, and the file
-/// must have every write of its keys. docs/formats.md explains the format.
+/// not trusted. At the start, the store must be empty or each key must have the value given with
+/// --initial. The file must contain every write to the keys that appear in it. docs/formats.md
+/// explains the format.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 the nodes conform, or every judged promise holds for this history; 1 a node did something else than the core or the model, or an answer in \
@@ -37,38 +38,41 @@ pub(crate) struct AuditArgs {
     /// Journals of nodes: files, or folders with such files
     #[arg(value_name = "JOURNAL", required_unless_present = "history")]
     journals: Vec<PathBuf>,
-    /// Print every step of all nodes first; each message is sent before it is received
+    /// First print every step of all nodes, ordered so that each message is sent before it is
+    /// received
     #[arg(long, conflicts_with_all = ["json", "history"])]
     steps: bool,
     /// Do not compare the steps with the proved model; the audit is then several times faster
     #[arg(long, conflicts_with = "history")]
     no_refinement: bool,
-    /// If an answer breaks a promise, write the shortest run of the model that breaks it to this
-    /// file
+    /// If an answer violates a guarantee, find the shortest run of the model that violates it too,
+    /// and write that run to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "history"])]
     minimise: Option<PathBuf>,
-    /// Name the situations in the state space of this scenario that the run has never met
+    /// List the situations that occur in this scenario's state space but not in the journals
     #[arg(long, value_name = "SCENARIO", conflicts_with = "history")]
     coverage: Option<PathBuf>,
-    /// Let the checker begin with what the nodes held of --key after this step of --steps
+    /// Model-check from a recorded state: the nodes' copies of one key (--key) after this step.
+    /// --steps shows the step numbers
     #[arg(long, value_name = "STEP", requires_all = ["key", "save"], conflicts_with_all = ["json", "steps", "minimise", "coverage", "history"])]
     from: Option<u64>,
     /// The key for --from
     #[arg(long, value_name = "KEY", requires = "from")]
     key: Option<String>,
-    /// The scenario that --from writes, for `dynamo check`, `dynamo trace` and `dynamo web`
+    /// With --from: write the scenario to this file, for `dynamo check`, `dynamo trace` and
+    /// `dynamo web`
     #[arg(long, value_name = "FILE", requires = "from")]
     save: Option<PathBuf>,
     #[arg(help = format!("With --from: how many faults may happen after the step, of any kind except these: {}", Fault::unusual()))]
     #[arg(long, value_name = "N", requires = "from", default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: u8,
-    /// History of the clients; - for standard input
+    /// Check this history of client requests and answers. `-` reads standard input
     #[arg(long, value_name = "FILE", conflicts_with = "journals")]
     history: Option<PathBuf>,
-    /// With --history: the kind of store [default: what the answers show]
+    /// With --history: the kind of store [default: inferred from the answers]
     #[arg(long, value_name = "KIND", requires = "history")]
     store: Option<history::Kind>,
-    /// With --history: the value of each key at the start [default: what the first reads show]
+    /// With --history: the value of each key at the start [default: inferred from the first reads]
     #[arg(long, value_name = "VALUE", requires = "history")]
     initial: Option<String>,
     /// Print one JSON object

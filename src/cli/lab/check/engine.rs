@@ -1,4 +1,4 @@
-//! The model and the search that `--encoding` and `--engine` choose.
+//! The flags `--encoding` and `--engine`, which choose the model and the search algorithm.
 
 use clap::{Args, ValueEnum};
 use dynamo_models::check::{self, Check, Judgement, Method, Options, Report};
@@ -7,18 +7,18 @@ use dynamo_models::scenario::{Property, Scenario};
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(in crate::lab) struct Search {
-    /// The model. Both have the same runs and the same verdicts
+    /// How the cluster is modelled. Both encodings have the same runs and give the same verdicts
     #[arg(long, value_enum, default_value_t)]
     pub(in crate::lab) encoding: Encoding,
-    /// The search: dynamo and dynamo-dfs are ours, the others are Stateright's [default: dynamo,
-    /// and stateright-bfs for actors]
+    /// The search engine. dynamo and dynamo-dfs are this project's; the other two are Stateright's
+    /// [default: dynamo, or stateright-bfs with --encoding actor]
     #[arg(long, value_enum)]
     engine: Option<Engine>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(in crate::lab) enum Encoding {
-    /// The cluster model: the fast one
+    /// This project's cluster model, which is faster to search
     #[default]
     Cluster,
     /// Each node is an actor in Stateright's ActorModel
@@ -27,9 +27,10 @@ pub(in crate::lab) enum Encoding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(in crate::lab) enum Engine {
-    /// Ours: breadth-first, the cheapest search first
+    /// This project's breadth-first engine. It tries the cheapest search first
     Dynamo,
-    /// Ours: depth-first, in a fraction of the memory, one thread per scenario
+    /// This project's depth-first engine. It needs much less memory, and uses one thread per
+    /// scenario
     DynamoDfs,
     /// Stateright's breadth-first checker, one thread per scenario
     StaterightBfs,

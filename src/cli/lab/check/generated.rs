@@ -33,7 +33,8 @@ pub(super) fn alone(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(tried.is_refuted(), tried.is_whole))
 }
 
-/// Runs the generated scenarios if the command checks the whole suite in the default way.
+/// Tests the generated scenarios after the suite. Does so only if the command checks the whole
+/// suite with the default search and limits.
 pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>> {
     let is_suite = args.paths.is_empty() && args.question.scenario()?.is_none();
     let is_whole = args.shard.is_none() && args.max_states.is_none() && args.timeout.is_none();

@@ -20,11 +20,11 @@ pub(super) struct Large {
     /// Keep the visited states on disk, in this folder. Run the same command again to resume
     #[arg(long, visible_alias = "resume", value_name = "FOLDER")]
     pub(super) spill: Option<PathBuf>,
-    /// Share each search among N processes on this machine, or among the machines of a file with a
-    /// line `HOST[:PORT]` for each worker. Needs a build with `--features workers`
+    /// Split each search among N processes on this machine, or among the workers listed in
+    /// HOSTFILE, one `HOST[:PORT]` per line. Needs a build with `--features workers`
     #[arg(long, value_name = "N|HOSTFILE", value_parser = Workers::parse, conflicts_with = "threads")]
     workers: Option<Workers>,
-    /// Which line of HOSTFILE this process is, from 0. Worker 0 prints the result
+    /// The number of this worker's line in HOSTFILE, counted from 0. Worker 0 prints the result
     #[arg(long, value_name = "I", requires = "workers")]
     worker: Option<usize>,
 }
@@ -57,7 +57,7 @@ impl Large {
         if let Some(Workers::Here(count)) = self.workers { count as u64 } else { 1 }
     }
 
-    /// Whether another worker prints the result.
+    /// Whether this process is a worker that prints no result. Only worker 0 prints the result.
     pub(super) fn is_silent(&self) -> bool {
         self.worker.is_some_and(|index| index > 0)
     }

@@ -43,9 +43,10 @@ use std::time::{Duration, Instant};
 ///
 /// Without arguments it checks the suite: small scenarios, each explored exhaustively. Then it
 /// tests larger, generated scenarios with random runs; the name `generated` selects only these.
-/// With --n, or with --config and a node's file, it checks a cluster of your own, in which one
-/// client writes a key and reads it, and another one reads it twice, each time at another node. A
-/// property either holds in every run within the printed bounds, or is refuted by a counterexample.
+/// With --n, or with --config and a node's file, it checks a cluster of your own with two clients.
+/// One client writes a key and reads it. The other reads the key twice, each time from a different
+/// node. A property either holds in every run within the printed bounds, or is refuted by a
+/// counterexample.
 #[derive(Args, Default)]
 #[command(after_help = "\
 Exit codes: 0 every verdict is as expected, 1 one is not, 2 inconclusive (a limit or Ctrl-C came \
@@ -56,8 +57,8 @@ Examples:
   dynamo check --n 3 --r 2 --w 2 --faults crashes=1
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
-    /// Scenarios or topics of the suite by NAME or TOPIC/NAME, files, or folders [default: the
-    /// whole suite]
+    /// What to check: scenario files, folders, or scenarios and topics of the suite, given as NAME
+    /// or TOPIC/NAME [default: the whole suite]
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
     paths: Vec<PathBuf>,
     /// List the scenarios of the suite by topic, and check nothing
@@ -71,17 +72,17 @@ pub(crate) struct CheckArgs {
     without: Vec<Part>,
     #[command(flatten)]
     search: Search,
-    /// Use state-space reductions, and search large scenarios in an abstraction. `off` explores
-    /// every run, and gives the same verdicts after many more states [default: on]
+    /// Use state-space reductions, and search an abstraction of each large scenario. `off` explores
+    /// every run: it gives the same verdicts, but visits many more states [default: on]
     #[arg(long, value_name = "on|off")]
     reductions: Option<Switch>,
-    /// Also count the steps of each kind of action, and the new states that they found
+    /// Also count how often each kind of action was taken, and how many new states it led to
     #[arg(long)]
     coverage: bool,
     /// Also check the scenarios with `tier = "long"`
     #[arg(long)]
     all: bool,
-    /// Draw another sample of the generated scenarios [default: 0]
+    /// Seed for the generated scenarios. Each seed gives a different sample [default: 0]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
     /// Print every verdict in tables, then the summary
@@ -93,12 +94,12 @@ pub(crate) struct CheckArgs {
     /// Stop the search of a scenario after about this many states
     #[arg(long, value_name = "N")]
     max_states: Option<u64>,
-    /// At this memory use, as in 512MiB or 4GiB, continue on disk in $TMPDIR; stop if that is not
-    /// enough [default: three quarters of the available memory]
+    /// Memory limit, such as 512MiB or 4GiB. At the limit the search continues on disk in $TMPDIR,
+    /// and stops if that is not enough [default: three quarters of the available memory]
     #[arg(long, value_name = "SIZE", value_parser = question::bytes)]
     max_memory: Option<u64>,
-    /// Stop the check of a scenario after this time, as in 30s, 5m or 1h. If a single scenario is
-    /// not decided, part of the time goes to smaller variants of it
+    /// Time limit for each scenario, such as 30s, 5m or 1h. If only one scenario is checked and its
+    /// search does not finish, part of this time is used to check smaller variants of it
     #[arg(long, value_name = "TIME", value_parser = question::duration)]
     timeout: Option<Duration>,
     /// Save checkpoints of an in-memory search in this folder, once a minute and when it stops
@@ -107,14 +108,14 @@ pub(crate) struct CheckArgs {
     checkpoint: Option<PathBuf>,
     #[command(flatten)]
     large: Large,
-    /// Check only this share of the scenarios: 0/4 to 3/4 are all of them. `dynamo merge` combines
-    /// the --json of all
+    /// Check only shard I of N, counted from 0: the shards 0/4 to 3/4 together cover all scenarios.
+    /// `dynamo merge` combines their --json output
     #[arg(long, value_name = "I/N")]
     shard: Option<Shard>,
-    /// Scenarios that are checked at the same time [default: one per thread]
+    /// Number of scenarios to check in parallel [default: one per thread]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZero<usize>>,
-    /// Threads [default: one per core]. The verdicts do not depend on them
+    /// Number of threads. The verdicts do not depend on it [default: one per core]
     #[arg(long, value_name = "N")]
     threads: Option<NonZero<usize>>,
 }
@@ -210,7 +211,7 @@ pub(super) fn check_all<'a>(
     let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
     let tell = Mutex::new(tell);
     let how = |place: usize| {
-        // When fewer scenarios than jobs remain, each scenario gets more threads.
+        // When fewer scenarios remain than can run in parallel, give each scenario more threads.
         let mut limits = args.limits(jobs, jobs.min(scenarios.len() - place));
         if args.tries_smaller(scenarios.len()) && args.checkpoint.is_none() {
             limits.time = limits.time.map(shrink::time_of_the_check);

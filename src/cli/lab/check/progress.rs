@@ -1,5 +1,4 @@
-//! Progress bars on standard error, if that is a terminal. They leave the screen when they are
-//! dropped.
+//! Progress bars on standard error, if that is a terminal. They are erased when they are dropped.
 
 use crate::lab::is_interrupted;
 use dynamo_models::explore::Progress;
@@ -25,7 +24,7 @@ impl Meters {
         Meters { total: lines.add(total), lines }
     }
 
-    /// Meters that show nothing.
+    /// Creates progress bars that are never drawn.
     pub(crate) fn none() -> Meters {
         let lines = MultiProgress::with_draw_target(ProgressDrawTarget::hidden());
         Meters { total: ProgressBar::hidden(), lines }
@@ -48,7 +47,8 @@ impl Meter<'_> {
     pub(crate) fn show(&self, progress: &Progress) -> bool {
         let Progress { depth, unique, queue, memory_bytes, .. } = *progress;
         self.line.set_position(unique);
-        // Stateright reports neither the queue nor the memory.
+        // Show only the depth for Stateright's checkers, because they report neither queue length
+        // nor memory use.
         self.line.set_message(match memory_bytes {
             0 => format!("depth {depth}"),
             _ => format!("depth {depth}  queue {}  {}", grouped(queue), HumanBytes(memory_bytes)),

@@ -20,7 +20,8 @@ pub(in crate::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
     SETTINGS.iter().map(|setting| setting.key).chain(others)
 }
 
-/// The standard two-client scenario under these settings.
+/// Command-line flags that describe a cluster, which is checked in the standard two-client
+/// scenario.
 #[derive(Args, Default)]
 #[group(id = "Question", multiple = true)]
 pub(crate) struct Question {
@@ -29,16 +30,17 @@ pub(crate) struct Question {
     config: Option<PathBuf>,
     #[command(flatten)]
     settings: SettingFlags<true>,
-    /// Nodes of the cluster [default: N; one more if quorums are sloppy, or if --config has more]
+    /// Number of nodes [default: N; N+1 if quorums are sloppy, or if the --config file lists more
+    /// than N nodes]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
     #[arg(long, value_name = "KIND=COUNT,...", help = faults_help())]
     faults: Option<Faults>,
-    /// Check only this property; may be repeated. If a single one is refuted, its counterexample is
-    /// shown
+    /// Check only this property; may be repeated. If exactly one property is refuted, its
+    /// counterexample is shown
     #[arg(long, value_name = "PROPERTY")]
     property: Vec<Property>,
-    /// Print the scenario as a file to start from, and check nothing
+    /// Print the scenario as a file that you can edit, and check nothing
     #[arg(long)]
     pub(crate) print: bool,
 }

@@ -1,4 +1,5 @@
-//! Says for which scenarios the core was compared with the proved model.
+//! Reports in which scenarios the protocol code was compared with the proved abstract model (the
+//! refinement check).
 
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::Checked;

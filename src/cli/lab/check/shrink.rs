@@ -18,10 +18,10 @@ use std::time::{Duration, Instant};
 const LONGEST: Duration = Duration::from_secs(30);
 /// The minimum time allowed for finding smaller scenarios, even if the original check was shorter.
 const SHORTEST: Duration = Duration::from_secs(2);
-/// Each candidate scenario may use at most `1 / TRIALS` of its search's time. This many candidates
-/// can therefore time out before the search must stop.
+/// Each candidate scenario gets at most `1 / TRIALS` of the time for finding a smaller scenario.
+/// One candidate that is too large therefore cannot use up all of that time.
 const TRIALS: u32 = 5;
-/// How many of the scenario parts that add the most states are printed.
+/// The output names at most this many scenario parts: those that add the most states.
 const TOLD: usize = 3;
 
 /// Smaller variants of a scenario that can be searched completely. There are at most two: one keeps

@@ -189,7 +189,8 @@ fn question(args: &CheckArgs, report: &Report) -> String {
     let header = report.header();
     let mut lines = vec!["The scenario:".to_string()];
     for line in header.lines().skip(1) {
-        // Only the first line of a note has a label.
+        // Split off the line's label, if it has one. In a note of several lines, only the first
+        // line has a label.
         let is_label = |label: &str| label.ends_with(' ') && !label.trim_end().contains(' ');
         let labelled = line.split_at_checked(10).filter(|(label, _)| is_label(label));
         let (label, text) = labelled.unwrap_or(("", line));

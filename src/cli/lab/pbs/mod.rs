@@ -26,11 +26,11 @@ const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 
 /// Estimate how stale reads are, and how long reads and writes take.
 ///
-/// This is the model WARS of Bailis et al. (PVLDB 2012). A write goes to all N replicas: it takes W
-/// ms to arrive and A ms to be acknowledged. It is done with the W-th acknowledgement. A read
-/// follows t ms later: it takes R ms to arrive and S ms to be answered, and is done with the R-th
-/// answer. The read is consistent if one of these R replicas had the write when the read arrived.
-/// Nothing fails, and nothing is repaired.
+/// The estimate uses the WARS model of Bailis et al. (PVLDB 2012). The letters name four message
+/// delays: of the write (W), its acknowledgement (A), the read (R), and its response (S). A write
+/// goes to all N replicas, and completes after --w acknowledgements. A read starts t ms later, and
+/// completes after --r responses. The read is consistent if one of those responding replicas had
+/// the write when the read arrived. Nothing fails, and nothing is repaired.
 #[derive(Args)]
 #[command(after_help = "\
 A file for --distribution has a delay in milliseconds for each leg, and optionally `remote`, which is \
@@ -51,8 +51,9 @@ Examples:
   dynamo pbs --distribution exponential:0.1:1 --r 2 --svg pbs.svg
   dynamo pbs --table --samples 100000")]
 pub(crate) struct PbsArgs {
-    /// Delays: lnkd-ssd, lnkd-disk, ymmr, ymmr-code (as in the paper's simulator), wan,
-    /// exponential:RATE_OF_W:RATE_OF_THE_OTHERS per millisecond, or a file that ends in .toml
+    /// The distribution of message delays: lnkd-ssd, lnkd-disk, ymmr, ymmr-code (as in the paper's
+    /// simulator), wan, exponential:RATE_OF_W:RATE_OF_THE_OTHERS per millisecond, or a file that
+    /// ends in .toml
     #[arg(long, value_name = "NAME", required_unless_present = "table")]
     distribution: Option<String>,
     /// Replicas of a key
@@ -68,13 +69,14 @@ pub(crate) struct PbsArgs {
     #[arg(long, value_name = "MS", num_args = 1.., allow_negative_numbers = true,
         default_values_t = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0])]
     t: Vec<f64>,
-    /// Let a replica coordinate each request, so that its own legs take no time
+    /// Let a replica coordinate each request, so that messages to and from that replica take no
+    /// time
     #[arg(long)]
     local: bool,
-    /// Trials
+    /// Number of random trials
     #[arg(long, default_value_t = 1_000_000)]
     samples: u64,
-    /// Seed of the random numbers. The result depends on it, not on threads or machine
+    /// Random seed. The result depends on the seed, but not on the machine or the number of threads
     #[arg(long, default_value_t = 0)]
     seed: u64,
     /// Threads [default: one per core]

@@ -8,7 +8,7 @@ use dynamo_models::promises::Promise;
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use serde_json::Value;
 
-/// A setting that takes each of its values.
+/// A setting that `--every` can vary. The table gets a row for each value of the setting.
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum Every {
     Quorum,

@@ -12,10 +12,11 @@ use std::path::Path;
 
 #[derive(clap::Args)]
 pub(super) struct OwnerFlags {
-    /// Also answer for reads that need this many owners, as Riak's pr: a number, one, quorum or all
+    /// Also show the guarantees of reads that wait for this many owners (like Riak's pr): a number,
+    /// one, quorum or all
     #[arg(long, value_name = "LEVEL", requires = "pw", conflicts_with_all = ["show", "every"])]
     pr: Option<Count>,
-    /// The same for writes, as Riak's pw
+    /// With --pr: the number of owners that writes wait for (like Riak's pw)
     #[arg(long, value_name = "LEVEL", requires = "pr")]
     pw: Option<Count>,
 }

@@ -5,7 +5,7 @@ use dynamo_models::promises::{Deletes, Removal};
 use dynamo_protocol::settings::{DurabilityMode, Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Versioning;
 
-/// A store whose settings have a counterpart here.
+/// Another database whose settings `--like` can translate into this project's settings.
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum Like {
     /// Cassandra with QUORUM for reads and writes
@@ -65,7 +65,8 @@ impl Like {
         }
     }
 
-    /// Whether deleted values stay deleted, and the sentences that say so.
+    /// Returns whether deleted values stay deleted in this store, and a text that explains the
+    /// answer.
     pub(super) fn about_deletes(self, deletes: Deletes) -> (Option<bool>, String) {
         let (holds, answer) = match deletes {
             Deletes::StayWithoutFaults => (Some(true), "A deleted value stays deleted, if no fault happens.".into()),
@@ -96,7 +97,8 @@ impl Like {
         )
     }
 
-    /// The store's name, and how it differs from our implementation with these settings.
+    /// Returns the store's name, and a list of the ways in which it differs from our implementation
+    /// with the same settings.
     pub(super) fn differences(self) -> (&'static str, &'static [&'static str]) {
         match self {
             Like::CassandraQuorum | Like::CassandraOne => ("Cassandra", CASSANDRA),

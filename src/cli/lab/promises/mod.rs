@@ -42,7 +42,7 @@ use zones::Zones;
 ///
 /// For each promise that is not kept, the answer names the smallest faults that break it, the
 /// command that shows such a run, and the settings that would keep it. Each answer says whether it
-/// is proved (`dynamo prove`), searched, or follows from a rule.
+/// comes from a proof (`dynamo prove`), a search, or a rule.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 bad usage or input.
@@ -52,20 +52,20 @@ Examples:
   dynamo promises --n 3 --r 2 --w 2 --show regular
   dynamo promises --like cassandra-quorum")]
 pub(crate) struct PromisesArgs {
-    /// Take the settings from a node's configuration file; flags change them
+    /// Take the settings from a node's configuration file. Other flags override them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Take the settings of a store that you know; flags change them
+    /// Take the settings of another database. Other flags override them
     #[arg(long, value_enum, value_name = "STORE", conflicts_with = "config")]
     like: Option<Like>,
     #[command(flatten)]
     settings: SettingFlags,
     #[command(flatten)]
     owners: OwnerFlags,
-    /// Nodes of the cluster [default: N with strict quorums, else more]
+    /// Number of nodes [default: N with strict quorums, more than N with sloppy quorums]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
-    /// Most faults in one run: 0, 1 or 2
+    /// The maximum number of faults in one run: 0, 1 or 2
     #[arg(long, value_name = "COUNT", default_value_t = 1,
         value_parser = value_parser!(u8).range(..=i64::from(MOST_FAULTS)))]
     faults: u8,
@@ -76,7 +76,8 @@ pub(crate) struct PromisesArgs {
     /// Stop looking for one answer after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
-    /// Search for every answer, also where a proof, the table of theorems or a rule has one
+    /// Run a search for every answer, even if a proof, the table of theorems or a rule already
+    /// gives it
     #[arg(long)]
     search: bool,
     /// Print a table with a row for each value of these settings
@@ -88,11 +89,11 @@ pub(crate) struct PromisesArgs {
         conflicts_with = "show"
     )]
     every: Vec<Every>,
-    /// Answer only this share of the rows: 0/4 to 3/4 are all of them. `dynamo merge` combines the
-    /// --json of all
+    /// Compute only shard I of N, counted from 0: the shards 0/4 to 3/4 together cover all rows.
+    /// `dynamo merge` combines their --json output
     #[arg(long, value_name = "I/N", requires = "every")]
     shard: Option<Shard>,
-    /// Print a JSON object instead of sentences, or one for each row
+    /// Print a JSON object instead of sentences. With --every, print one object for each row
     #[arg(long)]
     json: bool,
 }
@@ -169,8 +170,8 @@ impl PromisesArgs {
         for promises in [known].into_iter().chain(open.into_iter().map(|promise| vec![promise])) {
             let before = answers.len();
             for promise in promises {
-                // Skip `durable-f` if `no-lost-write` is already refuted: if a single fault loses a
-                // write, two lost disks do too.
+                // Skip `durable-f` if `no-lost-write` is already refuted: if one fault can lose a
+                // write, then the disk losses of `durable-f` can lose one too.
                 let is_lost =
                     |it: &Answer| it.promise == Promise::NoLostWrite && it.holds() == Some(false);
                 if promise != Promise::DurableF || !answers.iter().any(is_lost) {

@@ -16,7 +16,8 @@ use std::path::Path;
 pub(super) struct Zones {
     file: String,
     answers: Vec<ZoneAnswer>,
-    /// A note that is printed if the queried cluster's size does not fit the nodes in the file.
+    /// A note to print if the `--config` file has too few or too many nodes for the cluster that
+    /// the user asks about.
     note: Option<String>,
 }
 

@@ -33,10 +33,10 @@ pub(crate) struct SimulateArgs {
     /// The first seed
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// Runs, each with the next seed
+    /// Number of runs. Each run uses the next seed
     #[arg(long, default_value_t = 1)]
     runs: u64,
-    /// Take only this shard of the runs: 0/4 to 3/4 are all of them
+    /// Simulate only shard I of N, counted from 0: the shards 0/4 to 3/4 together cover all runs
     #[arg(long, value_name = "I/N", default_value = "0/1")]
     shard: Shard,
     /// Threads [default: one per core]
@@ -46,7 +46,8 @@ pub(crate) struct SimulateArgs {
     /// 20,000 steps of every 100th run) or all (several times slower)
     #[arg(long, value_name = "STEPS", default_value = "sample", conflicts_with_all = ["shrink", "minimise"])]
     refine: Refine,
-    /// Write the smallest setup found that violates the same property to this file
+    /// Search for a smaller setup that violates the same property, and write the smallest one found
+    /// to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json"])]
     shrink: Option<PathBuf>,
     /// Search for the shortest run of the model that violates the same property, and write it to
@@ -61,7 +62,8 @@ pub(crate) struct SimulateArgs {
 /// Runs `dynamo simulate`.
 ///
 /// # Errors
-/// Bad usage or input, in one sentence; a file or a standard output that cannot be written.
+/// Fails with a one-sentence message on bad usage or input. Also fails if a file or standard output
+/// cannot be written.
 pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
     let setup = args.file.as_deref().map_or_else(|| Ok(Setup::usual()), Setup::read)?;
@@ -87,11 +89,11 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     Ok(code(&sum, sum.is_complete))
 }
 
-/// Runs `dynamo merge` on the shards of a simulation. `texts` are the contents of the files: a pipe
-/// can be read only once.
+/// Runs `dynamo merge` on the shards of a simulation. The caller passes the files' contents in
+/// `texts`, because a file may be a pipe, which can be read only once.
 ///
 /// # Errors
-/// A file that does not fit the others, in one sentence.
+/// Fails with a one-sentence message if a file does not fit the other files.
 pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::Result<ExitCode> {
     let mut whole: Option<Sum> = None;
     for (file, text) in files.iter().zip(texts) {

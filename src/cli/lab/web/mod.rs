@@ -20,9 +20,10 @@ use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// The time limit of one search. A query may need several searches.
+/// The time limit of one search. One query from the web page may need several searches.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// The longest query, in bytes. The longest ones contain trace files.
+/// The maximum size of a query from the web page, in bytes. It is large because a query may contain
+/// a trace file.
 const MAX_QUESTION: usize = 16 << 20;
 const MAX_PAGES: usize = 100;
 
@@ -39,14 +40,15 @@ Examples:
   dynamo web --port 8080 --no-browser
   dynamo web --output dynamo.html")]
 pub(crate) struct WebArgs {
-    /// The port of the page; 0 takes a free one
+    /// The port on which the page is served. 0 picks a free port
     #[arg(long, default_value_t = 7300)]
     port: u16,
     /// Print the address, but do not open a browser
     #[arg(long)]
     no_browser: bool,
-    /// Write the page to this file instead: it needs no server and no network. Needs a build with
-    /// `--features page`, or a clone of the repository and a few minutes
+    /// Write the page to this file instead of serving it. The file works without a server or a
+    /// network. Needs a build with `--features page`; in a clone of the repository, any build works
+    /// but takes a few minutes
     #[arg(long, value_name = "FILE", conflicts_with_all = ["port", "no_browser"])]
     output: Option<PathBuf>,
 }
@@ -62,7 +64,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     let address = listener.local_addr()?;
     crate::signals::on_stop(move || {
         INTERRUPTED.store(true, Ordering::Relaxed);
-        // Connect once, to wake the server from `accept` so that it sees the stop.
+        // Connect to the server once, so that it returns from `accept` and sees that it must stop.
         drop(TcpStream::connect(address));
     })?;
     say(format_args!("http://{address}/ shows the page. Ctrl-C stops the server.\n"))?;

@@ -13,18 +13,21 @@ use std::process::ExitCode;
 
 #[derive(clap::Args)]
 pub(super) struct JoinArgs {
-    /// Its name
+    /// The new node's name
     name: String,
-    /// Its address
+    /// The new node's address
     #[arg(value_parser = address)]
     address: SocketAddr,
-    /// Its id, if it does not run yet [default: the id of the node at that address]
+    /// The new node's id. Needed if the node is not running yet [default: the id of the node at
+    /// that address]
     #[arg(long)]
     id: Option<u64>,
-    /// Its weight, relative to those of the others [default: that of its configuration, or 1]
+    /// The new node's weight, relative to the other members [default: the weight in its
+    /// configuration, or 1]
     #[arg(long)]
     weight: Option<u32>,
-    /// Its zone: nodes that fail together [default: that of its configuration]
+    /// The new node's zone, a group of nodes that may fail together [default: the zone in its
+    /// configuration]
     #[arg(long)]
     zone: Option<String>,
 }

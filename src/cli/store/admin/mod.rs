@@ -21,8 +21,8 @@ use std::time::Duration;
 ///
 /// Changes are staged at one node, which keeps the plan until it is committed or cleared. A commit
 /// proposes the new layout to all members, and data moves while clients are served. The change
-/// waits for every member. If one stays down, declare it with `dynamo admin down NAME`. As long as
-/// no data moves, `dynamo admin abort` withdraws the change.
+/// waits for every member. If a member stays down, tell the cluster with `dynamo admin down NAME`.
+/// `dynamo admin abort` withdraws the change, but only before data starts to move.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
@@ -41,7 +41,8 @@ pub(crate) struct AdminArgs {
 
 #[derive(clap::Args)]
 struct Admin {
-    /// The node to ask. It also keeps the plan. Of several in DYNAMO_NODES it is the first
+    /// The node to contact, which also stores the staged plan. If DYNAMO_NODES lists several nodes,
+    /// the first one is used
     #[arg(
         long = "node",
         value_name = "ADDR",
@@ -69,30 +70,30 @@ struct Admin {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Stage: a node joins
+    /// Add a node (staged until `commit`)
     Join(change::JoinArgs),
-    /// Stage: a member leaves
+    /// Remove a member (staged until `commit`)
     Leave {
         /// The member's name
         name: String,
     },
-    /// Stage: a new node takes the place of a member
+    /// Replace a member with a new node (staged until `commit`)
     Replace(change::ReplaceArgs),
-    /// Stage: a member gets another weight, and owns more or less
+    /// Change a member's weight, and so its share of the ring (staged until `commit`)
     Weight {
         /// The member's name
         name: String,
         /// Its new weight, relative to those of the others
         weight: u32,
     },
-    /// Stage: a member is in another zone
+    /// Move a member to a different zone (staged until `commit`)
     Zone {
         /// The member's name
         name: String,
-        /// Its new zone; leave it out for none
+        /// The member's new zone. Omit it to put the member in no zone
         zone: Option<String>,
     },
-    /// Stage: a member has another address, where it listens already
+    /// Change a member's address to one where it already listens (staged until `commit`)
     Address {
         /// The member's name
         name: String,
@@ -100,7 +101,7 @@ enum Verb {
         #[arg(value_parser = address)]
         address: SocketAddr,
     },
-    /// Stage: the cluster gets other N, R and W
+    /// Change N, R and W (staged until `commit`)
     Replication(replication::ReplicationArgs),
     /// Show the plan: members that change, data that moves, and the balance before and after
     Plan,
@@ -108,9 +109,9 @@ enum Verb {
     Commit(plan::CommitArgs),
     /// Drop the plan
     Clear,
-    /// Withdraw the proposed change, as long as no data moves. Every member must answer
+    /// Withdraw the proposed change before data starts to move. Every member must answer
     Abort {
-        /// Withdraw it even if a member does not answer
+        /// Withdraw the change even if a member does not answer
         #[arg(long)]
         force: bool,
     },
@@ -118,11 +119,11 @@ enum Verb {
     Down {
         /// The member's name
         name: String,
-        /// Declare it down even if it answers
+        /// Declare the member down even if it answers
         #[arg(long)]
         force: bool,
     },
-    /// Take back `down`: the change waits for the member again
+    /// Undo `down`, so that the change waits for the member again
     Up {
         /// The member's name
         name: String,

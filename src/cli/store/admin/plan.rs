@@ -22,7 +22,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
 pub(super) struct CommitArgs {
-    /// The hash that `dynamo admin plan` has shown: a plan that has changed since is not committed
+    /// The hash that `dynamo admin plan` printed. If the plan has changed since then, it is not
+    /// committed
     plan: Option<String>,
     /// Wait until the change is complete, at most this many seconds [default: 600]
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "600")]
@@ -59,9 +60,9 @@ impl Plan {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// Returns a lower bound on the data that the plan transfers, as a multiple of the size of all
-    /// keys with one replica each. If N, R or W changes, each new owner of a key fetches it from
-    /// every current owner except itself.
+    /// Returns a lower bound on the data that the plan transfers. The unit is the size of one full
+    /// copy of all keys. If N, R or W changes, each new owner of a key fetches the key from every
+    /// other current owner.
     fn volume(&self) -> f64 {
         let Some([old, new]) = self.resize else {
             return self.moves.values().map(|m| m.share).sum();

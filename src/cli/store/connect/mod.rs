@@ -28,7 +28,7 @@ const STRAGGLERS: Duration = Duration::from_millis(10);
 
 #[derive(Clone, clap::Args)]
 pub(super) struct Sealing {
-    /// A file of `dynamo secrets`, if the nodes have one
+    /// A secrets file made by `dynamo secrets`. Needed if the nodes use secrets
     #[arg(long, value_name = "FILE", env = "DYNAMO_SECRETS", global = true, value_parser = secrets)]
     pub(super) secrets: Option<Secrets>,
 }
@@ -58,8 +58,8 @@ pub(super) struct Contact {
 pub(super) struct ConnectArgs {
     #[command(flatten)]
     contact: Contact,
-    /// Quorum of this request: strict counts the key's top N nodes only, sloppy also fallbacks that
-    /// stand in for them [default: that of the cluster]
+    /// The kind of quorum for this request. `strict` counts only the key's N owners; `sloppy` also
+    /// counts fallbacks that replace unreachable owners [default: the cluster's setting]
     #[arg(long)]
     quorum: Option<Quorum>,
     /// Name the replicas that answered
@@ -68,10 +68,11 @@ pub(super) struct ConnectArgs {
     /// Print one JSON object
     #[arg(long)]
     pub(super) json: bool,
-    /// Keep the context of the key in this file, instead of for this shell or script
+    /// Save the key's context in this file. By default it is saved for the calling shell or script
     #[arg(long, value_name = "FILE", conflicts_with = "no_context")]
     context: Option<PathBuf>,
-    /// Keep no context and replace nothing: for scripts that only read, or only add
+    /// Do not save or use a context, so that a write replaces no value. For scripts that only read,
+    /// or only add values
     #[arg(long)]
     no_context: bool,
 }

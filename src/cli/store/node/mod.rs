@@ -16,9 +16,10 @@ use std::sync::{Arc, OnceLock};
 
 /// Run one node.
 ///
-/// Ctrl-C stops it, and it prints its counters. DYNAMO_LOG=debug makes its log longer. Without
-/// --bootstrap an empty data folder is a lost disk: the node takes writes at once, and counts for
-/// reads once it has fetched what the others hold.
+/// Ctrl-C stops the node, which then prints its counters. DYNAMO_LOG=debug makes the log more
+/// detailed. Without --bootstrap, the node treats an empty data folder as a lost disk. It then
+/// accepts writes immediately, but counts towards read quorums only after it has fetched its data
+/// from the other replicas.
 #[derive(clap::Args)]
 #[command(
     after_help = r#"The configuration file is the same on every node, except for `node` and `data`:
@@ -63,18 +64,19 @@ pub(crate) struct NodeArgs {
     /// The node's configuration file
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Start with an empty data folder: the node is new and has lost nothing
+    /// Start a new node for the first time, so that its empty data folder is not treated as a lost
+    /// disk
     #[arg(long)]
     bootstrap: bool,
-    /// The data folder was restored from a backup. Needed once on every node if all were restored;
-    /// otherwise the other nodes detect it
+    /// Tell the node that its data folder was restored from a backup. If all nodes were restored,
+    /// pass this once to each node. If only some were, the other nodes detect the restore
     #[arg(long, conflicts_with = "bootstrap")]
     restored: bool,
-    /// Folder for a journal, which `dynamo audit` compares with the core
+    /// Record a journal in this folder. `dynamo audit` checks the journal against the protocol core
     #[arg(long, value_name = "DIR")]
     journal: Option<PathBuf>,
-    /// Listen beyond loopback without `secrets`: anyone who reaches the port can read and write
-    /// everything
+    /// Allow a non-loopback address without `secrets`. Anyone who can reach the port can then read
+    /// and write everything
     #[arg(long)]
     insecure: bool,
     /// Write the log as one JSON object per line
@@ -89,8 +91,8 @@ pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     log(args.json);
     allow_many_files();
     let mut config = NodeConfig::read_allowing(&args.config, args.insecure)?;
-    // Validate now: an invalid file must exit as bad input, so that a supervisor does not restart
-    // the node.
+    // Read the secrets file now, so that an invalid file gives the exit code for bad input. That
+    // code tells a supervisor not to restart the node.
     config.read_secrets()?;
     if let Some(warning) = config.secrets.as_deref().and_then(super::secrets::exposure) {
         tracing::warn!("{warning}");

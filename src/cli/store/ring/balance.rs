@@ -19,12 +19,12 @@ const MAX_STUDIED: i64 = 256;
 // --node. These options must therefore conflict with --node explicitly.
 #[group(multiple = true, requires = "balance", conflicts_with = "nodes")]
 pub(super) struct StudyArgs {
-    /// Nodes, all of equal weight.
+    /// Number of nodes, all of equal weight.
     #[arg(long, value_name = "S", default_value_t = PAPER_MEMBERS,
         value_parser = clap::value_parser!(u16).range(1..=MAX_STUDIED))]
     members: u16,
 
-    /// Random rings to take the mean of.
+    /// Number of random rings whose results are averaged.
     #[arg(long, default_value_t = 10,
         value_parser = clap::value_parser!(u32).range(1..=10_000))]
     rings: u32,

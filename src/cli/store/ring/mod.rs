@@ -18,9 +18,9 @@ const DEFAULT_PARTITIONS: u32 = 1024;
 
 /// Show which nodes store a key, and how evenly the ring is shared.
 ///
-/// The ring is computed from the options; no cluster needs to run. With --key the command shows the
-/// owners and fallbacks of a key, with --down the fallbacks that stand in, and with --join the data
-/// that moves to a new node. With --balance it compares the three partitioning strategies of the
+/// The ring is computed from the options; no cluster needs to run. --key shows the owners and
+/// fallbacks of a key. --down shows which fallbacks replace the nodes that are down. --join shows
+/// the data that moves to a new node. --balance compares the three partitioning strategies of the
 /// paper (§6.2, Figure 8). For the owners in a running cluster ask `dynamo admin ring --key KEY`.
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -38,8 +38,8 @@ pub(crate) struct RingArgs {
     #[arg(long = "node", value_name = "NAME[:WEIGHT[:ZONE]]", num_args = 1.., value_parser = node)]
     nodes: Vec<Member>,
 
-    /// The nodes with given tokens, as in a textbook exercise. A position belongs to the first
-    /// token that is greater, not equal.
+    /// Nodes with explicit tokens, as in a textbook exercise. A position belongs to the first token
+    /// that is strictly greater than it.
     #[arg(long = "token", value_name = "NAME=POSITION,...", num_args = 1..,
         conflicts_with_all = ["nodes", "strategy", "tokens", "partitions", "placement"])]
     given: Vec<String>,
@@ -58,12 +58,12 @@ pub(crate) struct RingArgs {
     )]
     positions: Vec<u64>,
 
-    /// Show what moves when this node joins. Write it as for --node or --token.
+    /// Show what moves when this node joins. Use the same syntax as for --node or --token.
     #[arg(long, value_name = "NODE")]
     join: Option<String>,
 
-    /// Where the replicas go that remain after each zone has one, under strategy 3: to the next
-    /// nodes on the ring, or evenly to the zones [default: ring].
+    /// For strategy 3: where to place the remaining replicas after each zone has one. `ring` uses
+    /// the next nodes on the ring, and `even` spreads them evenly over the zones [default: ring].
     #[arg(long, value_parser = ["ring", "even"])]
     placement: Option<String>,
 
@@ -71,7 +71,8 @@ pub(crate) struct RingArgs {
     #[arg(long, value_name = "T")]
     tokens: Option<u32>,
 
-    /// Partitions of the ring, for strategies 2 and 3 (with --balance only 2) [default: 1024].
+    /// Number of partitions, for strategies 2 and 3. With --balance it applies only to strategy 2
+    /// [default: 1024].
     #[arg(long, value_name = "Q")]
     partitions: Option<u32>,
 
@@ -182,7 +183,7 @@ impl NamedRing {
     }
 }
 
-/// Parses one value of `--node`. [`layout`] sets the id.
+/// Parses one value of `--node` into a member. [`layout`] assigns the member's id later.
 fn node(text: &str) -> Result<Member, String> {
     let mut parts = text.splitn(3, ':');
     let name = parts.next().filter(|name| !name.is_empty()).ok_or("the name is empty")?;

@@ -11,8 +11,8 @@ fn share(positions: u128) -> f64 {
     positions as f64 / 2f64.powi(128)
 }
 
-/// Returns two fractions of all keys for each member: the keys whose first owner it is, and the
-/// keys of which it stores any replica.
+/// Returns two fractions of all keys for each member. The first counts the keys for which the
+/// member is the first owner. The second counts all keys that the member stores.
 fn ownership(named: &NamedRing) -> impl Iterator<Item = (f64, f64)> {
     let shares = named.ring.ownership().into_values().zip(named.ring.load().into_values());
     shares.map(|(first, stored)| (share(first), share(stored)))

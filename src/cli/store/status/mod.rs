@@ -36,8 +36,9 @@ const AT_ONCE: usize = 64;
 
 /// Show the state of nodes, and whether the cluster is whole.
 ///
-/// The cluster is whole if every member is ready, suspects no node and keeps no hints, the layout
-/// does not change, and the replicas of every range agree. Only then take the next node down.
+/// The cluster is whole (fully healthy) if three conditions hold. Every member is ready, suspects
+/// no node and holds no hints. No layout change is in progress. The replicas of every range agree.
+/// During maintenance, take the next node down only when the cluster is whole.
 ///
 /// The replicas of a range agree if they have the same hash for it. By default that is the root of
 /// the range's Merkle tree. With --deep every node reads all of its objects instead.
@@ -51,8 +52,8 @@ Examples:
   dynamo status --wait 600
   dynamo status --node 127.0.0.1:7400,127.0.0.1:7401 --deep")]
 pub(crate) struct StatusArgs {
-    /// The nodes [default: all members that a node in DYNAMO_NODES or a node of `dynamo cluster`
-    /// knows]
+    /// The nodes to ask [default: all members, as reported by a node in DYNAMO_NODES or a node of
+    /// `dynamo cluster`]
     #[arg(
         long = "node",
         value_name = "ADDR",
@@ -61,10 +62,10 @@ pub(crate) struct StatusArgs {
         value_parser = address
     )]
     nodes: Vec<SocketAddr>,
-    /// Have every node read all of its objects
+    /// Compare replicas by reading all their objects, instead of by their Merkle roots
     #[arg(long)]
     deep: bool,
-    /// Ask all members until the cluster is whole, for at most this many seconds
+    /// Poll all members until the cluster is whole (fully healthy), for at most this many seconds
     #[arg(long, value_name = "SECONDS")]
     wait: Option<u32>,
     /// Time after which a silent node counts as down, in milliseconds
