@@ -34,8 +34,8 @@ pub struct NodeActor {
     pub(super) machine: Machine,
 }
 
-/// Supplies the inputs that the deterministic core cannot produce itself: the time, fresh epochs,
-/// and whether a start is a first start or a restart.
+/// The source of the inputs that the deterministic protocol code cannot produce itself. These are
+/// the time, new epoch numbers, and whether the node starts for the first time or restarts.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Machine {
     /// The wall clock of a spawned actor.
@@ -64,7 +64,7 @@ pub enum LocalEvent {
     Full(bool),
     /// See [`Input::Verify`].
     Verify(Incarnation, ClientId),
-    /// See [`Input::Mark`].
+    /// The node raises its rollback counter, see [`Input::Mark`].
     Mark,
     /// See [`Input::Suspect`].
     Suspect(NodeId),
@@ -183,8 +183,8 @@ impl NodeActor {
         let NodeState { node, callers, effects } = state;
         let before = node.store().clone();
         effects.0 = inputs.into_iter().flat_map(|input| self.variant.handle(node, input)).collect();
-        // Stateright runs commands in order, so nothing leaves the node before its writes are
-        // saved.
+        // Queue the save before any send. Stateright runs commands in order, so no message leaves
+        // the node before its writes are saved.
         if *node.store() != before {
             out.save(match self.machine {
                 Machine::Model(..) => node.store().after_crash(),

@@ -46,8 +46,9 @@ type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
 pub struct ActorCluster {
     pub(super) cluster: ClusterModel,
     pub(super) claims: Vec<Claim>,
-    /// The mechanisms that one run must exercise together, if the search looks for such a run. Each
-    /// state records which of these mechanisms its run has exercised.
+    /// The protocol mechanisms (such as read repair) that the search wants to see together in one
+    /// run. Empty if it looks for no such run. Each state records which of them its run has
+    /// exercised so far.
     pub(super) goal: Marks,
     actors: Actors,
 }
@@ -59,15 +60,17 @@ pub struct ActorState {
     /// The same state in the cluster model's form, with clients and spent faults. Properties are
     /// checked on this.
     pub(super) cluster: State,
-    /// The mechanisms in the scenario's `reaches` that the last step exercised. Also includes the
-    /// mechanisms in `ActorCluster::goal` that any step of the run has exercised.
+    /// A set of protocol mechanisms, from two sources. From the scenario's `reaches`, it has those
+    /// that the last step exercised. From `ActorCluster::goal`, it has those that any step of the
+    /// run exercised.
     pub(super) reached: Marks,
 }
 
 impl ActorCluster {
     /// Builds the actors of a scenario. To check `linearizable`, use
-    /// `ActorCluster::new(cluster.with_history())` instead. With zones or weights this covers one
-    /// placement of the keys on the ring; [`Check`](crate::check::Check) tries all.
+    /// `ActorCluster::new(cluster.with_history())` instead. With zones or weights, a key's position
+    /// on the ring can change a verdict. This model has only one position for each key, but
+    /// [`Check`](crate::check::Check) tries all.
     pub fn of(scenario: &Scenario) -> Result<ActorCluster, ModelError> {
         Ok(ActorCluster::new(ClusterModel::new(scenario)?))
     }
@@ -202,8 +205,8 @@ impl Hosts for Step<'_> {
 }
 
 impl Step<'_> {
-    /// Reads a node's state and effects from Stateright's state after a step. A sent message or
-    /// answer is kept among the effects only if it is in Stateright's network.
+    /// Returns the state and the effects of a node after Stateright has run its step. The effects
+    /// omit any message or answer that did not enter Stateright's network.
     fn result(&mut self, node: NodeId) -> Handled {
         let place = node.0 as usize;
         let timers = self.actors.timers_set[place].iter().map(|(_, timer)| *timer).collect();
@@ -314,7 +317,7 @@ impl Space for ActorCluster {
     fn initial(&self) -> ActorState {
         let step = |state, action| self.after(&state, action, &mut Marks::default());
         let mut state = self.cluster.setup().iter().fold(self.founded(), step);
-        // Carry over violations that occurred during the setup.
+        // If the scenario's setup already violated a property, record that in the initial state.
         state.cluster.violated = self.cluster.initial().violated;
         state.cluster.violated.judge(Property::Linearizable, state.actors.history.is_linearizable);
         ActorState { reached: Marks::default(), ..state }

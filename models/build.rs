@@ -14,7 +14,7 @@ fn main() -> io::Result<()> {
         parts.push(dynamo_sources::announced(name)?.into_bytes());
     }
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
-    // The web page embeds scenarios from here.
+    // Tell dependent crates where this folder is, because the web page embeds scenarios from it.
     println!("cargo::metadata=folder={}", root.display());
     let lock = root.ancestors().map(|folder| folder.join("Cargo.lock")).find(|file| file.exists());
     let lock = lock.ok_or_else(|| io::Error::other("no Cargo.lock names the dependencies"))?;

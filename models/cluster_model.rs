@@ -163,8 +163,8 @@ impl ClusterModel {
         &self.plan
     }
 
-    /// Returns the text that a verdict's bounds include about state-space reductions. It is empty
-    /// if pruning is on and symmetry reduction is off, which is the default.
+    /// Returns a phrase about state-space reductions, to append to the bounds in a report. It is
+    /// empty by default, when message pruning is on and symmetry reduction is off.
     #[doc(hidden)]
     pub fn leaves_out(&self) -> &'static str {
         match (self.is_unpruned, self.is_symmetric()) {
@@ -189,9 +189,9 @@ impl ClusterModel {
         self.scenario.expect.iter().map(|&(property, _)| property).filter(judged)
     }
 
-    /// Returns the state in which a search starts. This is the new cluster after the scenario's
-    /// setup, if any, or the state given to [`ClusterModel::continued`]. A property that an answer
-    /// or a step of the setup violated still counts as violated in this state.
+    /// Returns the state in which a search starts. Normally this is the state after the scenario's
+    /// setup, but [`ClusterModel::continued`] overrides it. If a step or an answer during the setup
+    /// violated a property, this state still records that violation.
     pub fn initial(&self) -> State {
         if let Some(state) = &self.reached {
             return State::clone(state);
@@ -317,9 +317,9 @@ impl ClusterModel {
             }
             Action::Flush(node) => {
                 self.apply_machine_event(after, *node, &Event::Flush, driver);
-                // If the scenario restores backups without telling the node, each flush models
-                // taking a backup. The node then raises its rollback counter, so that a restore of
-                // this backup can be detected.
+                // If the scenario restores backups without telling the node, a flush also takes a
+                // backup. The node then raises its rollback counter, so a later restore can be
+                // detected.
                 return self.faults().unnoticed.then_some((*node, Event::Mark));
             }
             Action::Fill(node) => {
@@ -370,18 +370,17 @@ impl ClusterModel {
         self.memo.handle(&self.config, host, event)
     }
 
-    /// The clock and the fresh epoch to pass to a node with an input, since the deterministic core
-    /// cannot produce them. Clocks agree unless the scenario skews them. A node's epochs are 0, 1,
-    /// 2, ...
+    /// Returns the time and an unused epoch number for a node's next input. The deterministic core
+    /// cannot produce them. All clocks agree unless the scenario skews them. Epochs count from 0.
     pub(super) fn ambient(&self, state: &State, node: NodeId) -> Ambient {
         let epoch = Epoch(u64::from(state.run.epochs[node.0 as usize]));
         let ahead = if self.faults().skewed_clocks { node.0 } else { 0 };
         Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
     }
 
-    /// Advances a node's epoch if the node has just stored a counter under the epoch that the model
-    /// offered it. An unused epoch is offered again at the next step, because a new epoch for every
-    /// offer would only multiply the states.
+    /// The model offers a node an epoch number with each input. This moves on to the next number
+    /// only if the node has just stored a counter under the offered one. A new number at every step
+    /// would only multiply the states.
     fn count_epoch(&self, state: &mut State, node: NodeId, disk: &Disk, id: Option<RequestId>) {
         let Some(key) = id.and_then(|id| self.plan().key_of_put(id)) else { return };
         if let Some(Record::Counter { epoch, .. }) = disk.get(&RecordKey::Counter(key.clone()))

@@ -31,7 +31,7 @@ const MAX_OWN: usize = 16;
 pub(crate) enum Claim {
     Holds(Property),
     Reaches(Mechanism),
-    /// One run reaches all mechanisms of [`ActorCluster::goal`].
+    /// Asks for a single run that exercises all protocol mechanisms in [`ActorCluster::goal`].
     Goal,
     User(UserProperty),
 }
@@ -107,7 +107,8 @@ impl ActorCluster {
     /// Adds an invariant: a condition that must be true in every state.
     ///
     /// # Panics
-    /// If the name is taken, or the model has 16 properties and goals of yours already.
+    /// If the name is already in use, or the model already has 16 user-defined properties and
+    /// goals.
     #[must_use]
     pub fn always(
         self,
@@ -171,7 +172,7 @@ pub struct Stored<'a> {
 }
 
 impl Stored<'_> {
-    /// The values of the siblings, sorted. A tombstone has none.
+    /// Returns the values of the siblings, sorted. Tombstones have no value, so they are omitted.
     pub fn values(&self) -> Vec<String> {
         let values = self.object.siblings().filter_map(|written| written.value.as_ref());
         let mut values: Vec<String> = values.map(ToString::to_string).collect();

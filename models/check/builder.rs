@@ -43,8 +43,8 @@ pub enum Engine {
 }
 
 impl Engine {
-    /// Whether this engine can check a property in this encoding. With actors it always can: our
-    /// engine takes over the properties that Stateright cannot decide.
+    /// Whether this engine can check `property` in this encoding. Always true for the actor
+    /// encoding, because our own engine then checks the properties that Stateright cannot decide.
     #[doc(hidden)]
     pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
         match self {
@@ -128,7 +128,7 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// Sets limits, reductions and the folder for checkpoints at once.
+    /// Sets the limits, the reductions and the checkpoint folder in one call.
     #[doc(hidden)]
     pub fn options(self, options: &Options) -> Self {
         Check { options: options.clone(), ..self }
@@ -137,8 +137,8 @@ impl<'a> Check<'a> {
     /// Runs a variant of the protocol: every node calls `handle` in place of [`Node::handle`].
     ///
     /// `handle` usually calls `node.handle(input)`, and changes the input, the effects or the disk.
-    /// Its result must depend on its arguments alone, because the search caches it. The search of a
-    /// variant uses no symmetry and no abstraction.
+    /// Its result must depend on its arguments alone, because the search caches it. With a variant,
+    /// the search uses neither symmetry reduction nor the abstract model.
     pub fn variant(
         self,
         handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,
@@ -190,8 +190,8 @@ impl<'a> Check<'a> {
         Check { disk: Some(folder), ..self }
     }
 
-    /// Makes this check one worker of a distributed search [on disk](Check::on_disk). Such a search
-    /// does not use the abstraction.
+    /// Makes this check one worker of a distributed search [on disk](Check::on_disk). A distributed
+    /// search always explores the full model, never its abstraction.
     pub fn team(self, team: &'a mut dyn Team) -> Self {
         Check { team: Some(team), ..self }
     }
@@ -263,8 +263,8 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    /// Checks the scenario for one placement of its keys on the ring. `is_only` is true if the
-    /// scenario has no other placement.
+    /// Checks the scenario with its keys at one fixed position on the ring (a placement). `is_only`
+    /// is true if the scenario has no other placement to check.
     fn run_placed(
         &mut self,
         scenario: &Scenario,

@@ -54,17 +54,18 @@ impl Method {
 pub struct Strategy {
     /// The caller's limits. The state limit is shared by all stages.
     pub limits: Limits,
-    /// Whether to find a counterexample for each minimal set of faults, instead of just one.
+    /// If true, the search finds a counterexample for each minimal set of faults. If false, it
+    /// finds one counterexample for each property.
     pub every_way: bool,
     /// The state limit of the first stage, which searches the whole model.
     pub first_states: u64,
 }
 
 impl Strategy {
-    /// Chooses the strategy for a scenario. With anti-entropy the whole model is large, so the
-    /// first stage (the exhaustive search) gets a lower state limit. A scenario with expected
-    /// verdicts keeps the normal limit: it tests the core, so its verdicts should not rely on the
-    /// abstraction.
+    /// Chooses the strategy for a scenario. The first stage of a check searches the whole model, up
+    /// to a state limit. Anti-entropy makes the model large, so it lowers that limit, and the check
+    /// moves on to the abstraction sooner. The exception is a scenario with expected verdicts. It
+    /// is a test of the protocol code, so its verdicts should not rely on the abstraction.
     pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
         let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
         match scenario.cluster.anti_entropy && !is_test {
@@ -89,7 +90,8 @@ pub struct Decision {
     pub exploration: Exploration<Action>,
     /// The decided properties, each with the search that decided it.
     pub methods: Vec<(Property, Method)>,
-    /// Why the abstraction could not be used, if it was needed.
+    /// The reason why the abstraction (a smaller, over-approximating model) could not be used.
+    /// `None` if it was used, or was not needed.
     pub no_abstraction: Option<String>,
 }
 

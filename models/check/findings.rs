@@ -30,8 +30,8 @@ pub enum Status {
     Reached,
     /// No run within the bounds reaches the goal.
     Unreachable,
-    /// The search hit a limit. A user-defined property is also inconclusive if a protocol variant
-    /// violates the property `only-merges`, because the state-space reductions rely on it.
+    /// The search hit a limit. A user-defined property also gets this verdict if a protocol variant
+    /// violates `only-merges`, because the state-space reductions are then unsound.
     Inconclusive,
 }
 

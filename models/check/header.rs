@@ -80,14 +80,16 @@ impl Report {
         }
     }
 
-    /// The fairness assumption of `converges` as text; `None` if `converges` is not checked.
+    /// Describes the fairness assumption under which `converges` is checked. Returns `None` if
+    /// `converges` is not checked.
     #[doc(hidden)]
     pub fn fairness(&self) -> Option<String> {
         let is_judged = self.judgements.iter().any(|one| one.property == Property::Converges);
         is_judged.then(|| self.model.fairness())
     }
 
-    /// The kinds of fault, and the layout changes, that the scenario excludes.
+    /// Lists what cannot happen in this scenario: each kind of fault that it does not allow, and
+    /// layout changes if it has none.
     pub fn excluded(&self) -> Vec<&'static str> {
         let scenario = self.model.scenario();
         let faults = Fault::ALL.iter().filter(|&&fault| scenario.faults[fault] == 0);

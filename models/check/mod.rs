@@ -78,12 +78,14 @@ pub struct Report {
     /// The verdicts, in the scenario's order. Properties that the chosen engine cannot check are
     /// left out.
     pub judgements: Vec<Judgement>,
-    /// True if the abstraction gave at least one `holds` verdict. The abstraction does not run
-    /// anti-entropy and read repair; it allows arbitrary merges between replicas instead.
+    /// True if at least one `holds` verdict comes from the abstraction, an over-approximation of
+    /// the model. The abstraction does not run the code of anti-entropy and read repair. Instead,
+    /// it lets replicas merge their copies at any time.
     pub omits_repair: bool,
     /// The search that decided each property.
     pub methods: Vec<(Property, Method)>,
-    /// Why the abstraction could not be used, if the scenario was large enough to need it.
+    /// The reason why the abstraction (a smaller, over-approximating model) could not be used.
+    /// `None` if it was used, or if the scenario was too small to need it.
     pub no_abstraction: Option<String>,
     placed: placed::Placed,
     /// The results for user-defined properties and goals.
@@ -93,12 +95,14 @@ pub struct Report {
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Whether to use the state-space reductions that are sound for the scenario: client symmetry
-    /// ([`ClusterModel::up_to_symmetry`]), pruning of messages that can no longer have an effect
-    /// (see [`ClusterModel::without_pruning`]) and, for large scenarios, an abstraction.
+    /// Whether to use the state-space reductions that are sound for the scenario. There are three.
+    /// The first is symmetry between clients ([`ClusterModel::up_to_symmetry`]). The second removes
+    /// messages that can no longer have an effect (see [`ClusterModel::without_pruning`]). The
+    /// third is an abstract model, for large scenarios.
     pub reductions: Switch,
-    /// The limits that apply to the main pass and to the history pass separately. Only the time
-    /// limit is shared between the two passes.
+    /// The limits of the check. A check has up to two passes: one for `linearizable`, and one for
+    /// all other properties. The passes share the time limit, but the other limits apply to each
+    /// pass separately.
     pub limits: Limits,
     /// The folder for checkpoints. Without one, no checkpoint is written.
     pub checkpoints: Option<PathBuf>,
@@ -306,9 +310,9 @@ impl Report {
         Mechanism::ALL.iter().copied().filter(move |&it| marks.has(it as u32))
     }
 
-    /// Returns the mechanisms that the scenario lists in `reaches` but that no step exercised.
-    /// Returns none if every property was refuted: the search then stopped early, and there is no
-    /// `holds` verdict that a missing mechanism could weaken.
+    /// Returns the mechanisms that the scenario lists in `reaches` but that no step exercised. The
+    /// result is empty if every property was refuted, because the search then stopped early. That
+    /// is harmless: `reaches` only guards against vacuous `holds` verdicts.
     pub fn unreached(&self) -> impl Iterator<Item = Mechanism> {
         let marks = self.marks();
         let claims = self.passes().any(|pass| pass.stopped != Some(Stopped::AllRefuted));
@@ -376,8 +380,8 @@ impl Report {
     }
 }
 
-/// The text that lists what the model cannot express. No verdict covers these things.
-/// `docs/check.md` has the whole list.
+/// A text for reports that lists what the model cannot express, and so what no verdict covers.
+/// `docs/check.md` has the full list.
 #[doc(hidden)]
 pub const NEVER_COVERED: &str = "requests that are lost or late on the way to a node, real time, limits of size, and all that lies outside the protocol core (docs/check.md has the whole list)";
 

@@ -4,8 +4,8 @@ use crate::explore::{Limits, explore};
 use crate::scenario::Property;
 use crate::world::{Action, ClusterModel, Narrowed, Orders};
 
-/// Searches for a counterexample among the runs in which responses arrive at once and anti-entropy
-/// is off. `None` does not mean that the property holds.
+/// Searches for a counterexample in a subset of the runs: those in which responses arrive without
+/// delay and anti-entropy is off. So `None` does not mean that the property holds.
 pub fn refute_in_part(
     model: &ClusterModel,
     property: Property,

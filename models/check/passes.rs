@@ -8,7 +8,8 @@ use crate::explore::{Exploration, Limits, Progress};
 use crate::scenario::{Property, Scenario};
 use crate::world::{Action, ClusterModel, ModelError, Variant};
 
-/// The models of the main pass and the history pass.
+/// Builds the two models of a check: the main one, and one that records the history of operations
+/// for `linearizable`.
 pub(super) fn models(
     scenario: &Scenario,
     variant: &Variant,
@@ -56,8 +57,8 @@ pub(super) fn in_stages(
             }
             told = so_far.methods;
         }
-        // The history pass usually ends early. Run it first, so that the main pass cannot use up
-        // its time.
+        // The search for `linearizable` (the history pass) usually ends early. Run it before the
+        // main pass, which could otherwise use up all the time.
         if (stage, pass) == (Stage::Last, 0) && is_open(&passes[0]) {
             passes[1].iter_mut().try_for_each(|history| history.run(Stage::Half, report))?;
         }
@@ -78,8 +79,8 @@ pub(super) fn one_by_one(
     let asked =
         models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
     let mut decisions = [None, None];
-    // Run the history pass first, with half of the time. It usually ends early, and the main pass
-    // gets the rest.
+    // Run the search for `linearizable` (the history pass) first, with half of the time. It usually
+    // ends early, and the main pass then gets all the time that is left.
     for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
         let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
         let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);

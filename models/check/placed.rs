@@ -16,8 +16,8 @@ pub(super) struct Placed {
     count: usize,
     /// The number of placements that were skipped, because no key was found that hashes to them.
     missed: usize,
-    /// Each property that was refuted in a placement other than the first, with that placement's
-    /// model.
+    /// The properties that were refuted only after a key was moved to another position on the ring.
+    /// Each comes with the model that has the key at that position.
     refuting: Vec<(Property, ClusterModel)>,
 }
 
@@ -42,8 +42,8 @@ pub(super) fn in_each(
             continue;
         }
         let states = options.limits.states.map(|states| states.saturating_sub(all.unique()));
-        // With checkpoints, each placement gets the full time, so that every resumed run makes
-        // progress.
+        // With checkpoints, each key placement gets the full time limit. Otherwise the earlier
+        // placements could use up the time in every resumed run, and this one would never advance.
         let spent =
             if options.checkpoints.is_some() { Default::default() } else { began.elapsed() };
         let time = options.limits.time.map(|time| time.saturating_sub(spent));
@@ -71,8 +71,9 @@ impl Report {
             if let Verdict::Refuted(_) = verdict {
                 self.placed.refuting.push((*property, other.model.clone()));
             }
-            // The property may be new to this report: `premise.rs` adds a verdict for `only-merges`
-            // or `refines` only in a placement that violates it.
+            // This report may have no verdict for the property yet. That happens for `only-merges`
+            // and `refines`, which get a verdict only in a key placement that violates them
+            // (`premise.rs`).
             if self.judgements.iter().all(|it| it.property != *property) {
                 self.judgements.push(judgement.clone());
             }

@@ -30,7 +30,8 @@ pub(super) fn shortened(
     let (mut place, mut length) = (trace.len(), trace.len());
     while goes_on() {
         if place == 0 {
-            // Start another round: removing one action can make another one unnecessary.
+            // If this round over the trace removed an action, start another round. One removal can
+            // make a further action unnecessary.
             if std::mem::replace(&mut length, trace.len()) == trace.len() || trace.is_empty() {
                 break;
             }

@@ -56,8 +56,8 @@ impl Storage<'_> {
         }))
     }
 
-    /// Runs a search that cannot be resumed. If it overflows to disk and the disk fails, the
-    /// partial in-memory result is returned.
+    /// Runs a search that cannot be resumed. If memory runs out, the search may restart on disk. If
+    /// the search on disk then fails, this returns the partial result of the search in memory.
     pub(super) fn explore<S: Space>(
         self,
         space: &S,

@@ -95,8 +95,8 @@ pub trait Space: Sync {
         FaultCounts::default()
     }
 
-    /// Whether the replicas agree in a state. By default they never do, so a space must implement
-    /// this method to check `converges`.
+    /// Whether the replicas agree in a state. The default implementation says that they never
+    /// agree, so a space must override it to check `converges`.
     fn agreement(&self, _state: &Self::State) -> Agreement {
         Agreement::Apart
     }
@@ -105,9 +105,9 @@ pub trait Space: Sync {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
-    /// The replicas differ, or background work is left.
+    /// The replicas differ, or some background work is unfinished.
     Apart,
-    /// The replicas agree, and hold nothing.
+    /// The replicas agree, and all of them are empty.
     OnNothing,
     /// The replicas agree, and hold some value or tombstone.
     OnSomething,

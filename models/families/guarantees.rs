@@ -6,7 +6,8 @@ use crate::scenario::{
 };
 
 /// Makes the scenario expect `holds` for each property that its settings guarantee. Also sets `f`,
-/// the number of failures to tolerate, to W - 1 minus the copies that faults can destroy.
+/// the number of further failures to tolerate. It is W - 1, reduced by the number of copies that
+/// the scenario's faults can destroy.
 pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let (cluster, faults) = (scenario.cluster, scenario.faults);
     let is_dotted = cluster.versioning == Versioning::Dotted;
@@ -23,9 +24,9 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     // is certain only if there is at most one rollback, and no other fault can silence a neighbour.
     let is_told = losses == 0
         || (losses == 1 && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
-    // Read and write quorums intersect only if a node that loses data fetches it again (a refill).
-    // That fails in two cases: a refill skips nodes that are declared down, and losing buffered
-    // writes starts no refill.
+    // Read and write quorums are sure to share a copy only if a node that loses data fetches it
+    // again from its peers. This can fail in two ways. The fetch skips peers that are declared
+    // down. And a node that loses only buffered writes does not start a fetch.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
         && (!faults.unnoticed || is_told);
@@ -53,7 +54,8 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         Property::MonotonicReads => {
             is_dotted && overlaps && losses == 0 && cluster.read_repair == ReadRepair::Blocking
         }
-        // A lost disk can erase an operator's order, and leave the joining node waiting for ever.
+        // Do not expect convergence if members change and a disk can be lost. The lost disk can
+        // erase the operator's command, and the joining node then waits for ever.
         Property::Converges
             if !is_fixed && (faults[Fault::DiskLoss] > 0 || faults.restored_disks) =>
         {

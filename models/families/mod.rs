@@ -26,7 +26,7 @@ pub struct Family {
     /// separately.
     settings: &'static [&'static str],
     repairs: &'static [&'static str],
-    /// The kinds from which most faults are drawn.
+    /// The kinds of fault that this family mostly uses.
     faults: &'static [Fault],
     /// Extra lines for `[faults]`.
     disks: &'static [&'static str],

@@ -1,10 +1,10 @@
 //! Tests a generated scenario by seeded random runs. A run has three parts: random steps with
 //! faults, a fair run to the end, and a check of `available-*` in the last state.
 //!
-//! A uniform choice of actions would use up the faults at once, and would never delay anything for
-//! long. So a run has phases, as in swarm testing. Each phase slows down some nodes, messages and
-//! kinds of action. About half of the faults hit the node that has just acted, because that node
-//! has unfinished work.
+//! Choosing actions uniformly would use up the fault budget in the first steps, and would never
+//! delay anything for long. So a run has phases, as in swarm testing. Each phase slows down some
+//! nodes, messages and kinds of action. About half of the faults hit the node that has just acted,
+//! because that node has unfinished work.
 
 use super::{Family, Rng};
 use crate::check::Report;
@@ -31,15 +31,17 @@ pub struct Sample {
 }
 
 impl Family {
-    /// Generates the scenario for `seed` and tests it by random runs. Every fourth seed runs
-    /// without pruning messages, to test the assumptions that pruning makes (`world/idle.rs`).
+    /// Generates the scenario for `seed` and tests it by random runs. Normally the model removes
+    /// messages that can no longer have an effect (`world/idle.rs`). Every fourth seed keeps those
+    /// messages, to test that they really are harmless.
     pub fn sample(&self, seed: u64) -> Sample {
         let model = model_of(&self.scenario(seed));
         runs_of(&if seed % 4 == 3 { model.without_pruning() } else { model }, seed)
     }
 }
 
-/// Tests a scenario by random runs. It must have no setup and no past, like a generated one.
+/// Tests a scenario by random runs. The scenario must have no `setup` and no `[past]` table.
+/// Generated scenarios never have them.
 pub fn sample(scenario: &Scenario, seed: u64) -> Sample {
     runs_of(&model_of(scenario), seed)
 }
@@ -98,7 +100,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Picks a fault. Each kind is equally likely, however many actions it has.
+    /// Picks one of the possible fault actions. It first picks the kind of fault uniformly, so that
+    /// a kind with many possible actions is not favoured.
     fn fault(&self, mut faults: Vec<PackedAction>, rng: &mut Rng) -> PackedAction {
         let mut kinds = Vec::from_iter(faults.iter().map(|action| action.kind));
         kinds.sort();

@@ -14,7 +14,8 @@ use std::sync::LazyLock;
 /// The result of trying one rule on small cases, without a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
-    /// How many cases were tried: all, or those up to and including the first wrong one.
+    /// The number of cases that were tried. The test stops at the first case that fails, and counts
+    /// that case.
     pub cases: u64,
     pub wrong: Option<String>,
 }
@@ -25,8 +26,8 @@ pub struct Tried {
     pub safe: Found,
 }
 
-/// A test of one museum bug on a list of small cases. It consists of the name that exhibit files
-/// use, and a function that tries both the buggy rule and our rule on the cases.
+/// A test that shows one museum bug by trying all small cases. The string is the test's name in the
+/// museum's files. The function runs both the buggy rule and our own rule on the cases.
 pub type Enumeration = (&'static str, fn() -> Tried);
 
 pub const ENUMERATIONS: &[Enumeration] = &[
@@ -76,9 +77,9 @@ pub fn show(
         }
         _ => None,
     };
-    // For `converges`, prefer the run that first reaches a state from which the replicas can never
-    // agree, because it shows the bug best. A livelock has no such state, and keeps the
-    // counterexample found above.
+    // For `converges`, look for a clearer counterexample: the shortest run to a state from which
+    // the replicas can never agree. If the bug is a livelock, no such state exists, so the
+    // counterexample found above is kept.
     let weaker = Some(Property::CanConverge);
     if exhibit.property == Property::Converges
         && counterexample.is_some()
@@ -96,7 +97,7 @@ pub fn try_cases(exhibit: &Enumerated) -> Option<Tried> {
 }
 
 impl Tried {
-    /// The outcome is as expected if the historical rule fails some case and our rule fails none.
+    /// Returns `AsExpected` if the buggy rule fails at least one case and our own rule fails none.
     pub fn outcome(&self) -> Outcome {
         match (&self.broken.wrong, &self.safe.wrong) {
             (Some(_), None) => Outcome::AsExpected,
@@ -118,8 +119,8 @@ impl Shown {
         Some(length.operations + length.faults + length.background)
     }
 
-    /// Compares the result with the exhibit: the counterexample must not be longer than stated, and
-    /// the safe protocol must keep the property.
+    /// Compares the result with what the exhibit expects. With the bug, there must be a
+    /// counterexample of at most `exhibit.within` steps. Without the bug, the property must hold.
     pub fn outcome(&self, exhibit: &Exhibit) -> Outcome {
         let broken = match self.length() {
             Some(length) if length <= exhibit.within => Outcome::AsExpected,

@@ -30,9 +30,9 @@ fn dealt_out(&(partitions, nodes, n): &Claim) -> Option<String> {
     })
 }
 
-/// Tests our placement rule on a cluster, and again after each single node leaves it. A key's
-/// copies must be on distinct nodes, and no node may own two partitions more than another. Returns
-/// a description of the first violation.
+/// Tests our placement rule on a cluster, and on each cluster that results when one node leaves. A
+/// key's copies must be on distinct nodes. The numbers of partitions that the nodes own may differ
+/// by at most one. Returns a description of the first violation.
 fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
     let zones = vec![None; nodes as usize];
     let layout = cluster(partitions, n, &zones);
@@ -57,8 +57,8 @@ fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
 const RACKS: usize = 3;
 const TOKENS: usize = 6;
 
-/// Museum bug E13: each rack holds the tokens that it was given, and a quorum is two of three
-/// racks. A token that only two racks hold has no quorum when one of them is down.
+/// Museum bug E13: tokens are assigned to racks by hand, and a quorum is two of the three racks. If
+/// only two racks hold a token, the failure of either rack leaves that token without a quorum.
 pub(super) fn rack_tokens() -> Tried {
     let all: [&[usize]; 4] = [&[0, 1, 2], &[0, 1], &[0, 2], &[1, 2]];
     let given = (0..all.len().pow(TOKENS as u32)).map(|case| {

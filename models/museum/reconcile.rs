@@ -67,8 +67,9 @@ pub(super) fn unversioned_ring() -> Tried {
     Tried { broken, safe: reconciled() }
 }
 
-/// Tests our rule: merging must be idempotent, commutative and associative, for any three
-/// memberships that a few commands can produce in one cluster.
+/// Tests our own rule for merging two views of the membership. The merge must be idempotent,
+/// commutative and associative. The test tries every three views that a few commands can produce in
+/// one cluster.
 fn reconciled() -> Found {
     let states = reachable(4);
     let all = || states.iter();
@@ -82,8 +83,8 @@ fn reconciled() -> Found {
     })
 }
 
-/// Whether two memberships can exist in one real cluster: no two layouts share a version, and only
-/// one plan moves data at a time.
+/// Whether two views of the membership can exist together in one real cluster. That requires that
+/// different layouts have different versions, and that only one layout change moves data at a time.
 fn can_meet(a: &Membership, b: &Membership) -> bool {
     let both = a.change().zip(b.change());
     let meet = both.is_none_or(|(mine, theirs)| {
@@ -134,8 +135,8 @@ fn founding() -> Membership {
 /// The owner of each of three partitions.
 type Owners = [u8; 3];
 
-/// Museum bug E9: where two rings differ, each node picks one of the two owners at random. Two
-/// nodes can swap their rings and stay as different as before, for ever.
+/// Museum bug E9: if two nodes disagree on a partition's owner, each picks one of the two owners at
+/// random. Each node can pick the other node's choice every time, so they may never agree.
 pub(super) fn random_ring() -> Tried {
     let ring = |case: u8| -> Owners { [0, 1, 2].map(|partition| case >> partition & 1) };
     let rings = || (0..8).map(ring);
@@ -207,7 +208,8 @@ pub(super) fn forgotten_member() -> Tried {
     Tried { broken, safe: remembered(runs(old)) }
 }
 
-/// Tests our rule: the layout version records the removal for ever, so nothing expires.
+/// Tests our own rule against museum bug F1 (a removed member returns). We record a removal in the
+/// layout's version, which never expires, so no node can forget it.
 fn remembered(runs: impl Iterator<Item = Vec<Since>>) -> Found {
     let gone = NodeId(1);
     let leave = founding().current().leave(gone).expect("one stays");
@@ -230,8 +232,9 @@ fn remembered(runs: impl Iterator<Item = Vec<Since>>) -> Found {
 /// A rumour about one member: its incarnation number, and whether it is dead.
 type Rumour = (u8, bool);
 
-/// Museum bug F2: a node that believes a member dead ignores a newer rumour of its death, and so
-/// misses the newer incarnation number. An older rumour that the member is alive then looks newer.
+/// Museum bug F2: a node that already believes a member dead ignores a newer rumour of its death.
+/// So the node misses the member's newer incarnation number. An outdated rumour that the member is
+/// alive then has a higher number than the node knows, and the node accepts it.
 pub(super) fn dead_twice() -> Tried {
     let rumours = (0..3usize.pow(4)).map(|case| {
         let kind = |number: u8| case / 3usize.pow(u32::from(number)) % 3;
@@ -252,7 +255,7 @@ pub(super) fn dead_twice() -> Tried {
 
 fn believe(known: Rumour, heard: Rumour) -> Rumour {
     match (known, heard) {
-        // The bug: the newer incarnation is dropped.
+        // The bug: a second rumour of death is ignored, even if its incarnation number is higher.
         ((_, true), (_, true)) => known,
         ((number, _), (newer, false)) if newer <= number => known,
         ((number, _), (newer, true)) if newer < number => known,

@@ -49,8 +49,12 @@ fn cost(key: &str, value: &Given) -> Option<&'static str> {
 /// sets of faults that break the guarantee at present.
 ///
 /// The first suggestion makes the guarantee hold, while tolerating as many down nodes as possible.
-/// The second is made only if the guarantee breaks even without faults. It keeps R and W, and
-/// ensures that a violation needs a fault. No suggestion breaks a guarantee that the cluster has.
+/// The second is made only if the guarantee is violated even in a run that has no faults. It leaves
+/// R and W unchanged, and ensures that a violation needs at least one fault.
+///
+/// A change is not suggested if it is known to break another guarantee of the cluster. There is one
+/// exception: last-writer-wins may be suggested for `linearizable`, although it breaks
+/// `concurrent-writes`.
 pub fn remedies(
     cluster: &Cluster,
     promise: Promise,
@@ -90,9 +94,9 @@ pub fn remedies(
     whole.into_iter().chain(partly).map(|(_, remedy)| remedy.clone()).collect()
 }
 
-/// Returns variants of `cluster` with every combination of the settings that can affect the
-/// guarantee. No setting is made weaker than it is now, because that could break another guarantee
-/// without the table of theorems showing it.
+/// Returns the candidates for a suggestion: `cluster` with every combination of the settings that
+/// can help the guarantee. No setting is made weaker, because that could break another guarantee in
+/// a way that the precomputed results (`table.rs`) do not show.
 fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
     let mut all = vec![*cluster];
     match promise {
@@ -122,7 +126,8 @@ fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
     all
 }
 
-/// Extends `all` with a copy of each cluster for each other value of one setting.
+/// For each cluster in `all` and each of `values`, appends a copy in which `setting` has that
+/// value. Skips the value that the cluster already has.
 fn vary<T: PartialEq + Copy>(
     all: &mut Vec<Cluster>,
     values: impl IntoIterator<Item = T>,

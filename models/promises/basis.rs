@@ -5,8 +5,8 @@ use super::{LARGEST_SEARCHED, Promise, Source, smallest};
 use crate::numbers::{counted, grouped};
 
 impl Source {
-    /// Returns the value of the JSON field `basis`. `Table` counts as `search`, because the table
-    /// of theorems stores the results of earlier searches.
+    /// Returns the value of the JSON field `basis`. `Table` gives `search`, because the table only
+    /// stores the results of earlier searches.
     pub(super) fn name(self) -> &'static str {
         match self {
             Source::Proof => "proof",

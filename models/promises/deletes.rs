@@ -7,25 +7,27 @@ use crate::scenario::{Quorum, Scenario, Step, Versioning};
 use crate::trace::{Found, counterexample};
 use crate::world::ModelError;
 
-/// When another store removes a tombstone.
+/// The rule by which another database decides to remove a tombstone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// After a grace period, whichever replicas have it.
+    /// After a grace period, even if some replica has not received the tombstone.
     GracePeriod,
-    /// When all owners have it, although a fallback may still keep a hint of the value.
+    /// Once all owners have the tombstone, even if a fallback still keeps the deleted value in a
+    /// hint.
     OwnersAgree,
 }
 
 /// The answer to "does a deleted value stay deleted?"
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deletes {
-    /// Yes, as long as no fault happens.
+    /// Yes. The search allowed no faults, so the answer covers only fault-free runs.
     StayWithoutFaults,
     /// No. These faults are one example.
     ComeBack(FaultCounts),
     /// No: a hint from an earlier outage brings the value back.
     ComeBackFromHint,
-    /// No run was found. The scenario is too narrow to conclude that there is none.
+    /// The search found no run that brings the value back. But its scenario covers too few cases to
+    /// conclude that no such run exists.
     Unknown,
 }
 
@@ -50,8 +52,8 @@ pub fn deletes(
     })
 }
 
-/// One client deletes a value that all owners hold. `None` if the model cannot remove tombstones in
-/// this way.
+/// Builds a scenario in which one client deletes a value that all owners hold. Returns `None` if
+/// the model cannot apply the rule `removal` to this cluster.
 fn world(cluster: Cluster, removal: Removal, most: u8) -> Option<Scenario> {
     let script = [Op::Put, Op::Get, Op::Delete].map(|op| Step::at(op, Some(0))).into();
     let mut world = Scenario::of("A delete".into(), cluster, vec![script], Faults::default());
@@ -67,15 +69,17 @@ fn world(cluster: Cluster, removal: Removal, most: u8) -> Option<Scenario> {
         {
             world.cluster.reap = true;
             world.cluster.policy.choose("reap-rule", "primaries").then_some(())?;
-            // The hint stands for the one fault. The setup runs the delete and all rounds of its
-            // removal.
+            // Start with a hint of the value on a fallback. It represents an earlier outage, which
+            // counts as the one allowed fault. The setup then deletes the value and removes its
+            // tombstone.
             let (on, hints) = ((0..cluster.n).collect(), vec![(cluster.n, cluster.n - 1)]);
             world.past = vec![PastWrite { value: 1, on, hints, ..PastWrite::default() }];
             setup.extend(["reap 0"; 4]);
         }
         _ => return None,
     }
-    // Anti-entropy need not run in time, so a run without it is also a run with it.
+    // If faults are allowed, turn anti-entropy off. Any counterexample is still valid with
+    // anti-entropy on, because anti-entropy may start too late to help.
     world.cluster.anti_entropy &= most == 0;
     world.setup = setup.into_iter().map(str::parse).collect::<Result<_, _>>().ok()?;
     Some(world)

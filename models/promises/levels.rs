@@ -1,8 +1,9 @@
-//! Answers about consistency levels of single requests, and about a cut between zones.
+//! Answers questions about per-request consistency levels, and about network partitions between
+//! zones.
 //!
-//! The answers are computed from the replicas that the core requires for each level, in each
-//! preference list of the ring. They assume that no other fault happens.
-//! `tests/falsifier/levels.rs` checks each answer with the model checker, on random clusters.
+//! The answers need no search. For each preference list of the ring, they look at which replicas
+//! must reply at each level. They assume that no other fault happens. `tests/falsifier/levels.rs`
+//! checks each answer with the model checker, on random clusters.
 
 use super::zones::share_of_keys;
 use crate::scenario::{Property, Settings};
@@ -31,7 +32,7 @@ pub enum Question {
 #[derive(Clone, Copy, Debug)]
 pub struct LevelAnswer {
     pub question: Question,
-    /// The share of the keys for which the answer is no.
+    /// The fraction of all keys, from 0 to 1, for which the answer to the question is no.
     pub broken_for: f64,
 }
 

@@ -57,7 +57,7 @@ named! {
         ConcurrentWrites = "concurrent-writes",
         /// A client reads its own writes.
         ReadYourWrites = "read-your-writes",
-        /// A read returns what was acknowledged before it, whoever wrote it.
+        /// A read sees every write that was acknowledged before the read began, by any client.
         Regular = "regular",
         /// A client does not read a new value and then an old one.
         MonotonicReads = "monotonic-reads",
@@ -108,17 +108,17 @@ pub fn known(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCount
     (settled(cluster, promise)?.by == in_table).then_some(in_table)
 }
 
-/// Looks up the sets of faults that break the guarantee in the table of theorems; `None` if the
-/// table does not cover the case. The lookup assumes a single put, and so ignores the versioning
-/// scheme.
+/// Returns the sets of faults that break the guarantee, from the precomputed table. Returns `None`
+/// if the table does not cover the case. The lookup assumes that the key is written only once, so
+/// the versioning scheme usually does not matter.
 fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
     let property = match promise {
         Promise::ConcurrentWrites => return None,
-        // The table covers only clusters without anti-entropy. That matters only for `converges`,
-        // because anti-entropy just adds copies.
+        // The table was computed without anti-entropy. Anti-entropy only adds copies, so it changes
+        // the answer only for `converges`.
         Promise::Converges if cluster.anti_entropy => return None,
-        // The table assumes dotted versions. The versioning scheme matters only for `linearizable`,
-        // because only its scenarios in the table have two puts.
+        // The table was computed with dotted versions. Only its scenarios for `linearizable` have
+        // two puts, so only there can another versioning scheme change the answer.
         Promise::Linearizable if cluster.versioning != Versioning::Dotted => return None,
         _ => promise.property(),
     };
@@ -126,9 +126,9 @@ fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts
     if cluster.durability != Durability::Durable || (has_hints && !cluster.handoff) {
         return None;
     }
-    // For guarantees about reads, the table applies only to the cluster sizes that it searched. A
-    // smaller sloppy cluster differs, because its read and write quorums always intersect. A larger
-    // strict cluster differs, because the table's strict clusters have only owners.
+    // For guarantees about reads, two cluster sizes are outside the table. A sloppy cluster may be
+    // so small that its read and write quorums always intersect. A strict cluster may have more
+    // than N nodes, but the table's strict clusters have exactly N.
     let has_bystanders = !has_hints && cluster.nodes > cluster.n;
     if promise.is_about_reads() && (cluster.nodes < enough_nodes(cluster) || has_bystanders) {
         return None;
@@ -157,7 +157,7 @@ pub(crate) struct Settled {
     /// Whether faults that `by` does not list may also break the guarantee.
     pub is_example: bool,
     pub source: Source,
-    /// The states that were explored.
+    /// The number of states that were explored to get the answer.
     pub states: u64,
 }
 
@@ -177,8 +177,8 @@ pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
 
 /// Like [`settled`], but ignores violations in which one put replaces another.
 fn settled_for_one_put(cluster: &Cluster, promise: Promise) -> Option<Settled> {
-    // Use the settings of the smallest equivalent cluster, but keep the actual number of nodes. The
-    // rules must know whether some node does not own the key, and `smallest` may drop that node.
+    // Use the settings of the smallest cluster that has the same violations, but keep the actual
+    // number of nodes. The rules need that number to know whether the key has a non-owner.
     let cluster = &Cluster { nodes: cluster.nodes, ..smallest(*cluster) };
     let row = || {
         let (by, row) = (in_table(cluster, promise)?.to_vec(), table::of(cluster)?);
@@ -264,8 +264,8 @@ fn needs_fault(ways: &[FaultCounts]) -> bool {
     ways.first().is_some_and(|way| !way.is_none())
 }
 
-/// Searches the standard scenarios of this guarantee only. Unlike `explored`, it never adds the
-/// results for `regular`.
+/// Searches only this guarantee's own scenarios. In contrast, `explored` sometimes also adds the
+/// faults that break `regular`.
 fn explored_alone(
     cluster: &Cluster,
     promise: Promise,
@@ -310,12 +310,12 @@ pub fn counterexample(
     Ok(without)
 }
 
-/// The number of nodes that a put or a get needs.
+/// The number of nodes that must answer for a put or a get to succeed.
 fn answers_needed(settings: &Settings, requests: Property) -> u8 {
     let Settings { n, r, w, read_repair, .. } = *settings;
     match requests {
         Property::AvailableWrites => w,
-        // A blocking read waits until N-R+1 owners hold what it returns.
+        // With blocking read repair, a get also waits until N-R+1 owners have stored its result.
         _ if read_repair == ReadRepair::Blocking => r.max(n - r + 1),
         _ => r,
     }
@@ -329,9 +329,9 @@ pub fn may_be_down_by_rule(cluster: &Cluster, requests: Property) -> u8 {
     answering - answers_needed(cluster, requests)
 }
 
-/// How many arbitrary nodes may be down while requests still succeed: puts for
-/// [`Property::AvailableWrites`], gets for [`Property::AvailableReads`]. `None` if the search hit a
-/// limit.
+/// Returns how many nodes may be down, in the worst case, while requests still succeed. `requests`
+/// is [`Property::AvailableWrites`] for puts, or [`Property::AvailableReads`] for gets. Returns
+/// `None` if the search hit a limit.
 ///
 /// # Errors
 /// The cluster's settings are invalid.

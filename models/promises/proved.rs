@@ -30,7 +30,8 @@ pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
     let overlaps = is_strict && u16::from(r) + u16::from(w) > u16::from(n);
     let (theorems, lost_disks): (&[&str], _) = match promise {
         Promise::NoLostWrite => (&["no_lost_write"], Some(w.checked_sub(1)?)),
-        // `durable-f` itself assumes the loss of one disk, so the faults may lose one fewer.
+        // `durable-f` already assumes that one more disk is lost. So it tolerates W - 2 lost disks,
+        // one fewer than `no-lost-write`.
         Promise::DurableF => (&["no_lost_write"], Some(w.checked_sub(2)?)),
         Promise::ConcurrentWrites => {
             (&["no_lost_write", "exact_siblings", "unique_dots"], Some(w.checked_sub(1)?))

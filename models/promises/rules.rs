@@ -14,10 +14,10 @@ use crate::scenario::{
     Cluster, Durability, Fault, FaultCounts, Quorum, ReadRepair, Settings, Versioning,
 };
 
-/// The smallest fault that breaks a guarantee.
+/// The smallest fault that is enough to break a guarantee, if there is one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Least {
-    /// The guarantee breaks even without a fault.
+    /// No fault is needed: the guarantee is violated even in a fault-free run.
     Nothing,
     /// This fault breaks the guarantee, and no other single fault does.
     Only(Fault),
@@ -42,8 +42,8 @@ impl Least {
     }
 }
 
-/// The sets of faults that break the guarantee by rule, and whether the list may be incomplete.
-/// `None` if no rule covers the cluster.
+/// Applies the closed-form rules. Returns the sets of faults that break the guarantee, and whether
+/// that list may be incomplete. Returns `None` if no rule covers the cluster.
 pub fn broken_by(cluster: &Cluster, promise: Promise) -> Option<(Vec<FaultCounts>, bool)> {
     with_replaced_writes(cluster, promise, &|promise| for_one_put(cluster, promise))
 }
@@ -84,9 +84,9 @@ fn minds_replaced_writes(promise: Promise) -> bool {
     !matches!(promise, Promise::ConcurrentWrites | Promise::Linearizable | Promise::Converges)
 }
 
-/// Whether the faults that break `regular` (a get misses an acknowledged write) also break this
-/// guarantee. That happens with vector clocks: a put replaces all earlier puts of the same
-/// coordinator, even a put that the client's get missed.
+/// Whether a stale get (a violation of `regular`) can also break this guarantee. It can with vector
+/// clocks: a put replaces all earlier puts of the same coordinator, including a put that the
+/// client's stale get did not return.
 pub(super) fn needs_fresh_gets(cluster: &Cluster, promise: Promise) -> bool {
     matches!(cluster.versioning, Versioning::VectorClock { .. })
         && minds_replaced_writes(promise)
@@ -112,7 +112,7 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
     let lost_disk =
         if forgets { Least::Example(Fault::Crash) } else { Least::Only(Fault::DiskLoss) };
     match promise {
-        // An acknowledged write is on W disks.
+        // An acknowledged write is on W disks, so a single fault can lose it only if W is 1.
         Promise::NoLostWrite if w == 1 => lost_disk,
         Promise::NoLostWrite => Least::More,
         Promise::DurableF => match w {
@@ -136,9 +136,10 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
         Promise::MonotonicReads => match waits || r == n {
             false => Least::Nothing,
             true if has_fallbacks => Least::Example(Fault::Timeout),
-            // With R = 1 and no non-owners, the coordinator of a read is an owner, and stores the
-            // copy that it returns. Otherwise a read may rely on an owner that then loses its disk,
-            // and that fetches its data again before the other owners have the write.
+            // With R = 1 and only N nodes, the coordinator of a read is an owner and stores the
+            // value that it returns. So one fault cannot hide that value. In other clusters, a read
+            // may rely on the copy of one owner. That owner can lose its disk, and then refetch its
+            // data from owners that do not have the write yet.
             true if waits && r == 1 && cluster.nodes == n && !forgets => Least::More,
             true => lost_disk,
         },

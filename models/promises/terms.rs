@@ -1,8 +1,8 @@
 //! The terms under which `dynamo promises` says "Yes" to a guarantee: the faults that the answer
 //! covers, and the conditions that clients and operators must meet.
 //!
-//! Both the printed answer and the random scenarios of `tests/falsifier/` are generated from the
-//! terms. So if a necessary condition is missing from the answer, the falsifier finds a
+//! The printed answer is generated from these terms, and so are the random scenarios of
+//! `tests/falsifier/`. So if the answer omits a necessary condition, those tests find a
 //! counterexample.
 
 use super::{Promise, ample_nodes, proved, settled};
@@ -15,7 +15,7 @@ use crate::scenario::{Cluster, Faults, Quorum, Versioning};
 pub enum Condition {
     /// No two puts of the key overlap.
     OneWriter,
-    /// The writer gets the key before each put, and that get is answered.
+    /// The writer reads the key before each put, and that read succeeds.
     GetsFirst,
     /// Every put is acknowledged.
     PutsSucceed,

@@ -27,7 +27,8 @@ pub struct Answer {
     /// Whether faults that `broken_by` does not list may also break the guarantee.
     pub is_example: bool,
     pub source: Source,
-    /// Unique states that were explored for this answer, now or for the table of theorems.
+    /// The number of unique states explored for this answer. For a precomputed answer, it is the
+    /// count from the original search.
     pub states: u64,
     /// For a broken guarantee: suggested changes of settings that make it hold, or harder to break.
     pub remedies: Vec<Remedy>,
@@ -36,7 +37,7 @@ pub struct Answer {
     pub(super) cluster: Cluster,
 }
 
-/// The largest number of faults in one run for which answers are searched.
+/// The largest number of faults per run that a search for an answer supports.
 pub const MOST_FAULTS: u8 = 2;
 
 impl Answer {
@@ -56,8 +57,9 @@ impl Answer {
             let found = Explored { broken_by: Some(Vec::new()), is_example: false, states: 0 };
             return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
         }
-        // The table and the rules consider at most one fault. With two faults their "No" is still
-        // valid, but their "Yes" is not, so a search is needed.
+        // The precomputed table and the rules consider at most one fault. A guarantee that one
+        // fault breaks is also broken with two. But a guarantee that survives one fault may not
+        // survive two, so it needs a search.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
             Some(super::Settled { by, is_example, source, states }) => {
@@ -75,8 +77,8 @@ impl Answer {
             _ => Vec::new(),
         };
         if most == 0 {
-            // No faults are allowed here, so a remedy fully works if only a fault could defeat it.
-            // Keep the remedies up to the first one that fully works.
+            // The caller allows no faults, so ignore violations that need a fault. Then drop all
+            // remedies after the first one that makes the guarantee hold.
             remedies.iter_mut().for_each(|remedy| remedy.broken_by.retain(|way| way.is_none()));
             let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
             remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
@@ -84,7 +86,8 @@ impl Answer {
         Ok(Answer { remedies, ..answer })
     }
 
-    /// Finds the answer by a search, even if it is known. Suggests no remedies.
+    /// Finds the answer by a search, even if a theorem, the table or a rule could give it. Suggests
+    /// no changes of settings.
     pub fn searched(
         cluster: &Cluster,
         promise: Promise,
@@ -143,8 +146,8 @@ impl Answer {
             (false, true) => format!("{changes}. Then it takes a fault, for example{still}."),
             (false, false) => format!("{changes}. Then it happens only{still}."),
         };
-        // Do not print the condition on cluster size (`FewNodes`). It applies only when the
-        // guarantee holds completely, and some faults still break it after this remedy.
+        // Do not print the condition on cluster size (`FewNodes`). That condition belongs only to a
+        // guarantee that fully holds, but here some faults still break the guarantee.
         terms.conditions.retain(|condition| *condition != Condition::FewNodes);
         with_conditions(text, &terms)
     }
@@ -344,15 +347,15 @@ pub fn notes(cluster: &Cluster) -> Vec<String> {
     notes
 }
 
-/// The cluster's settings in one line. The smallest size with enough fallbacks is shown as "5+
-/// nodes", because its answers also hold for larger clusters.
+/// Describes the cluster's settings in one line. If the cluster has just enough fallbacks, its size
+/// is shown as "5+ nodes", for example, because the answers also hold for larger clusters.
 pub fn title(cluster: &Cluster) -> String {
     let is_least = cluster.nodes == enough_nodes(cluster) && cluster.nodes > cluster.n;
     let nodes = match is_least {
         true => format!("{}+ nodes", cluster.nodes),
         false => counted(cluster.nodes.into(), "node"),
     };
-    // The answers depend on anti-entropy, so its absence is named too.
+    // Say so if anti-entropy is off, because the answers depend on that setting.
     let absent = if cluster.anti_entropy { "" } else { ", anti-entropy off" };
     format!("{}{absent}", cluster.line(&nodes))
 }
@@ -376,7 +379,7 @@ pub fn down(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<String, CheckError> {
-    // A larger cluster takes long to explore.
+    // Search only small clusters. For larger ones a search takes too long, so use a formula.
     let is_small = cluster.nodes <= LARGEST_SEARCHED + 1;
     let mut spare = |requests| match is_small {
         true => may_be_down(cluster, requests, limits, report),

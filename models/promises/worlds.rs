@@ -21,8 +21,8 @@ use crate::scenario::{
     Versioning,
 };
 
-/// The script of a client: a list of operations on one key. Each operation names the owner to which
-/// it is sent; with `None`, the search tries every node.
+/// The script of a client: a list of operations on one key. Each operation comes with the owner
+/// that it is sent to. If that is `None`, the search tries every node.
 type Script = &'static [(Op, Option<u8>)];
 
 const PUT: (Op, Option<u8>) = (Op::Put, Some(0));
@@ -64,8 +64,9 @@ impl Promise {
     /// The smallest scenarios in which these faults can break the guarantee.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.searched_worlds(cluster, faults);
-        // Add a scenario that serves only to show a counterexample. It cannot decide the guarantee,
-        // because its client puts even after a failed get, which the guarantee's conditions forbid.
+        // Add a scenario that is used only to display a counterexample. It is not used for the
+        // verdict, because its client puts even after a failed get, and the guarantee does not
+        // cover such clients.
         if rules::needs_fresh_gets(cluster, self) {
             let (put, get) = (|| Step::at(Op::Put, Some(0)), || Step::at(Op::Get, None));
             let mut clients = vec![vec![put(), get(), put()]];
@@ -109,7 +110,8 @@ impl Promise {
             Step::at(op, owner.map(|owner| owner % cluster.nodes))
         };
         let script = |script: &Script| script.iter().map(step).collect();
-        // Anti-entropy only adds copies, and makes the space much larger.
+        // Turn anti-entropy off. It only adds copies of the data, and it makes the state space much
+        // larger.
         let mut small = *cluster;
         small.anti_entropy = false;
         if faults.budgets.is_none() {
@@ -122,8 +124,8 @@ impl Promise {
         }
         if self == Promise::Converges && cluster.anti_entropy {
             small.anti_entropy = true;
-            // Fallbacks make the state space ten times larger with anti-entropy. They cannot affect
-            // convergence as long as hints are handed off.
+            // With anti-entropy, fallbacks make the state space ten times larger. So leave them out
+            // if handoff is on, because they then cannot affect convergence.
             if cluster.handoff {
                 (small.quorum, small.nodes) = (Quorum::Strict, cluster.n);
             }
@@ -156,8 +158,8 @@ pub fn enough_nodes(settings: &Settings) -> u8 {
     }
 }
 
-/// The cluster size beyond which more nodes add no violation. It includes a non-owner even for
-/// strict quorums, because such a node coordinates gets and forwards puts.
+/// Returns a cluster size that is large enough to show every violation. The size exceeds N even for
+/// strict quorums, because a non-owner behaves differently: it coordinates gets and forwards puts.
 pub(super) fn ample_nodes(settings: &Settings) -> u8 {
     enough_nodes(settings).max(capped(settings, settings.n.saturating_add(1)))
 }
@@ -168,13 +170,13 @@ fn capped(settings: &Settings, nodes: u8) -> u8 {
     if settings.least_nodes() > MAX_NODES { nodes } else { nodes.min(MAX_NODES) }
 }
 
-/// The smallest cluster that has the same violations as this one.
+/// Returns the smallest cluster that violates the same guarantees as `cluster`.
 pub fn smallest(cluster: Cluster) -> Cluster {
     at_most(ample_nodes(&cluster), cluster)
 }
 
-/// Shrinks the cluster by removing the nodes that never store the key. Beware: a guarantee may hold
-/// in the result although it breaks in the whole cluster.
+/// Shrinks the cluster by removing the nodes that never store the key. This can hide a violation: a
+/// guarantee may hold in the smaller cluster but not in the original one.
 pub fn without_bystanders(cluster: Cluster) -> Cluster {
     at_most(enough_nodes(&cluster), cluster)
 }

@@ -88,13 +88,14 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
     [Property::DurableF, Property::AvailableWrites, Property::AvailableReads].map(answer).into()
 }
 
-/// Picks members for a small cluster that represents the whole one. Returns them in order of
-/// priority, and how many of them are needed. `None` if no member has a zone.
+/// Picks members for a small cluster that behaves like the real one when a zone is lost. Returns
+/// the members in order of priority, and the minimum number to take from that list. Returns `None`
+/// if no member has a zone.
 ///
-/// The list starts with the owners of the key that has the most copies in one zone; the owners in
-/// that zone come first. Each further member is taken from the zone that has the fewest members in
-/// the list so far. The needed count includes at least one non-owner, if there is one. With sloppy
-/// quorums it includes enough non-owners to leave a quorum after the loss of a zone.
+/// The list starts with the owners of the worst key: the key with the most copies in one zone. The
+/// owners in that zone come first. Each further member comes from the zone that has the fewest
+/// members in the list so far. The minimum includes at least one non-owner, if there is one. With
+/// sloppy quorums it includes enough non-owners to leave a quorum after the loss of a zone.
 pub fn representatives(settings: &Settings, layout: &Layout) -> Option<(Vec<Member>, usize)> {
     if !has_zones(layout) {
         return None;

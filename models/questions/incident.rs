@@ -2,8 +2,9 @@
 //! the same way.
 //!
 //! An *incident* is a violation seen in a long run: a simulation, a fault-injection test, or a real
-//! cluster. Its settings, client operations and kinds of fault define a family of small scenarios
-//! with one key. These are searched exhaustively, smallest first, until one violates the property.
+//! cluster. This module builds small one-key scenarios from the incident's settings, client
+//! operations and kinds of fault. It searches each scenario exhaustively, smallest first, until one
+//! violates the property.
 
 use crate::explore::{Limits, Progress};
 use crate::scenario::{Cluster, FaultCounts, Faults, Op, Property, Scenario, Step, Subject};
@@ -92,9 +93,9 @@ impl Incident {
         worlds
     }
 
-    /// Returns the fault budgets to try for this number of faults. Normally one budget allows all
-    /// kinds of fault together. Liveness and availability are costly, because they need an
-    /// exhaustive search. So for them, with a single fault, each kind gets a separate budget.
+    /// Returns the fault budgets to try when `faults` faults are allowed. Normally this is a single
+    /// budget that allows all kinds of fault. Liveness and availability need a costly exhaustive
+    /// search. So if only one fault is allowed, they get one smaller budget for each kind of fault.
     fn budgets(&self, faults: u8) -> Vec<FaultCounts> {
         let most = self.faults.iter().map(|(fault, times)| (fault, times.min(faults)));
         match self.property.is_about_continuations() && faults == 1 {
@@ -103,8 +104,8 @@ impl Incident {
         }
     }
 
-    /// The clusters to try. The one without anti-entropy comes first: anti-entropy only adds
-    /// copies, and multiplies the states.
+    /// Returns the clusters to try. The cluster without anti-entropy comes first, because
+    /// anti-entropy multiplies the states and only adds copies of the data.
     fn clusters(&self) -> impl Iterator<Item = Cluster> {
         let mut plain = self.cluster;
         plain.anti_entropy = false;

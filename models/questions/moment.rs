@@ -1,5 +1,6 @@
-//! Turns the state of one key in a real cluster, at some step of its journals, into a scenario. The
-//! state becomes the scenario's `[past]`, and the checker explores what could follow.
+//! Builds a scenario from a real cluster's journals. It takes the state of one key at a chosen
+//! step, and writes that state into the scenario's `[past]` table. The checker then explores what
+//! could happen next.
 
 use crate::promises::without_bystanders;
 use crate::scenario::{
@@ -22,8 +23,8 @@ use std::sync::Arc;
 /// session, or are determined by the settings alone.
 const PROPERTIES: [Property; 2] = [Property::NoLostWrite, Property::Regular];
 
-/// When more than this many puts are tracked, those that later writes have replaced are dropped
-/// from memory.
+/// Once more than this many puts are in memory, the puts that later writes have replaced are
+/// dropped.
 const MAX_PUTS: usize = 1024;
 
 /// The longest name of a key or a value in the scenario, in characters.
@@ -33,13 +34,14 @@ const MAX_NAME: usize = 40;
 /// nodes' journals.
 pub struct Moment {
     key: Key,
-    /// Each node's copies: its own under `None`, and each hint under the owner that it is for.
+    /// The copies of the key on each node. In the inner map, the node's own copy is under `None`,
+    /// and a hint is under the id of the owner that it is meant for.
     copies: BTreeMap<NodeId, BTreeMap<Option<NodeId>, Object>>,
     puts: BTreeMap<RequestId, Put>,
     /// The nodes that may store more than their journals show, because they were killed before
     /// their last steps were journalled.
     pub unsure: BTreeSet<NodeId>,
-    /// The latest membership; `None` while the founding layout is in force.
+    /// The latest membership. `None` if the cluster still has its initial layout.
     members: Option<Arc<Membership>>,
     /// When `puts` grows beyond this size, the puts that no longer matter are dropped from it.
     limit: usize,
@@ -210,7 +212,7 @@ impl Moment {
                 ),
             });
         }
-        // Sort each write after those that it has replaced.
+        // Sort the writes so that each one comes after the writes that it has replaced.
         let age = |put: &&Put| matter.iter().filter(|other| put.replaces(other)).count();
         let mut writes = matter.clone();
         writes.sort_by_key(|put| (age(put), put.id));
@@ -282,8 +284,9 @@ impl Moment {
         let (owners, others) = list.split_at(settings.n.into());
         let has_hints =
             |node| self.copies.get(node).is_some_and(|it| it.keys().any(Option::is_some));
-        // Include all fallbacks up to the last one with a hint, because their order matters. A
-        // scenario with `[past]` also needs at least two nodes.
+        // Take the fallbacks in preference-list order, up to the last one that has a hint. None may
+        // be skipped, because their order matters. A scenario with `[past]` also needs at least two
+        // nodes.
         let holders = others.iter().rposition(has_hints).map_or(0, |last| last + 1);
         let enough = usize::from(cluster.nodes.max(2)).saturating_sub(owners.len());
         let count = owners.len() + others.len().min(holders.max(enough));
@@ -294,7 +297,8 @@ impl Moment {
             ));
         }
         cluster.nodes = count as u8;
-        // Anti-entropy only adds copies, and makes the state space about ten times as large.
+        // Turn anti-entropy off. It only adds copies of the data, and it makes the state space
+        // about ten times as large.
         cluster.anti_entropy = false;
         Ok((cluster, list[..count].to_vec()))
     }

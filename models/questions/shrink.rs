@@ -41,13 +41,13 @@ pub struct Smaller {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Costly {
     pub part: Part,
-    /// The number of states without the part, and with it. Measured on the largest reduced scenario
-    /// that was checked both ways.
+    /// The number of states without this part, and the number with it. Both come from the largest
+    /// reduced scenario that was checked both with and without the part.
     pub grew: Option<(u64, u64)>,
 }
 
-/// Do not try to add a part back if the predicted number of states is more than this many times the
-/// size at which an earlier trial hit a limit.
+/// A safety factor for skipping trials. Suppose that an earlier trial hit a limit at S states. A
+/// part is then not added back if its predicted number of states exceeds S times this factor.
 const HOPELESS: u64 = 2;
 
 /// Finds the largest variant of `scenario` that can be checked exhaustively; `explore` checks one
@@ -65,8 +65,8 @@ pub fn shrink<E>(
         let without: Vec<Part> = out.iter().copied().filter(|other| Some(*other) != part).collect();
         match scenario.without(&without) {
             Ok(smaller) => explore(&smaller),
-            // Report an invalid combination of parts as too large. The huge size ensures that it
-            // does not lower the size above which trials are skipped.
+            // This combination of parts is invalid, so reject it as too large. Report a huge size,
+            // because a small one would make the search skip later trials that could succeed.
             Err(_) => Ok(Tried::TooLarge(u64::MAX / HOPELESS)),
         }
     };

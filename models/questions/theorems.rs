@@ -31,7 +31,7 @@ pub struct Configuration {
     pub n: u8,
     pub r: u8,
     pub w: u8,
-    /// With a sloppy quorum the cluster has one node more than N.
+    /// The kind of quorum. With a sloppy quorum, the cluster has more than N nodes.
     pub quorum: Quorum,
     pub read_repair: ReadRepair,
 }
@@ -55,8 +55,8 @@ pub const PROPERTIES: [Property; 8] = [
 named! {
     /// The number of gets in the scenarios that are searched.
     pub enum Gets: "number of gets" {
-        /// At most two gets, in the standard scenarios. If fallbacks can answer reads, the search
-        /// stops at the first fault that breaks a property of reads.
+        /// At most two gets, in the standard scenarios. With sloppy quorums, the search for a read
+        /// guarantee stops at the first fault that breaks it.
         Two = "2",
         /// Three gets, in one larger scenario. The search finds every minimal set of faults. This
         /// takes ten times as long.
@@ -64,7 +64,8 @@ named! {
     }
 }
 
-/// The properties, grouped by the scenarios in which they are checked together.
+/// The properties in groups. The properties of one group are checked together, in the same
+/// scenarios.
 const QUESTIONS: [&[Property]; 5] = [
     &[Property::NoLostWrite, Property::DurableF, Property::NoResurrection, Property::Converges],
     &[Property::ReadYourWrites],
@@ -73,7 +74,7 @@ const QUESTIONS: [&[Property]; 5] = [
     &[Property::Linearizable],
 ];
 
-/// Bounds of the search.
+/// The bounds and options of the search for one row of the table.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
     /// Maximum number of faults, of all kinds together.
@@ -90,7 +91,7 @@ pub struct Effort {
 pub struct Row {
     /// The configuration's name, such as `322-strict-off`.
     pub configuration: String,
-    /// Everything that the result depends on: see [`Configuration::key`].
+    /// A cache key that covers everything the result depends on: see [`Configuration::key`].
     pub key: String,
     /// Maximum number of faults in the search.
     pub faults: u8,
@@ -146,8 +147,8 @@ impl Configuration {
         Cluster { nodes: enough_nodes(&settings), settings, policy: Policy::default() }
     }
 
-    /// The larger scenario of [`Gets::Three`], with at most `total` faults: one client puts a key
-    /// and gets it, while another gets it twice. The gets may go to any node.
+    /// Builds the scenario for [`Gets::Three`], with at most `total` faults. One client puts a key
+    /// and then gets it, while a second client gets the key twice. The gets may go to any node.
     pub fn scenario(&self, total: u8) -> Scenario {
         let cluster = self.cluster();
         let get = || Step::at(Op::Get, None);
@@ -181,7 +182,8 @@ impl Configuration {
         worlds
     }
 
-    /// Whether the properties in `asked` are about reads that fallbacks may answer.
+    /// Whether the properties in `asked` concern the results of gets, and the quorum is sloppy, so
+    /// that fallbacks may answer those gets.
     fn has_fallbacks_in(&self, asked: &[Property]) -> bool {
         self.quorum == Quorum::Sloppy && asked[0].subject() == Subject::Answer
     }
@@ -279,8 +281,8 @@ impl Theorem {
         let ways: Vec<String> = self.ways.iter().map(Broken::cell).collect();
         let others = if self.is_example { " …" } else { "" };
         let found = if ways.is_empty() { "holds".into() } else { ways.join(" ") + others };
-        // If the property breaks without any fault, allowing more faults cannot change the result.
-        // So the cell is final even if the search stopped early.
+        // If the property is violated in a fault-free run, allowing more faults cannot change the
+        // result. So the cell is final even if the search stopped early.
         let needs_none = self.ways.iter().any(|way| way.faults.is_empty());
         match self.explored_faults {
             Some(total) if total == faults || needs_none => found,

@@ -15,8 +15,8 @@ pub use crate::compat::ways::How;
 #[derive(Clone, Debug)]
 pub struct Way {
     pub spent: FaultCounts,
-    /// A shortest counterexample. In a large scenario a shorter one may exist, but no single action
-    /// can be removed from this one.
+    /// The counterexample. Usually it is a shortest one. In a large scenario a shorter one may
+    /// exist, but no single action can be removed from this one.
     pub trace: Vec<Action>,
     pub world: Scenario,
 }
@@ -88,9 +88,9 @@ impl Search {
         Ok(all)
     }
 
-    /// Searches the models one after another. The remaining models skip a property that has been
-    /// violated without faults. With [`Aim::Example`], they skip every property that has a
-    /// counterexample.
+    /// Searches the models one after another. Once a property is violated in a fault-free run,
+    /// later models do not check it. With [`Aim::Example`], any counterexample is enough to skip
+    /// the property.
     pub fn through(
         worlds: &[ClusterModel],
         asked: &[Property],

@@ -9,7 +9,8 @@ use std::fmt;
 pub enum Edit {
     /// Adds this item.
     Add(String),
-    /// Removes this item. Only the additions of it that the client has read are removed.
+    /// Removes this item. If another client added the same item and this client has not read that
+    /// addition, the item stays.
     Remove(String),
 }
 

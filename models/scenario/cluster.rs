@@ -34,13 +34,14 @@ impl Switch {
     }
 }
 
-/// The settings that older scenario files lack, each with the value that is *implied* for those
-/// files. Content hashes and cluster descriptions omit a setting that has its implied value, so
-/// that they do not change for older scenarios.
+/// The settings that were added to the file format later, each with the value that older files
+/// *imply*. A setting with this value is left out of content hashes and cluster descriptions. So
+/// the hashes and descriptions of older scenarios do not change.
 const IMPLIED: [(&str, &str); 4] =
     [("handoff", "on"), ("anti-entropy", "off"), ("durability", "durable"), ("reap", "off")];
 
-/// Whether a setting has its value from [`IMPLIED`].
+/// Whether `value` is the value that older scenario files imply for the setting `key`, see
+/// [`IMPLIED`].
 pub(super) fn is_implied(key: &str, value: &Given) -> bool {
     IMPLIED.iter().any(|&(known, implied)| key == known && *value == implied.into())
 }

@@ -6,15 +6,15 @@ use super::{Cluster, Problem, ScenarioError, Switch};
 
 pub(super) const KEYS: &[&str] = &["tombstones", "hints"];
 
-/// The kinds of data that expire in a scenario. The model has no clock, so the data may expire
-/// whenever no message or request is in flight.
+/// The kinds of data that expire in a scenario. The model has no clock, so the checker may let data
+/// expire at any step at which no message or request is in flight.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Expiry {
     /// Whether the running nodes drop a tombstone after a grace period, even if a replica has
     /// missed it.
     pub tombstones: bool,
-    /// Whether a fallback drops a hint after a window, if the hint's owner is still down or cut
-    /// off.
+    /// Whether a fallback drops a hint after some time, if the owner that the hint is for is still
+    /// down or unreachable.
     pub hints: bool,
 }
 

@@ -28,7 +28,7 @@ named! {
         Crash = "crash",
         /// A message is lost.
         Drop = "drop",
-        /// A message is delivered once more.
+        /// A message is delivered twice.
         Duplicate = "duplicate",
         /// A request times out although an answer could still arrive.
         Timeout = "timeout",
@@ -228,15 +228,16 @@ impl fmt::Display for FaultCounts {
 pub struct Faults {
     /// How often each kind may happen in a run: at most [`MAX_BUDGET`] times.
     pub budgets: FaultCounts,
-    /// The budget for all kinds together, if there is one.
+    /// The maximum number of faults of all kinds together. `None` means that only `budgets`
+    /// applies.
     pub total: Option<u8>,
     /// Whether a crash rolls the disk back to an arbitrary earlier state, like restoring a backup.
     /// The node is told so, and starts a new incarnation. This changes what a crash does; it has no
     /// budget of its own.
     pub restored_disks: bool,
-    /// With `restored_disks`: true if the node is not told that its disk was restored, and must
-    /// find out from its neighbours. The backup is then taken when the cluster is created, or at a
-    /// `flush` step of the setup.
+    /// Used only with `restored_disks`. If true, the node is not told that its disk was restored,
+    /// and must find out from its neighbours. The restored backup then dates from the creation of
+    /// the cluster, or from a `flush` step of the setup.
     pub unnoticed: bool,
     /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
@@ -260,7 +261,8 @@ impl Faults {
         Faults { budgets: budgets.into_iter().collect(), ..Faults::default() }
     }
 
-    /// A budget of `total` faults, of any kinds in [`Fault::USUAL`] that the cluster can have.
+    /// Allows `total` faults in a run, in any mix of the kinds in [`Fault::USUAL`]. A cluster of
+    /// one node gets no partitions.
     pub fn any(total: u8, cluster: &Cluster) -> Faults {
         let mut budgets = FaultCounts::each(total);
         if cluster.nodes < 2 {

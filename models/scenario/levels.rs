@@ -80,8 +80,9 @@ impl Scenario {
         self.clients.iter().flatten().filter_map(Step::level)
     }
 
-    /// Returns the quorum for the test put or get that the `available-*` properties send. It is the
-    /// quorum of the scenario's first put (or get) that has a consistency level, if there is one.
+    /// Returns the quorum of the probe request with which the checker tests `available-*`. A
+    /// probing put uses the quorum of the scenario's first put that has a consistency level. A
+    /// probing get does the same with gets. Returns `None` if there is no such step.
     pub(crate) fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
         let mut steps = self.clients.iter().flatten();
         steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum

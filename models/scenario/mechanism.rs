@@ -28,7 +28,7 @@ named! {
         Forwarded = "forwarded",
         /// A node found that a peer did not answer in time.
         Suspected = "suspected",
-        /// A put took a fresh epoch.
+        /// The coordinator of a put started a new epoch for its version counter.
         FreshEpoch = "fresh-epoch",
         /// A node refused to coordinate a put a second time.
         DuplicateRefused = "duplicate-refused",
@@ -36,9 +36,9 @@ named! {
         HintKept = "hint-kept",
         /// A fallback's hint reached its home.
         HintDelivered = "hint-delivered",
-        /// A fallback removed a hint that its home had confirmed.
+        /// A fallback deleted a hint after the owner had confirmed it.
         HintReleased = "hint-released",
-        /// A get counted a fallback's copy.
+        /// A get counted a fallback's copy towards its quorum.
         FallbackRead = "fallback-read",
         /// A fallback coordinated a put.
         FallbackPut = "fallback-put",
@@ -60,13 +60,13 @@ named! {
         CopyDropped = "copy-dropped",
         /// A hint went to the new owners of its key.
         HintRehomed = "hint-rehomed",
-        /// A change went on without a node that was declared down.
+        /// A layout change continued without a node that an operator had declared down.
         DeclaredDown = "declared-down",
         /// A proposed layout change was withdrawn.
         Withdrawn = "withdrawn",
-        /// A node learned from another one that its disk was an old backup.
+        /// A node learned from a peer that its own disk was an old backup.
         OldDisk = "old-disk",
-        /// A put replaced the siblings of its coordinator by one version.
+        /// A put replaced all siblings on its coordinator with one version.
         Reconciled = "reconciled",
     }
 }

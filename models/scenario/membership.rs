@@ -6,7 +6,7 @@ use super::Problem;
 use dynamo_protocol::ring::Replication;
 use std::{fmt, str::FromStr};
 
-/// The maximum number of operators, and of orders for each.
+/// The maximum number of operators, and also the maximum number of commands for each operator.
 pub const MAX_OPERATORS: usize = 3;
 
 /// The `[membership]` table of a scenario.
@@ -14,8 +14,8 @@ pub const MAX_OPERATORS: usize = 3;
 pub struct Membership {
     /// The number of founding members. They are the first nodes of the cluster.
     pub founders: u8,
-    /// The orders of each operator. An operator gives the next order when the previous one was
-    /// accepted.
+    /// The list of commands of each operator. An operator gives the next command only after the
+    /// cluster has accepted the previous one.
     pub operators: Vec<Vec<Order>>,
     /// The pairs of nodes that may start a gossip; empty if all may.
     pub gossips: Vec<Gossip>,
@@ -43,9 +43,9 @@ pub enum Move {
     Leave(u8),
     /// The first node leaves and the second takes its place.
     Replace(u8, u8),
-    /// The node is declared down: the change does not wait for it.
+    /// The node is declared down, so the layout change in progress does not wait for it.
     Down(u8),
-    /// The node is declared up again: the change waits for it.
+    /// The node is declared up again, so the layout change in progress waits for it.
     Up(u8),
     /// The change in progress is withdrawn.
     Abort,
@@ -54,8 +54,8 @@ pub enum Move {
 }
 
 impl Move {
-    /// Whether this move is part of a new layout plan. `down`, `up` and `abort` apply to a change
-    /// that is already in progress.
+    /// Whether this command helps to define a new layout. False for `down`, `up` and `abort`,
+    /// because they act on a layout change that is already in progress.
     pub fn is_planned(&self) -> bool {
         matches!(self, Move::Join(_) | Move::Leave(_) | Move::Replace(..) | Move::Replication(_))
     }
@@ -66,7 +66,8 @@ impl Order {
         let named = self.what.iter().flat_map(|part| match *part {
             Move::Join(node) | Move::Leave(node) | Move::Down(node) | Move::Up(node) => vec![node],
             Move::Replace(old, new) => vec![old, new],
-            // A replication factor of N needs the nodes 0 to N-1, so report the highest of them.
+            // A replication factor of N needs the nodes 0 to N-1 to exist. So this command counts
+            // as naming node N-1.
             Move::Replication(Replication { n, .. }) => vec![n.saturating_sub(1)],
             Move::Abort => vec![],
         });

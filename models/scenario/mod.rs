@@ -184,7 +184,7 @@ pub struct Scenario {
     pub tier: Tier,
     /// The sizes of pages, batches and Merkle leaves.
     pub batches: Batches,
-    /// How clients merge the siblings of a cart.
+    /// How clients merge concurrent versions (siblings) of a shopping cart.
     pub cart: Merge,
     /// The number of failures to tolerate: lost disks for [`Property::DurableF`], and nodes that
     /// are down for [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
@@ -225,7 +225,8 @@ impl Scenario {
         self.setup.is_empty() && self.past.is_empty()
     }
 
-    /// Whether any request may use a sloppy quorum. Final reads use the quorum of the cluster.
+    /// Whether any request may use a sloppy quorum. This includes the reads that the checker adds
+    /// after the scripts, which use the cluster's kind of quorum.
     #[doc(hidden)]
     pub fn asks_sloppily(&self) -> bool {
         let mut steps = self.clients.iter().flatten();
@@ -298,7 +299,8 @@ impl Scenario {
         print::file(self, Style::Commented)
     }
 
-    /// Like [`Self::to_toml`], but without comments, so that it is short enough for a link.
+    /// Like [`Self::to_toml`], but without comments, so that the text is short enough to put in a
+    /// URL.
     #[doc(hidden)]
     pub fn to_bare_toml(&self) -> String {
         print::file(self, Style::Bare)
@@ -306,8 +308,8 @@ impl Scenario {
 
     /// Returns the scenario's BLAKE3 hash in hexadecimal. Saved traces identify their scenario by
     /// this hash, so it must not change when a comment is reworded or the file format gains a key.
-    /// It therefore covers [`Self::to_toml`] without comments, and without the newer keys that have
-    /// the value that older files imply.
+    /// The hashed text is therefore [`Self::to_toml`] without comments. A key that was added to the
+    /// format later is also left out, if its value is the one that older files imply.
     pub fn content_hash(&self) -> String {
         blake3::hash(print::file(self, Style::Hashed).as_bytes()).to_hex().to_string()
     }

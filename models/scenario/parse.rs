@@ -66,8 +66,9 @@ pub(super) fn document<T>(
     read(&Table::root(source, document.get_ref()))
 }
 
-/// Builds a scenario from a file's root table. The settings and `[policy]` choices in the table
-/// `above` override those of the file. The museum uses this to apply its `[unsafe]` table.
+/// Builds a scenario from a file's root table. The optional table `above` overrides the file's
+/// settings and `[policy]` choices. The museum of known bugs passes its `[unsafe]` table there, to
+/// turn a bug on.
 pub(super) fn of_root<'t>(
     root: &Table<'t>,
     above: Option<&Table<'t>>,

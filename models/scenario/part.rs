@@ -19,10 +19,11 @@ pub enum Part {
 }
 
 named! {
-    /// A removable part other than a client step or a fault. `node` removes one node at a time.
+    /// A part of a scenario that can be left out, other than a client, a step or a fault. Leaving
+    /// out `node` removes one node each time.
     pub enum Feature: "part" {
-        /// Steps that may ask any node. If this is left out, such steps of client `c` ask node `c`
-        /// modulo N.
+        /// The freedom of a step to contact any node. Without it, each such step of client `c`
+        /// contacts node `c` modulo N.
         AnyContact = "any-contact",
         /// The cluster's last node.
         Node = "node",

@@ -123,9 +123,9 @@ fn check(write: &PastWrite, before: &[PastWrite], scenario: &Scenario) -> Result
         let help = "number the puts and deletes of all scripts from v1";
         return wrong(format!("no client writes v{}", write.value), help);
     };
-    // A past write may follow only other past writes in its client's script. In particular no get
-    // may come before it: a later put could need that get's context, and `[past]` cannot express
-    // contexts.
+    // In a client's script, the writes listed in `[past]` must come before all other steps. Even a
+    // get may not come earlier: a later put could need the context that this get returned, and
+    // `[past]` cannot express contexts.
     let of_client = before
         .iter()
         .filter(|other| puts.iter().any(|it| it.value == other.value && it.client == put.client));

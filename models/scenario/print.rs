@@ -9,8 +9,8 @@ use std::fmt::Write;
 struct Line {
     text: String,
     comment: String,
-    /// Whether the content hash omits this line. It omits keys that older scenario files lack, as
-    /// long as they have the value that those files imply.
+    /// Whether the content hash omits this line. True if the key was added to the file format
+    /// later, and its value is the one that older files imply.
     implied: bool,
 }
 
@@ -109,8 +109,9 @@ fn cluster(scenario: &Scenario) -> Vec<Line> {
             Given::Text(text) | Given::Other(text) => format!("{} = \"{text}\"", setting.key),
         };
         let implied = match setting.key {
-            // Scenario files without these two keys were hashed with 64 equal partitions. Omit that
-            // value from the content hash, so that their hashes stay the same.
+            // Older scenario files have neither `strategy` nor `partitions`, and imply 64 equal
+            // partitions. Omit that value from the content hash, so that the hashes of those files
+            // stay the same.
             "strategy" | "partitions" => {
                 scenario.cluster.strategy == Strategy::EqualPartitions { partitions: 64 }
             }
@@ -199,7 +200,8 @@ fn expiry(scenario: &Scenario) -> Vec<Line> {
     under(line("[expiry]", "dropped after a time, in the model only"), keys)
 }
 
-/// The `[expect]` table. Empty if nothing is expected: the file then checks all properties.
+/// Returns the lines of the `[expect]` table. Returns no lines if the scenario expects no verdict.
+/// A file without that table asks for all properties to be checked.
 fn expect(scenario: &Scenario) -> Vec<Line> {
     let expected = scenario.expect.iter().filter_map(|&(property, verdict)| {
         let text = format!("{property} = \"{}\"", verdict?);

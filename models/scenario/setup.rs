@@ -37,7 +37,7 @@ pub enum SetupStep {
         kind: Kind,
         /// The client, operator or node that takes the action.
         of: Option<u8>,
-        /// The other node that the action concerns; `None` if any node matches.
+        /// The second node of the action, such as the peer of a gossip. `None` matches any node.
         towards: Option<u8>,
         /// The nodes that receive this step's messages late. Messages to them are not delivered
         /// now, and are still in flight when the search begins.

@@ -38,7 +38,7 @@ pub struct Step {
 }
 
 impl Step {
-    /// An operation on the key `k`.
+    /// Builds a step that applies `op` to the key named `k`, and is sent to the node `contact`.
     pub fn at(op: Op, contact: Option<u8>) -> Step {
         Step { op, edit: None, key: "k".into(), contact, quorum: None }
     }

@@ -65,7 +65,8 @@ impl Scenario {
         self.lost_zone().is_none_or(|zone| self.placement.zone(node.0) == Some(zone))
     }
 
-    /// Whether a partition may separate the nodes of a bit set from the others.
+    /// Whether a network partition may separate the nodes in the bit set `side` from all other
+    /// nodes.
     pub(crate) fn may_separate(&self, side: u8) -> bool {
         let all = (1 << self.cluster.nodes) - 1;
         let zones = |nodes| self.placement.zones_of(nodes);

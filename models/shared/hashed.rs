@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 pub use dynamo_engine::{fingerprint, long_fingerprint};
 
-/// A shared value that is hashed once, to 128 bits. Equality compares the values, not only the
-/// hashes: a collision can give two states one fingerprint, but never makes them equal. A mutable
-/// borrow copies the value if it is shared, and resets the hash.
+/// A shared value that caches its 128-bit hash. Equality compares the values, not only the hashes,
+/// so a hash collision never makes two different values equal. A mutable borrow copies the value if
+/// it is shared, and resets the hash.
 pub struct Hashed<T>(Arc<Content<T>>);
 
 struct Content<T> {

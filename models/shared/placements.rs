@@ -31,8 +31,9 @@ pub(crate) struct Placements {
     pub(crate) missed: usize,
 }
 
-/// A preference list in a form that is equal for symmetric lists. Each entry describes one node:
-/// its id, if the scenario refers to that node, and a number that identifies its zone.
+/// A preference list in a normal form, so that lists that differ only by a renaming of nodes are
+/// equal. Each entry describes one node. It has the node's id, if the scenario names that node, and
+/// a number that identifies the node's zone.
 type Shape = Vec<(Option<NodeId>, usize)>;
 
 impl Placements {
@@ -92,8 +93,9 @@ fn counts_zones(property: Property) -> bool {
     matches!(property, Property::DurableF | Property::AvailableWrites | Property::AvailableReads)
 }
 
-/// Returns a copy of the scenario in which `key` is renamed to `name`, which moves it on the ring.
-/// The copy requires no mechanisms (`reaches`): only the original placement must exercise them.
+/// Returns a copy of the scenario in which `key` is renamed to `name`, which moves the key on the
+/// ring. The copy has an empty `reaches` list, because only the original scenario must exercise
+/// those mechanisms.
 fn moved(scenario: &Scenario, key: &str, name: &str) -> Scenario {
     let mut moved = Scenario { reaches: Vec::new(), ..scenario.clone() };
     let steps = moved.clients.iter_mut().flatten();
@@ -119,9 +121,9 @@ fn shape(scenario: &Scenario, list: PreferenceList<'_>, has_zones: bool) -> Shap
     let has_fallbacks = has_others && scenario.asks_sloppily();
     let forwards = steps().any(|it| it.is_put() && !it.contact.map_or(!has_others, is_owner));
     let (mut owners, mut others) = (list.primaries().to_vec(), Vec::from_iter(list.fallbacks()));
-    // Sorting makes lists that differ only in order count as one, so sort only if the order has no
-    // effect. The order can decide which owner gets a forwarded put, which owner writes durably,
-    // and which fallback stands in for which owner.
+    // Sort the owners, so that preference lists that differ only in order count as one. But do not
+    // sort if the order has an effect. The order can decide which owner gets a forwarded put, which
+    // owner writes durably, and which fallback replaces which owner.
     if !(has_fallbacks || forwards || cluster.durability == Durability::OneDurable) {
         owners.sort_by_key(|node| (name(*node), zone(*node)));
     }
@@ -134,8 +136,8 @@ fn shape(scenario: &Scenario, list: PreferenceList<'_>, has_zones: bool) -> Shap
 }
 
 impl ClusterModel {
-    /// Where the keys lie, such as `k~7 on n0 (a) n1 (b) n2 (a), then n3 (b)`. `None` without zones
-    /// and weights.
+    /// Describes which nodes store each key, such as `k~7 on n0 (a) n1 (b) n2 (a), then n3 (b)`.
+    /// Zones are in brackets. Returns `None` if the cluster has neither zones nor weights.
     pub fn placement(&self) -> Option<String> {
         let placement = &self.scenario().placement;
         let node = |node: NodeId| match placement.zone(node.0) {

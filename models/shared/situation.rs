@@ -1,6 +1,6 @@
-//! A *situation* is the kind of a node's input together with the kinds of its effects, without
-//! names or values. Situations show whether a scenario's state space covers what real nodes have
-//! done.
+//! A *situation* summarises one step of a node: the kind of its input and the kinds of its effects,
+//! without keys, values or node names. Comparing situations shows whether a scenario's state space
+//! covers the steps that real nodes have taken.
 
 use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::Scenario;

@@ -142,7 +142,8 @@ fn ambient(disk: &Disk) -> Ambient {
     Ambient { stamp: Stamp(0), epoch: Epoch(epochs.max().unwrap_or(0)) }
 }
 
-/// Sends a client's next request after these answers, unless its script has ended.
+/// Sends the client's next request, given the `answers` that it has received so far. Does nothing
+/// if its script has ended.
 fn ask(model: &ClusterModel, client: usize, answers: &[Answer], out: &mut Out<Participant>) {
     let step = model.plan().step(client, answers.len());
     let contact = step.and_then(|step| step.contact);

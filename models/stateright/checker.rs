@@ -44,7 +44,7 @@ pub trait Judged:
     }
 
     /// Whether the flags in `marks` show that a step violated an assumption of the model, such as
-    /// `only-merges`. The state space may then be infinite.
+    /// `only-merges` (nodes only merge copies). The state space may then be infinite.
     fn has_broken_premise(&self, _marks: Marks) -> bool {
         false
     }
@@ -90,7 +90,7 @@ impl Judged for ActorCluster {
     }
 }
 
-/// When a search stops, if it hits no limit.
+/// The point at which a search stops, unless it hits a limit first.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Until {
     Exhausted,
@@ -99,8 +99,9 @@ pub(super) enum Until {
 }
 
 /// Wraps a model so that its search can be stopped, and keeps the first counterexample or example
-/// of each property. This works around Stateright 0.31, which ignores time limits on one thread,
-/// cannot limit unique states, and overwrites each discovery with later ones.
+/// of each property. This works around three problems of Stateright 0.31. It ignores time limits
+/// when it runs on one thread. It cannot limit the number of unique states. And it overwrites the
+/// first counterexample with later ones.
 struct Watched<M: Model> {
     model: M,
     properties: Vec<Property<M>>,
@@ -110,7 +111,8 @@ struct Watched<M: Model> {
 
 #[derive(Default)]
 struct Signals {
-    /// Stops the search: while it is set, no state has actions, so the checker runs out of work.
+    /// A flag that stops the search. While it is set, the model returns no actions for any state,
+    /// so the checker runs out of work.
     has_ended: AtomicBool,
     marks: AtomicU32,
     is_broken: AtomicBool,
@@ -172,7 +174,7 @@ pub fn can_judge(property: Question) -> bool {
     !property.is_about_continuations()
 }
 
-/// [`Check`] with one of Stateright's checkers on the cluster model.
+/// Runs a [`Check`] of the cluster model, using one of Stateright's checkers as the engine.
 #[doc(hidden)]
 pub fn check(
     scenario: &Scenario,
@@ -188,9 +190,10 @@ pub fn check(
     Check::new(scenario).engine(engine).reductions(reductions).limits(limits).progress(report).run()
 }
 
-/// Explores a whole model with Stateright's checker. It uses one thread, because with more the
-/// traces and limits would differ from run to run. Stateright reports neither its memory nor the
-/// actions taken, so the result has no coverage, and only the process memory limit applies.
+/// Explores a whole model with Stateright's checker. It uses one thread, because several threads
+/// would make the results differ from run to run. Stateright does not report the actions taken, so
+/// the result has no action coverage. It does not report its memory use either, so only the memory
+/// limit of the whole process applies.
 #[doc(hidden)]
 pub fn run<M: Judged + Send + Sync + 'static>(
     model: M,
@@ -279,7 +282,7 @@ fn follow<M: Judged>(
 }
 
 /// The state limit that applies once a step has violated `only-merges`, because the state space may
-/// then be infinite. It is enough to find short counterexamples.
+/// then be infinite. This many states are enough to find short counterexamples.
 const STATES_WHEN_BROKEN: u64 = 20_000;
 
 /// The shortest interval between two polls of a checker's progress. `LONGEST_LOOK` is the longest.

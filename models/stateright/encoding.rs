@@ -162,8 +162,8 @@ impl ActorEncoding {
 }
 
 /// Returns each client's answers and whether it has a pending request, in the form that the cluster
-/// model uses. That model has no client messages in flight. So an answer in flight counts as
-/// received, and a request in flight counts as not yet sent.
+/// model uses. In the cluster model, messages between clients and nodes arrive instantly. So an
+/// answer in flight counts as received, and a request in flight counts as not yet sent.
 #[doc(hidden)]
 pub fn seen(state: &EncodedState) -> Vec<Seen> {
     let clients = state.actor_states.iter().filter_map(|actor| match &**actor {

@@ -17,7 +17,8 @@ type Writes = BTreeSet<RequestId>;
 pub(super) struct History {
     /// The answers so far, sorted by client, then by step. `None` if no property reads them.
     pub(super) answers: Option<Vec<(RequestId, Answer)>>,
-    /// `None` unless the model checks `linearizable`.
+    /// The operations so far, for the linearizability check. `None` if the model does not check
+    /// `linearizable`.
     operations: Option<Operations>,
     pub(super) is_linearizable: bool,
 }

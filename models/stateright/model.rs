@@ -63,8 +63,8 @@ pub(super) fn with_dummy<M: Model>(mut properties: Vec<Property<M>>) -> Vec<Prop
 
 type Condition<M> = fn(&M, &<M as Model>::State) -> bool;
 
-/// The condition of a property as a plain function, since Stateright accepts no closures. `None`
-/// for convergence and availability, which only our engine can decide.
+/// Returns the condition of a property as a plain function, because Stateright accepts no closures.
+/// Returns `None` for convergence and availability, which only our engine can decide.
 fn condition<M: Judged>(property: Question) -> Option<Condition<M>> {
     macro_rules! holds {
         ($($Property:ident),*) => {

@@ -35,9 +35,9 @@ pub(crate) fn on_actors(
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
     let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
     first.refuted.append(&mut second.refuted);
-    // Each of the two searches stops early once it has found every run that it looks for. A `holds`
-    // verdict needs only one exhaustive search, so report an early stop only if both stopped, or if
-    // the second hit a limit.
+    // A `holds` verdict needs only one of the two searches to be exhaustive. So the combined result
+    // counts as stopped early only if both searches stopped early, or if the second one hit a
+    // limit.
     let is_early = first.stopped.is_some() && second.stopped.is_some();
     Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),

@@ -15,8 +15,8 @@ use std::collections::HashSet;
 const MAX_STATES: usize = 200_000;
 
 impl Trace {
-    /// Why the liveness or availability property is false at the end of the trace. `None` if it is
-    /// not false, or for other properties.
+    /// Explains why the trace's liveness or availability property is false at the end of the trace.
+    /// Returns `None` if the property is true there, or is of another kind.
     pub(super) fn ahead(&self) -> Option<&str> {
         let why = || match self.property? {
             Property::Converges => self.never_settles(),
@@ -74,17 +74,17 @@ impl Trace {
             };
             let setup = self.model.setup().len();
             let first = (setup..=self.steps.len()).rev().take_while(is_cut_off).last();
-            // Report no step before the last fault. Before that fault, the replicas may be unable
-            // to agree for an unrelated reason.
+            // Never report a step earlier than the last fault. Before that fault, the replicas may
+            // be unable to agree for an unrelated reason.
             let last_fault = self.steps.iter().rposition(|step| step.action.is_fault());
             return first.map(|first| first.max(last_fault.map_or(0, |step| step + 1)));
         }
         if property.is_about_continuations() {
             return Some(self.steps.len());
         }
-        // Examine the states from last to first, because late states have few successors. Continue
-        // even past a state in which the violation is avoidable: a fault may enable new runs, so
-        // the violation can still be unavoidable in an earlier state.
+        // Examine the states from last to first, because late states are cheaper to search. Do not
+        // stop at the first state in which the violation is avoidable. A fault may have opened the
+        // way out, so the violation can still be unavoidable in a state before that fault.
         let mut first = self.steps.len();
         for step in (0..self.steps.len()).rev() {
             if !self.is_avoidable(self.before(step), property)? {

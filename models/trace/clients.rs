@@ -8,11 +8,13 @@ use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::Answer;
 use std::collections::BTreeMap;
 
-/// The contexts that a client knows, by key. A context is named by the step that returned it.
+/// The causal context that each client holds for each key. A context is identified by the step that
+/// returned it.
 type Contexts = BTreeMap<(usize, Key), Name>;
 
 impl Trace {
-    /// The semantics of this cluster's store: a register or siblings.
+    /// Returns how the history checker should treat a key: as a register with last-writer-wins, and
+    /// otherwise as a set of siblings.
     pub fn store(&self) -> Store {
         match self.model.scenario().cluster.versioning {
             Versioning::LastWriterWins => Store::Register,
@@ -21,8 +23,9 @@ impl Trace {
     }
 
     /// Returns all client calls and answers since the cluster was created. An event's `line` is its
-    /// step number. If `is_final` is true, the final read is marked as made in a quiescent store.
-    /// The history checker then counts any write that this read misses as lost.
+    /// step number. If `is_final` is true, the checker's closing read is marked as running after
+    /// all activity has ended. The history checker then reports any write that this read misses as
+    /// lost.
     pub fn history(&self, is_final: bool) -> Vec<clients::Event> {
         let (mut events, mut contexts) = (Vec::new(), Contexts::new());
         for place in 0..self.steps.len() {

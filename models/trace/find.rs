@@ -1,5 +1,5 @@
-//! Finds a counterexample of a property, or an example of a mechanism. It is a shortest one, unless
-//! [`Trace::may_be_longer`].
+//! Finds a run that violates a property, or a run that exercises a protocol mechanism. The run is a
+//! shortest one, unless [`Trace::may_be_longer`] is set.
 
 use super::{Trace, model_for, reach};
 use crate::check::{Encoding, Method, decide};
@@ -22,8 +22,9 @@ pub enum Found {
 
 /// Searches for a counterexample of `property`, and stops at the first violation.
 ///
-/// If `property` is `None`, it first tries the first property that the scenario expects to be
-/// refuted. If there is no such property, or if it holds, it tries all properties of the scenario.
+/// If `property` is `None`, the search starts with the first property that the scenario expects to
+/// be refuted. If there is none, or if that property holds, the search tries all properties of the
+/// scenario.
 pub fn counterexample(
     scenario: &Scenario,
     property: Option<Property>,
@@ -64,9 +65,9 @@ pub fn counterexample_in(
     Ok(verdict)
 }
 
-/// Searches for a shortest run that reaches all of `mechanisms`, in any order. [`Trace::reaches`]
-/// names the steps that do. [`Found::Holds`] means that no single run reaches them all; each may
-/// still be reachable alone.
+/// Searches for a shortest run that exercises all of `mechanisms`, in any order. [`Trace::reaches`]
+/// gives the step for each mechanism. [`Found::Holds`] means that no single run exercises them all,
+/// although separate runs still might.
 pub fn example(
     scenario: &Scenario,
     mechanisms: &[Mechanism],
@@ -99,8 +100,9 @@ pub fn example_in(
 /// the run up to `step`, followed by that continuation.
 ///
 /// If `property` is `None`, it tries all of the scenario's properties that are not yet violated.
-/// `faults` is the number of further faults to allow, of the kinds in `Fault::USUAL` and those that
-/// the scenario enables. If it is `None`, the rest of the scenario's budget applies.
+/// `faults` is the number of further faults to allow. They may be of any kind that is in
+/// `Fault::USUAL` or that the scenario enables. If `faults` is `None`, the rest of the scenario's
+/// budget applies.
 pub fn continuation(
     run: &Trace,
     step: usize,

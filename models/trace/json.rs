@@ -22,7 +22,7 @@ pub struct TraceFile {
     pub format: u8,
     /// The scenario that the trace belongs to.
     pub scenario: ScenarioCopy,
-    /// The version of the core that ran it.
+    /// The version of the protocol code that produced the trace.
     pub core_version: String,
     /// The property that is false at the end, if the trace is a counterexample.
     pub property: Option<String>,
@@ -30,7 +30,7 @@ pub struct TraceFile {
     /// of `converges`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasso: Option<Lasso>,
-    /// The mechanisms that the run reaches, if the trace is an example of them.
+    /// The protocol mechanisms that this trace was recorded to demonstrate, if any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reaches: Vec<String>,
     /// All steps, including those of the scenario's setup.
@@ -110,7 +110,8 @@ pub struct MessageName {
     pub view: Option<String>,
     /// Whether the sender has crashed since it sent the message.
     pub orphan: bool,
-    /// See [`Envelope::dying`]. Omitted if it is 0.
+    /// The nodes that must not remove tombstones until this message arrives or is lost, as a bit
+    /// set. See [`Envelope::dying`]. Omitted if it is 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub dying: u8,
 }

@@ -5,7 +5,8 @@ use crate::explore::{fair_run, stem};
 use crate::scenario::Property;
 use serde::{Deserialize, Serialize};
 
-/// A run that never ends in agreement: a stem, then a cycle that repeats for ever.
+/// An infinite run in which the replicas never settle on the same data. It consists of some first
+/// steps (the stem), and then a cycle that repeats for ever.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Lasso {
@@ -27,8 +28,8 @@ impl Trace {
         Some(Lasso { stem, cycle: self.steps.len() - stem })
     }
 
-    /// Extends this counterexample of `can-converge` by a fair run, which makes it a counterexample
-    /// of `converges`.
+    /// Turns this counterexample of `can-converge` into a counterexample of `converges`. It appends
+    /// fair steps until the run enters a cycle or ends.
     #[doc(hidden)]
     pub fn continued_to_lasso(mut self) -> Trace {
         (self.property, self.ahead) = (Some(Property::Converges), Default::default());

@@ -272,7 +272,8 @@ impl Trace {
         })
     }
 
-    /// Whether the trace violates its property through a wrong answer: the last answer to a client.
+    /// Whether the violation in this trace is a wrong answer to a client. If so, it is the last
+    /// answer in the trace.
     #[doc(hidden)]
     pub fn breaks_an_answer(&self) -> bool {
         let is_answer = |property: Property| {

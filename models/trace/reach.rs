@@ -11,11 +11,13 @@ use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::{Mechanism, Property};
 use crate::world::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
 
-/// An arbitrary property that stands for "the goal is not reached yet". The engine searches only
-/// for violations, so [`Reaching`] reports this property as violated once its goal is reached.
+/// A placeholder property that means "the goal is not reached yet". Any property would do. The
+/// engine searches only for violations, so [`Reaching`] reports this property as violated once the
+/// goal is reached.
 const GOAL: Property = Property::NoLostWrite;
 
-/// The packed model, with each state extended by the mechanisms of `goal` that the run has reached.
+/// Wraps the packed (memory-compact) model. Each state also records which mechanisms of `goal` its
+/// run has exercised so far.
 struct Reaching {
     packed: Packed,
     goal: Marks,
@@ -97,14 +99,15 @@ pub(super) fn search(
 }
 
 impl Trace {
-    /// The mechanisms that this run is an example of, in the order in which it reaches them. Each
-    /// comes with the first step that reaches it, from 0. Empty for a counterexample.
+    /// Returns the protocol mechanisms that this run demonstrates, in the order in which they
+    /// occur. Each comes with the index of the first step that exercises it. Empty for a
+    /// counterexample.
     pub fn reaches(&self) -> &[(Mechanism, usize)] {
         &self.reaches
     }
 
-    /// Makes this run an example of `mechanisms`: the first step that reaches one gets an event
-    /// that says so. Mechanisms that no step reaches are left out.
+    /// Marks this run as a demonstration of `mechanisms`. For each mechanism, adds an event to the
+    /// first step that exercises it. Ignores mechanisms that no step exercises.
     #[must_use]
     pub fn reaching(mut self, mechanisms: &[Mechanism]) -> Trace {
         if mechanisms.is_empty() {

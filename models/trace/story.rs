@@ -192,8 +192,9 @@ fn changes(step: &Step) -> impl Iterator<Item = String> {
 }
 
 /// Returns a sentence that lists the receivers of a step's messages, such as `n1 asks for a copy
-/// from n0 and n3 (in place of n2).` The closure `home` returns `None` for a message to ignore.
-/// Otherwise it returns the owner that the receiver stands in for, if any.
+/// from n0 and n3 (in place of n2).` The closure `home` selects the messages. It returns `None` to
+/// skip a message, `Some(Some(owner))` if the receiver is a fallback for `owner`, and otherwise
+/// `Some(None)`.
 fn asked(
     step: &Step,
     verb: &str,

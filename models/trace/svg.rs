@@ -25,7 +25,7 @@ struct Sizes {
     line: f64,
     /// The distance from the top of a row to its arrow.
     rise: f64,
-    /// The distance from a row's arrow to the arrow of its answer.
+    /// The vertical distance between a step's arrow and the arrow of the answer sent in that step.
     answer: f64,
     /// The gap between two rows.
     gap: f64,
@@ -176,8 +176,8 @@ impl<'t> Picture<'t> {
         }
     }
 
-    /// Draws the names, and below each a lifeline. The line of a node is dashed while the node is
-    /// down.
+    /// Draws the name of each client and node, with its vertical lifeline below. A node's lifeline
+    /// is dashed while the node is down.
     fn lifelines(&mut self) {
         let (trace, last) = (self.trace, self.end_y());
         for client in 0..trace.clients() {
@@ -285,7 +285,7 @@ impl<'t> Picture<'t> {
         if let Some((node, client, word)) = answer(step) {
             let (from, to) = (self.node(node), self.lane(client));
             let y = y + self.sizes.answer;
-            // Highlight the last answer if it is the violation.
+            // Highlight the last answer if that answer violates the property.
             let is_wrong = place + 2 == self.rows.len() && self.trace.breaks_an_answer();
             let (class, head) =
                 if is_wrong { ("answer wrong", "fault") } else { ("answer", "call") };
@@ -309,7 +309,7 @@ impl<'t> Picture<'t> {
                      <path d=\"M{x:.1} {top:.1}V{y:.1}H{right:.1}\" fill=\"none\"/></g>"
                 ));
                 let name = first_word(&timer.to_string()).to_owned();
-                // Put the label on the left in the last lane, which has no room on its right.
+                // The last lane has no room on its right, so put its label on the left.
                 let is_last = node.0 as usize + 1 == self.trace.nodes();
                 let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
                 self.text("word", x, top, anchor, &name);

@@ -1,4 +1,5 @@
-//! Explains why a property is false at the end of a trace, if one sentence can say it.
+//! Explains in one sentence why a property is false at the end of a trace. Some violations have no
+//! such explanation.
 
 use super::{Event, Step, Trace};
 use crate::scenario::{Fault, Property};
@@ -6,8 +7,8 @@ use crate::world::{Action, Host, Puts, State};
 use dynamo_protocol::store::{Record, RecordKey};
 
 impl Trace {
-    /// The copies of each node at the end, the acknowledged writes, and the reason why the property
-    /// is false.
+    /// Returns the closing lines of a trace. They list each node's copies, the acknowledged writes,
+    /// and the reason why the property is false.
     pub fn summary(&self) -> Vec<String> {
         let last = self.last();
         let mut lines: Vec<String> = (0..self.nodes()).map(|node| holdings(last, node)).collect();
@@ -18,7 +19,8 @@ impl Trace {
         lines
     }
 
-    /// The reason why the property is false at the end, if one sentence can say it.
+    /// Explains in one sentence why the property is false at the end of the trace. Returns `None`
+    /// if the property is not false, or if there is no short explanation.
     pub fn why(&self) -> Option<String> {
         let property = self.property.filter(|_| self.refutes())?;
         match property {
@@ -80,8 +82,9 @@ impl Trace {
         }
     }
 
-    /// Explains a cart violation: the item of put number `add` was added or removed (`fate`), but
-    /// the merged cart contradicts that. The sentence lists the cart's final items.
+    /// Explains why a shopping cart is wrong. Put number `add` added an item, and `fate` says what
+    /// clients last did with that item. The sentence contrasts this with the items in the final
+    /// merged cart.
     fn item(&self, add: usize, fate: &str) -> Option<String> {
         let item = self.model.plan().step_of(add).edit.as_ref()?.item();
         let cart = self.model.cart_of(self.last(), add);

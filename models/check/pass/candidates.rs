@@ -16,9 +16,9 @@ enum Search {
     Walks,
 }
 
-/// The attempts to find a real run for an abstract counterexample, in the order in which they are
-/// tried. Each entry gives the kind of search, the orders of events that it explores, and whether
-/// clients must contact the same nodes as in the abstract counterexample.
+/// The searches that try to turn a counterexample of the abstract model into a real run. They are
+/// tried in this order. Each entry has three parts: the kind of search, the event orders that it
+/// explores, and whether clients must contact the same nodes as in the abstract run.
 const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::Prompt, true),
     (Search::Walks, Orders::Prompt, false),
@@ -28,7 +28,7 @@ const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::All, true),
 ];
 
-/// The state limit of one narrowed search.
+/// The state limit of one narrowed search, which explores only a subset of the model's runs.
 const NARROWED_STATES: u64 = 200_000;
 
 /// The total number of steps of the random walks in one attempt.
@@ -40,8 +40,8 @@ impl Pass<'_> {
         let (open, storage, every_way) = (self.open.clone(), self.storage, self.strategy.every_way);
         abstraction.judge_only(&open);
         let mut limits = self.limits(states);
-        // Do not give the abstraction all the remaining time. Later searches need some: those that
-        // confirm its counterexamples, or an exhaustive search that can be resumed.
+        // Keep part of the remaining time for later searches. They must confirm the abstraction's
+        // counterexamples, or continue a resumable exhaustive search.
         limits.time =
             limits.time.map(|time| time - time / if storage.continues() { 2 } else { 10 });
         let asked = BTreeSet::from_iter(open.iter().copied().map(Abstraction::stand_in));
@@ -64,9 +64,9 @@ impl Pass<'_> {
         self.conclude(&abstraction, &doubtful);
     }
 
-    /// Records that the undecided properties hold, provided that the core meets the abstraction's
-    /// premises. Skips the properties in `doubtful`: they have an abstract counterexample for which
-    /// no real run was found.
+    /// Gives the verdict `holds` to the undecided properties, if the protocol code meets the
+    /// assumptions of the abstraction. The properties in `doubtful` stay undecided, because each
+    /// has an abstract counterexample that no real run has confirmed.
     fn conclude(&mut self, abstraction: &Abstraction, doubtful: &[Property]) {
         let sure: Vec<Property> =
             self.open.iter().copied().filter(|it| !doubtful.contains(it)).collect();

@@ -17,8 +17,8 @@ pub(super) enum Stage {
     /// Searches the abstraction. The number, if given, is the state limit.
     Abstraction(Option<u64>),
     Narrowed,
-    /// Searches the whole model like `Last`, but uses only half of the remaining time. The
-    /// scenario's other pass needs the other half.
+    /// Searches the whole model like `Last`, but uses only half of the remaining time. The other
+    /// half is kept for the search of the scenario's other properties.
     Half,
     Last,
 }
@@ -34,8 +34,8 @@ pub(super) const STAGES: &[Stage] = &[
     Stage::Last,
 ];
 
-/// The factor by which the first stage's state limit grows if the scenario has no abstraction.
-/// Stopping the first stage early would then waste work, because the last stage repeats the same
+/// If the scenario has no abstract model, the state limit of the first stage is multiplied by this
+/// factor. Stopping that stage early would waste work, because the last stage would repeat the same
 /// search from the start.
 const WITHOUT_ABSTRACTION: u64 = 8;
 
@@ -54,12 +54,14 @@ pub(super) struct Pass<'a> {
     no_abstraction: Option<String>,
     /// The properties that still need searching.
     open: Vec<Property>,
-    /// The property and faults of each abstract counterexample for which no real run was found.
+    /// The counterexamples of the abstract model that no real run has confirmed. Each entry gives
+    /// the violated property and the faults used.
     unreal: Vec<(Property, FaultCounts)>,
     found: Exploration<Action>,
     methods: Vec<(Property, Method)>,
-    /// The part of `found.progress` that the last exhaustive search contributed. The next
-    /// exhaustive search visits those states again, so it first subtracts this part from the total.
+    /// The share of the statistics in `found.progress` that comes from the most recent exhaustive
+    /// search. The next exhaustive search subtracts this share, so that it does not count the same
+    /// states twice.
     exhausted: Progress,
     /// Whether one of the caller's limits was hit. No further stage runs then.
     has_ended: bool,
@@ -108,7 +110,8 @@ impl<'a> Pass<'a> {
             return Ok(());
         }
         let (began, before) = (Instant::now(), self.found.elapsed);
-        // Only an exhaustive search can show that a mechanism in `reaches` is unreachable.
+        // Have all mechanisms in the scenario's `reaches` been seen? If not, an exhaustive search
+        // is still needed, because no other search can show that a mechanism is unreachable.
         let has_marks = self.found.marks.include(self.model.wanted());
         match stage {
             Stage::First => return self.first(report),
@@ -194,8 +197,8 @@ impl<'a> Pass<'a> {
         self.found.progress.generated -= self.exhausted.generated;
         limits.states = limits.states.map(|states| states + self.exhausted.unique);
         let (model, storage, every_way) = (self.model, self.storage, self.strategy.every_way);
-        // A resumable search checks all properties, even those already decided, because the list of
-        // properties is part of the checkpoint's key.
+        // A resumable search checks all properties, even those already decided. A checkpoint is
+        // valid only for the same list of properties, so that list must not change between runs.
         let asked = if storage.continues() || self.open.is_empty() {
             self.asked.to_vec()
         } else {
@@ -230,9 +233,10 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Returns true if a counterexample with these `faults` would add nothing. Normally any known
-    /// counterexample of `property` is enough. With `every_way`, the known one must need no more
-    /// than `faults`.
+    /// Returns true if a counterexample of `property` with these `faults` is no longer needed.
+    /// Normally that is so once any counterexample of `property` is known. If the search wants
+    /// every minimal set of faults (`every_way`), the known counterexample must use a subset of
+    /// `faults`.
     fn is_covered(&self, property: Property, faults: FaultCounts) -> bool {
         let mut known = self.found.refuted.iter().filter(|(refuted, _)| *refuted == property);
         known.any(|(_, trace)| !self.strategy.every_way || self.spent(trace).is_within(faults))

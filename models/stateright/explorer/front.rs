@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// forward them.
 const MAX_BODY_BYTES: usize = 64 << 10;
 
-/// Changes to the responses of Stateright's server.
+/// Corrects the responses of Stateright's Explorer before the proxy sends them to the browser.
 pub(super) trait Corrections: Sync {
     /// JavaScript that runs before Stateright's `app.js`, in the same file.
     fn script(&self) -> String {

@@ -48,7 +48,7 @@ pub enum ExplorerError {
     /// Stateright's server has stopped, for this reason.
     #[error("the Explorer has stopped unexpectedly: {0}")]
     Stopped(String),
-    /// A run has an action that the encoding does not offer.
+    /// A run contains an action that is not possible in the model that the Explorer shows.
     #[error("this encoding cannot show the run: `{0}` is not among its actions there")]
     Action(String),
 }
@@ -82,7 +82,7 @@ impl Explorable for Encoded {}
 
 impl Explorable for ActorCluster {}
 
-/// An encoding that [`Explorer`] can show: it has the actions of the cluster model.
+/// A model that [`Explorer`] can show. It must use the same action type as the cluster model.
 #[doc(hidden)]
 pub trait Encodes: Explorable + Model<Action = Action> {}
 
@@ -158,7 +158,8 @@ pub fn serve<M: Explorable>(model: M, address: SocketAddr) -> ExplorerError {
     }
 }
 
-/// The corrections to Stateright's responses for a model without precomputed verdicts.
+/// Corrects the JSON that Stateright's Explorer sends to the browser. Used when no check has run
+/// beforehand, so that Stateright searches the model on demand.
 struct OnDemand<M>(M);
 
 impl<M: Explorable> Corrections for OnDemand<M> {
@@ -166,9 +167,9 @@ impl<M: Explorable> Corrections for OnDemand<M> {
         hide_the_dummy(status);
     }
 
-    /// Marks a property with a warning only in the states where it is false. Without this
-    /// correction, Stateright 0.31 marks the states before, at and after its own counterexample,
-    /// and shows every other state as safe.
+    /// Shows a warning for a property only in the states where the property is false. By itself,
+    /// Stateright 0.31 warns in the states before, at and after the counterexample that it found,
+    /// and shows all other states as safe.
     fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
         hide_the_dummy(view);
         let violated = self.0.violated(&follow(&self.0, &path[1..])?.1);
@@ -210,7 +211,8 @@ fn indexes<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> Vec<us
     actions.iter().map_while(index).collect()
 }
 
-/// The reverse of [`indexes`]: the actions, and the state after them.
+/// The reverse of [`indexes`]. Runs the actions that `indexes` selects, from the initial state.
+/// Returns those actions and the resulting state.
 fn follow<M: Space>(model: &M, indexes: &[usize]) -> Option<(Vec<M::Action>, M::State)> {
     let (mut actions, mut state) = (Vec::new(), model.initial());
     for &index in indexes {

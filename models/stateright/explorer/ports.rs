@@ -7,13 +7,14 @@ use super::ExplorerError;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 
-/// Listens at `address`, or at a free port of it if its port is 0.
+/// Listens at `address`. If its port is 0, the system chooses a free port.
 pub fn listen(address: SocketAddr) -> Result<TcpListener, ExplorerError> {
     TcpListener::bind(address).map_err(|error| ExplorerError::Address { address, error })
 }
 
-/// Finds a free address to serve at: `address` itself, or a free port of it if its port is 0.
-/// Another process may take the port before the caller does; [`listen`] keeps it.
+/// Returns an address that is free now. If the port of `address` is 0, the system chooses a free
+/// port. Another process may take the port before the caller binds it. To avoid that race, use
+/// [`listen`].
 #[doc(hidden)]
 pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
     listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })

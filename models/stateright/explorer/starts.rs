@@ -39,7 +39,7 @@ pub(super) struct Start<M> {
     pub(super) run: Vec<Action>,
     /// For each action in `run`, its position among the actions that are possible at that point.
     pub(super) indexes: Vec<usize>,
-    /// The mechanisms that the run is an example of.
+    /// The protocol mechanisms (such as read repair) that this run demonstrates.
     pub(super) mechanisms: Vec<Mechanism>,
 }
 
@@ -53,7 +53,8 @@ impl Purpose {
         json!([expectation, name, link, more])
     }
 
-    /// Stateright's word for the kind of the property, and its name.
+    /// Returns the kind of the property in Stateright's terms, such as `Always`, and the property's
+    /// name.
     fn heading(self) -> (&'static str, &'static str) {
         match self {
             Purpose::Refutes(Property::Converges) => ("Eventually", Property::Converges.name()),
@@ -97,8 +98,8 @@ impl Purpose {
 }
 
 impl<M: Encodes> Start<M> {
-    /// Rewrites Stateright's JSON view of a state with readable text and the truth of each
-    /// property.
+    /// Corrects the JSON that Stateright sends to the browser for one state. Adds readable text,
+    /// and says whether each property is true in that state.
     pub(super) fn correct(&self, indexes: &[usize], view: &mut Value) -> Option<()> {
         let (actions, state) = follow(&self.model, indexes)?;
         let action = actions.last().map_or(self.purpose.label(), Action::to_string);
@@ -116,8 +117,8 @@ impl<M: Encodes> Start<M> {
     }
 
     /// Returns whether each property is true after `actions`. The property that this run refutes
-    /// comes first. Liveness and availability properties are listed only at the end of their own
-    /// counterexample, because their value is unknown in other states.
+    /// comes first. A liveness or availability property is listed only in the last state of its
+    /// counterexample, because its truth is unknown in other states.
     fn truths(&self, actions: &[Action], state: &<M as Model>::State) -> Vec<(Property, bool)> {
         let (own, violated) = (self.purpose.refuted(), self.model.violated(state));
         let others = self.cluster.asked().filter(|&property| Some(property) != own);
@@ -169,7 +170,8 @@ impl<M: Encodes> Start<M> {
 }
 
 impl<M: Encodes> Model for Starts<M> {
-    /// The index of a start, and a state of its model.
+    /// The index of the initial state from which the run began, and the current state in that run's
+    /// model.
     type State = (usize, <M as Model>::State);
     type Action = Action;
 
