@@ -38,8 +38,8 @@ pub struct Bulk {
     /// Members whose current address differs from the one in the layout.
     moved: Moved,
     ring: Ring,
-    /// Members that failed to return a complete page. The scan waits for them again only if too few
-    /// other members answer.
+    /// Members that failed to return a complete page. Later requests of the scan do not wait for
+    /// these members, unless too few other members answer.
     absent: BTreeSet<NodeId>,
     missed: BTreeSet<String>,
     versioning: Option<Versioning>,
@@ -85,8 +85,8 @@ impl Bulk {
         &self.missed
     }
 
-    /// A name for the cluster with its present members. It includes their addresses, so that two
-    /// clusters with equal settings differ.
+    /// Returns a name that identifies the cluster and its current members. The name includes the
+    /// members' addresses, so two clusters with equal settings get different names.
     pub fn name_of_cluster(&self) -> String {
         let addresses =
             self.membership.current().members().iter().map(|member| member.address.as_str());
@@ -94,7 +94,7 @@ impl Bulk {
         format!("{}-{hash:08x}", self.membership.cluster())
     }
 
-    /// The versioning of the cluster. Imported objects must use the same.
+    /// Returns the cluster's versioning scheme. Imported objects must use the same scheme.
     ///
     /// # Errors
     /// As [`Bulk::scan`].
@@ -107,8 +107,8 @@ impl Bulk {
     /// every write that was acknowledged before the call, or a later write that replaced it.
     ///
     /// # Errors
-    /// Fails if W or more members do not answer or are refilling. If writes are buffered, one such
-    /// member makes it fail.
+    /// Fails if W or more members do not answer or are refilling. If the cluster buffers writes,
+    /// one such member is enough to make the scan fail.
     pub fn scan(&mut self, span: &Span) -> Result<Copies> {
         let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
         loop {
@@ -160,11 +160,12 @@ impl Bulk {
         Ok((absent.len() < holders.into()).then_some(copies))
     }
 
-    /// Merges objects into the copies of all their owners, durably. Needs the secrets of a member.
-    /// Give it about [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at a time.
+    /// Merges objects into the copies of all their owners, durably. The client must have the same
+    /// secrets as the members. Pass about [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at
+    /// a time.
     ///
     /// # Errors
-    /// An owner refuses or does not answer. Some objects may be merged then.
+    /// Fails if an owner refuses or does not answer. Some of the objects may already be merged.
     pub fn import(&mut self, objects: &[(Key, Object)]) -> Result<()> {
         self.absent.clear();
         objects.chunks(MAX_OBJECTS).try_for_each(|objects| {
@@ -208,7 +209,7 @@ impl Bulk {
         Ok(())
     }
 
-    /// Sends each member in `open` its frame, and repeats it until the member answers or the
+    /// Sends each member in `open` its frame, and resends the frame until the member answers or the
     /// timeout passes. Returns the answers. Does not wait for the members in `self.absent`.
     fn ask(
         &mut self,
@@ -221,7 +222,8 @@ impl Bulk {
         while open.keys().any(|node| !self.absent.contains(node)) && Instant::now() < deadline {
             if repeat <= Instant::now() {
                 for (node, frame) in &open {
-                    // If the queue is full, it still holds the previous copy of this frame.
+                    // Ignore a full queue: the previous copy of this frame is then still waiting in
+                    // it.
                     members[node].iter().for_each(|address| _ = self.caller.queue(*address, frame));
                 }
                 (repeat, patience) = (Instant::now() + patience, patience * 2);
@@ -266,8 +268,8 @@ impl Bulk {
                 (self.ring, self.membership, self.moved) = (Ring::new(its.current()), its, moved);
                 return true;
             }
-            // Only newly moved members count as a change: nodes that disagree on an address must
-            // not make a scan retry for ever.
+            // Report a change only for a member that was not yet known to have moved. Otherwise
+            // nodes that disagree on an address could make a scan retry forever.
             if moved.keys().any(|node| !self.moved.contains_key(node)) {
                 self.moved.extend(moved);
                 return true;

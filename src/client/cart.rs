@@ -6,7 +6,8 @@ use dynamo_protocol::cart::{Contents, Merge, NotACart, Tag};
 use dynamo_protocol::message::Replicas;
 use std::collections::BTreeSet;
 
-/// A cart as [`Client::get_cart`] has read it, with the changes made since.
+/// A shopping cart that [`Client::get_cart`] has read, plus the changes that the client has made to
+/// it since then.
 #[derive(Clone, Debug)]
 pub struct Cart {
     key: Key,
@@ -42,8 +43,8 @@ impl Cart {
         self.contents.add(self.merge, item, Tag(rand::random()));
     }
 
-    /// Removes an item. The item stays if a client has added it and this cart has not seen that
-    /// add.
+    /// Removes an item. If another client has added the item and this cart has not seen that add,
+    /// the item stays.
     pub fn remove(&mut self, item: &str) {
         self.contents.remove(item);
     }
@@ -51,7 +52,7 @@ impl Cart {
 
 impl Client {
     /// Reads a cart, and merges its siblings. A key without a value is an empty cart. `merge`
-    /// applies to the items that are then added.
+    /// selects the merge rule for items that the caller adds to the returned cart.
     ///
     /// # Errors
     /// See [`CartError`].

@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 
-/// A get waits for the timeout divided by this number before it also asks the next node, even if
-/// the first node answers pings. The first node's answer may be lost, or that node may be cut off
-/// from its peers.
+/// If a get has no answer after `timeout / ALONE_FOR_ONE_IN`, the client also asks the next node.
+/// It does so even if the first node answers pings, because that node's answer may be lost, or the
+/// node may be cut off from its peers.
 const ALONE_FOR_ONE_IN: u32 = 4;
 
 /// A batch of concurrent gets.
@@ -47,16 +47,16 @@ impl Client {
         reads.pop().unwrap_or(Ok(Read::TimedOut))
     }
 
-    /// Reads several keys at the same time, through one node. Returns what [`Client::get`] would
-    /// for each.
+    /// Reads several keys at the same time, through one node. For each key, returns the result that
+    /// [`Client::get`] would return.
     ///
     /// # Errors
     /// The socket fails.
     pub fn get_all(&mut self, keys: &[Key]) -> io::Result<Vec<Result<Read, ClientError>>> {
         let answers = match self.recorder.clone() {
             None => self.answers(keys)?,
-            // A recorded history allows one request at a time for each client, so send them one by
-            // one.
+            // In a recorded history each client may have only one request in flight, so send the
+            // gets one by one.
             Some(recorder) => {
                 let mut answers = Vec::new();
                 for key in keys {

@@ -40,7 +40,8 @@ impl Client {
         self.levels.write = level.into();
     }
 
-    /// The quorum of the next put or get.
+    /// Returns the quorum to request in the next put (if `is_put`) or get, including the
+    /// consistency level that the caller has set.
     pub(super) fn quorum(&self, is_put: bool) -> Option<Quorum> {
         Quorum::of_request(self.quorum, if is_put { self.levels.write } else { self.levels.read })
     }

@@ -56,8 +56,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use suspects::suspects;
 
-/// The default time to wait for an answer. It is longer than a coordinator takes to ask the owners
-/// and then the fallbacks, so the coordinator's own verdict arrives first.
+/// The default time to wait for an answer. A coordinator needs less time than this to ask the
+/// owners and then the fallbacks. So the client receives the coordinator's answer, even a failure,
+/// before the client times out.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client of a cluster.
@@ -77,13 +78,13 @@ pub struct Client {
     nodes: Vec<SocketAddr>,
     /// The node that was asked last, or that [`Client::next_node`] has chosen.
     current: SocketAddr,
-    /// The node that a request goes to first, unless it is a suspect.
+    /// The node that the client tries first, unless the client suspects that node to be down.
     preferred: SocketAddr,
     /// When each node last answered. A node is removed if it lets a request time out.
     heard: BTreeMap<SocketAddr, Instant>,
     /// How long the latest ping took.
     round_trip: Duration,
-    /// The latency of requests, smoothed.
+    /// A moving average of the latency of requests.
     usual: Duration,
     /// Whether the client has compared its clock with a node's, to correct its session ids.
     knows_clock: bool,
@@ -99,7 +100,7 @@ pub struct Client {
     /// The id of the latest request.
     last: RequestId,
     recorder: Option<Recorder>,
-    /// The put in flight that has been recorded, and whose answer is still to be recorded.
+    /// The put that was written to the history file as sent, and whose answer is not recorded yet.
     recorded: Option<recorder::Open>,
 }
 
@@ -111,7 +112,7 @@ impl Client {
     pub fn connect(nodes: &[SocketAddr]) -> Result<Client, ClientError> {
         let first = nodes.first().ok_or(ClientError::NoNodes)?;
         let session = Session::new();
-        // This machine may lack IPv6, or IPv4.
+        // This machine may support only IPv4 or only IPv6, so try the other addresses if one fails.
         let other = |error| nodes.iter().find_map(|node| Caller::towards(*node).ok()).ok_or(error);
         Ok(Client {
             caller: Caller::towards(*first).or_else(other).map_err(ClientError::Io)?,
@@ -150,7 +151,7 @@ impl Client {
         self
     }
 
-    /// Asks for a strict or sloppy quorum, whatever the cluster's default is.
+    /// Makes all requests use `quorum` (strict or sloppy) instead of the cluster's default.
     #[must_use]
     pub fn with_quorum(mut self, quorum: Quorum) -> Client {
         self.quorum = Some(quorum);
@@ -205,7 +206,8 @@ impl Client {
         self.current
     }
 
-    /// The nodes to ask for `key`, in this order. Fetches the layout first if it is due.
+    /// Returns the nodes to ask for `key`, in the order in which to try them. First fetches the
+    /// layout if it is time to refresh it.
     fn candidates(&mut self, key: &Key, is_put: bool) -> std::io::Result<Vec<SocketAddr>> {
         self.poll_layout()?;
         let is_local = self.level(is_put).is_some_and(Level::is_local);
@@ -233,7 +235,7 @@ impl Client {
         Ok(nodes)
     }
 
-    /// Fetches the layout if it is due, from a node that is alive.
+    /// Fetches the layout from a live node, if it is time to refresh the layout.
     fn poll_layout(&mut self) -> std::io::Result<()> {
         let draw = |count| rand::random_range(0..count);
         let due =
@@ -273,15 +275,16 @@ impl Client {
         Ok(Some(id))
     }
 
-    /// Corrects the client's session ids, which are based on time, using a node's clock. A put in
-    /// flight keeps its id.
+    /// Corrects the client's session ids using a node's clock. Session ids contain a timestamp, so
+    /// they depend on the clock. A put in flight keeps its id.
     fn compare_clocks(&mut self, clock_ms: u64) {
         self.knows_clock = true;
         self.sessions.iter_mut().for_each(|session| session.compare_clocks(clock_ms));
     }
 
-    /// Makes the ids of further requests higher than `id`, so that readers can tell which of two
-    /// siblings came later. Does nothing if `id` lies further in the future than nodes allow.
+    /// Makes this client's later requests get higher ids than `id`. A reader can then tell from the
+    /// ids which of two siblings was written later. Does nothing if the timestamp in `id` is so far
+    /// in the future that nodes would refuse the new ids.
     pub fn continue_after(&mut self, id: RequestId) {
         self.sessions[0].pass(id.client);
     }

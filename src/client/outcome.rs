@@ -55,7 +55,7 @@ pub enum ClientError {
     Io(std::io::Error),
 }
 
-/// Why a put failed, and whether it may have been applied all the same.
+/// Why a put failed, and whether it may have been applied despite the failure.
 #[derive(Debug, thiserror::Error)]
 pub enum PutError {
     /// The put was not applied, and never will be.

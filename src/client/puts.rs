@@ -1,5 +1,5 @@
-//! Puts. A put goes to a second node only after the first has refused it, so it has at most one
-//! coordinator.
+//! Puts. The client sends a put to a second node only after the first node has refused it, so each
+//! put has at most one coordinator.
 //!
 //! Each put in flight has its own session, because a node ignores a put that arrives after a later
 //! put of the same session.
@@ -49,9 +49,9 @@ fn copy(error: &io::Error) -> io::Error {
 }
 
 impl Client {
-    /// Writes a key (paper §4.1), and returns the replicas that hold it. With a context the put
-    /// replaces the versions that the context's get returned. Without one it replaces nothing, and
-    /// becomes a sibling of what is there.
+    /// Writes a key (paper §4.1), and returns the replicas that hold it. Pass the context from an
+    /// earlier get to replace the versions that this get returned. Without a context, the put
+    /// replaces nothing and becomes a sibling of the existing versions.
     ///
     /// # Errors
     /// [`PutError`] says whether the put was certainly not applied.
@@ -83,15 +83,16 @@ impl Client {
         self.put_all_while(puts, &|| true)
     }
 
-    /// Like [`Client::put_all`], but asks `is_wanted` before it offers puts to a node. Once it
-    /// returns false, the remaining puts fail as refused.
+    /// Like [`Client::put_all`], but calls `is_wanted` before it sends puts to a node. If
+    /// `is_wanted` returns false, the remaining puts are not sent, and fail as refused.
     #[doc(hidden)]
     pub fn put_all_while(
         &mut self,
         puts: &[&Put],
         is_wanted: &dyn Fn() -> bool,
     ) -> Vec<(RequestId, Result<Replicas, PutError>)> {
-        // A recorded history allows one request at a time for each client, so send them one by one.
+        // In a recorded history each client may have only one request in flight, so send the puts
+        // one by one.
         if self.recorder.is_some() && puts.len() > 1 {
             return puts.iter().flat_map(|put| self.put_all_while(&[put], is_wanted)).collect();
         }
@@ -105,8 +106,9 @@ impl Client {
         outcomes
     }
 
-    /// Sends the puts to a live node, and sends those that it refuses to the next live node. Stops
-    /// when no put is left that another node might accept, or when no node is left.
+    /// Sends the puts to a live node. If that node refuses some of them, sends these to the next
+    /// live node, and so on. Stops when no node is left, or when no remaining put could succeed on
+    /// another node.
     fn offer(
         &mut self,
         puts: &[&Put],
@@ -176,8 +178,8 @@ impl Client {
         Ok(())
     }
 
-    /// Waits for the current node to answer the `open` puts. `has_choice` says that the client
-    /// knows other nodes. In that case it gives up once the node has ignored pings for half of the
+    /// Waits for the current node to answer the `open` puts. If the client knows other nodes
+    /// (`has_choice`), it stops waiting early, when the node has not answered pings for half of the
     /// timeout.
     fn await_puts(
         &mut self,

@@ -1,7 +1,7 @@
 //! Records the requests and answers of clients, so that `dynamo audit --history` can check them.
 //!
 //! The file has one JSON object for each call and each answer, in the order in which they happened.
-//! Every line is written at once, so a client that is killed loses at most its last one.
+//! Lines are not buffered, so a client that is killed loses at most its last line.
 //! `docs/formats.md` explains the keys.
 
 use crate::wire::now_us;
@@ -80,8 +80,9 @@ impl Recorder {
         Recorder { client: client.into(), ..self.clone() }
     }
 
-    /// Marks the following gets as final. Call this only when all faults and writes have ended and
-    /// the replicas have converged. If a final get misses a write, the write is lost.
+    /// Marks the following gets as final reads. The history checker reports an acknowledged write
+    /// as lost if a final read misses it. So call this only when all faults and writes have ended
+    /// and the replicas have converged.
     #[must_use]
     pub fn of_final_reads(self) -> Recorder {
         Recorder { is_final: true, ..self }

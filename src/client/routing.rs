@@ -31,9 +31,11 @@ pub(super) struct Routing {
     known: Option<Known>,
     /// When to ask for the layout next.
     due: Instant,
-    /// A node that has answered with a newer layout than this client's. The next poll goes to it.
+    /// A node whose answer showed that it has a newer layout than this client. The client sends its
+    /// next request for the layout to this node.
     ahead: Option<SocketAddr>,
-    /// Nodes that did not answer, and until when they are asked last.
+    /// Nodes that did not answer, each with a deadline. Until its deadline, the client tries such a
+    /// node only after all other nodes.
     silent: BTreeMap<SocketAddr, Instant>,
     refreshes: u64,
 }
@@ -43,10 +45,12 @@ pub(super) struct Routing {
 struct Known {
     membership: Arc<Membership>,
     view: View,
-    /// The ring of the layout that gets use in the present phase.
+    /// The ring that gets are routed by. During a layout change, the phase of the change decides
+    /// whether this is the old or the new ring.
     gets: Ring,
-    /// The ring that puts are routed by. During a layout change puts need a quorum in both layouts.
-    /// The client uses the new one, because its owners keep their keys after the change.
+    /// The ring that puts are routed by. During a layout change, a put needs a quorum in both
+    /// layouts. The client routes by the new layout, because the owners in that layout keep their
+    /// keys after the change.
     puts: Ring,
     addresses: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
 }
@@ -61,8 +65,8 @@ impl Known {
         Known { view, gets: Ring::new(read), puts: Ring::new(next), addresses, membership }
     }
 
-    /// Whether to replace this membership by `membership`: yes, unless that one is an older
-    /// membership of the same cluster.
+    /// Whether `membership` should replace the one that the client knows. It should, unless it
+    /// belongs to the same cluster and is older.
     fn gives_way_to(&self, membership: &Membership) -> bool {
         self.membership.cluster() != membership.cluster()
             || !membership.view().is_before(&self.view)
@@ -109,12 +113,13 @@ impl Routing {
         self.silent.remove(&node);
     }
 
-    /// Compares the `view` in an answer from `node` with this client's view. If it is newer, the
-    /// client asks that same node for the layout at once, because other nodes may not have it yet.
-    /// If the view is only the next stage of a known change, the client computes the layout itself.
+    /// Handles the `view` (the layouts in use) that `node` reported in an answer. If that view is
+    /// newer than the client's, the client immediately asks `node` for the layout, because other
+    /// nodes may not have it yet. If the view is only the next stage of a change that the client
+    /// knows, the client computes the layout itself.
     pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
         let Some(known) = &self.known else { return };
-        // A different view that is not older is newer, or belongs to another cluster.
+        // If the view differs and is not older, then it is newer or it belongs to another cluster.
         if view != known.view && !view.is_before(&known.view) && self.ahead.is_none() {
             tracing::debug!("{node} acts on {view}, this client on {}", known.view);
             match known.membership.advance() {
@@ -124,8 +129,8 @@ impl Routing {
         }
     }
 
-    /// The node to ask for the layout, if it is due. `draw` returns a random number below its
-    /// argument.
+    /// Returns the node to ask for the layout, or `None` if it is not yet time to ask. `draw(n)`
+    /// must return a random number below `n`.
     pub(super) fn next_poll(
         &mut self,
         others: &[SocketAddr],
@@ -156,7 +161,7 @@ impl Routing {
         }
     }
 
-    /// Records the addresses of members that have moved away from their address in the layout.
+    /// Records the new addresses of members whose address differs from the one in the layout.
     pub(super) fn follow(&mut self, moved: BTreeMap<NodeId, SocketAddr>) {
         let Some(known) = &mut self.known else { return };
         known.addresses.extend(moved.into_iter().map(|(node, address)| (node, [address].into())));

@@ -1,8 +1,8 @@
 //! Request ids that are never reused.
 //!
 //! A node ignores a put if its session has already reached the put's sequence number, so that a
-//! repeated message is not coordinated twice. An id that is given twice would therefore make a node
-//! drop a put silently.
+//! repeated message is not coordinated twice. If a client reused an id, the node would therefore
+//! drop the new put silently.
 //!
 //! A session's id is the time at which the session began, followed by random bits. A node that has
 //! lost its session records refuses all sessions that began before the loss.
@@ -15,22 +15,24 @@ use dynamo_shell::wire::{
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// When a node tells many clients to use later sessions, each picks a start within this many
-/// milliseconds. Otherwise two of them could pick the same id.
+/// Session ids contain a start time. When a node tells many clients to start later sessions, each
+/// client picks a random start time in a window of this many milliseconds. Otherwise two clients
+/// could pick the same id.
 const SPREAD_MS: u64 = 4096;
 
 const _: () = assert!(SPREAD_MS < MAX_SESSION_LEAD_MS, "nodes would refuse these sessions");
 
-/// The client keeps its own time if its clock differs from a node's by at most this much, plus
-/// `SPREAD_MS`.
+/// The client does not correct its clock if it differs from a node's clock by at most
+/// `MAX_DIFFERENCE_MS + SPREAD_MS` milliseconds.
 const MAX_DIFFERENCE_MS: u64 = 1000;
 
-/// How long a client uses a session for puts. A node with too many sessions forgets the oldest, and
-/// cannot tell any more whether it has applied their puts.
+/// How long a client uses one session for puts before it starts a new one. Old sessions are risky:
+/// a node with too many sessions forgets the oldest ones, and then cannot tell whether it has
+/// applied their puts.
 const MAX_AGE_MS: u64 = 10_000;
 
-/// A client session. Its id grows with the time at which it began; its requests are numbered from
-/// 1.
+/// A client session. A session that starts later has a higher id. The requests of a session are
+/// numbered from 1.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     id: RequestId,
@@ -68,8 +70,8 @@ impl Session {
     /// Continues as a new session with a higher id.
     pub(super) fn renew(&mut self) {
         let fresh = beginning_at(self.now_ms());
-        // Within one millisecond, or after the clock went back, the random bits could give a
-        // smaller id.
+        // The fresh id may be lower than the current id, if both are from the same millisecond or
+        // the clock went back. So use at least the current id plus one.
         let client = fresh.max(ClientId(self.id.client.0.saturating_add(1)));
         self.id = RequestId { client, sequence: 0 };
     }
@@ -83,7 +85,8 @@ impl Session {
         }
     }
 
-    /// Moves to a session id that is not lower than `other`, unless nodes would refuse that id.
+    /// Switches to a session id that is at least `other`. Does nothing if that id would be so far
+    /// in the future that nodes refuse it.
     pub(super) fn pass(&mut self, other: ClientId) {
         let begins = self.now_ms().max(session_started_ms(other) + 1);
         if self.id.client < other && begins < self.now_ms() + 2 * SPREAD_MS {
@@ -102,9 +105,9 @@ impl Session {
         self.id = RequestId { client: beginning_at(begins), sequence: 0 };
     }
 
-    /// Starts a new session with an id above `after`, because a node has refused the current one.
-    /// Also corrects the clock if the node would refuse a session that begins now, as too old or as
-    /// lying in the future.
+    /// Starts a new session with an id above `after`, because a node has refused the current
+    /// session. Also corrects the client's clock if needed: with a wrong clock, the node would
+    /// refuse the new session too, as too old or as starting in the future.
     pub(super) fn renew_after(&mut self, after: ClientId) {
         let was_in_the_future = self.id.client > after;
         if was_in_the_future || self.now_ms() <= session_started_ms(after) {
@@ -115,9 +118,9 @@ impl Session {
     }
 }
 
-/// A new session id for this time, in milliseconds since 1970. A process can begin hundreds of
-/// sessions in one millisecond, and random bits would collide. So the low bits are a counter with a
-/// random start and a random odd step.
+/// Returns a new id for a session that starts at `ms` (milliseconds since 1970). A process can
+/// start hundreds of sessions in one millisecond, so random low bits would collide. Instead, the
+/// low bits come from a counter with a random start and a random odd step.
 fn beginning_at(ms: u64) -> ClientId {
     static COUNTER: LazyLock<(AtomicU64, u64)> =
         LazyLock::new(|| (AtomicU64::new(rand::random()), rand::random::<u64>() | 1));

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// Interval between pings to a suspect. No request waits for them.
+/// The interval between pings to a suspected node. Requests never wait for these pings.
 const PROBE_EVERY: Duration = Duration::from_millis(250);
 
 /// A suspect is forgotten if no client has pinged it for this long.

@@ -14,9 +14,9 @@ use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// The client pings a node once a request has waited this long, plus twice the usual latency.
-/// Without that margin, pings and repeated gets would add load to a busy cluster. The interval
-/// doubles after each ping.
+/// The client pings a node when a request has waited for this time plus twice the average latency.
+/// Without the added latency, pings and repeated gets would add load to a busy cluster. The
+/// interval doubles after each ping.
 const PING_AFTER: Duration = Duration::from_millis(10);
 
 /// The longest interval between pings to a node that a request waits for.
@@ -38,7 +38,8 @@ const FRESH_FOR: Duration = Duration::from_millis(50);
 pub(super) struct Watch {
     pub(super) node: SocketAddr,
     pub(super) began: Instant,
-    /// Distinguishes this watch's pongs from old ones that are still in the socket.
+    /// Sent with each ping, so that the client can tell the replies (pongs) to these pings from old
+    /// replies that are still in the socket.
     nonce: u64,
     next_ping: Instant,
     interval: Duration,
@@ -115,7 +116,8 @@ impl Client {
                     // have paused.
                     self.round_trip = (now - since).min(2 * self.round_trip + PING_AFTER);
                 }
-                // Ignore the clock in a late pong: its time is out of date.
+                // Use the node's time only from the first pong or from a prompt one. The time in a
+                // late pong is out of date.
                 if !self.knows_clock || now < watch.began + PING_TIMEOUT {
                     self.compare_clocks(clock_ms);
                 }
@@ -133,8 +135,8 @@ impl Client {
         Ok(event)
     }
 
-    /// When to stop waiting for a node. A node that has never answered gets only the time for a
-    /// ping.
+    /// Returns the time at which to stop waiting for the watched node. If the client has not heard
+    /// from that node, it waits only for the ping timeout instead of the full request timeout.
     pub(super) fn deadline(&self, watch: &Watch) -> Instant {
         let round_trips = if self.is_sealed { 2 } else { 1 };
         match self.heard.contains_key(&watch.node) {
@@ -143,9 +145,9 @@ impl Client {
         }
     }
 
-    /// Finds a live node, removes it from `nodes` and returns it. Pings the nodes in order, adding
-    /// the next node whenever the previous one becomes a suspect. If no node answers, `nodes` ends
-    /// up empty.
+    /// Finds a live node, removes it from `nodes` and returns it. Pings the first node, and also
+    /// pings the next one each time a pinged node becomes a suspect. If no node answers, `nodes` is
+    /// left empty.
     pub(super) fn choose(&mut self, nodes: &mut Vec<SocketAddr>) -> Result<Option<SocketAddr>> {
         let mut watches: Vec<Watch> = Vec::new();
         loop {

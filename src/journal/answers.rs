@@ -1,4 +1,5 @@
-//! The store of a re-executed node. It replays the store's answers that the journal has recorded.
+//! The store that a node uses during replay. It answers each read with the result that the journal
+//! recorded for that read.
 
 use crate::format::{ABSENT, END, FULL, NEXT, PRESENT, ROOM, SAME, encode};
 use crate::known::{RecordCache, weight};
@@ -39,13 +40,14 @@ pub(crate) struct Tape {
     pub(crate) buffered: Vec<RecordKey>,
     /// Whether a write of the current iteration must survive a crash.
     pub(crate) is_durable: bool,
-    /// The first mismatch with the journal. All later answers are meaningless.
+    /// The first mismatch between the replay and the journal. After a mismatch, the results of this
+    /// store's reads are meaningless.
     pub(crate) trouble: Option<Mismatch>,
 }
 
 impl RecordedStore {
-    /// Creates a store that answers its first read with `membership`, which a node reads on
-    /// creation.
+    /// Creates a store whose first read returns `membership`, because a new node begins by reading
+    /// its membership record.
     pub(crate) fn new(membership: Option<&Record>) -> RecordedStore {
         let mut turn = Vec::new();
         append(membership, &mut turn);
@@ -82,8 +84,9 @@ impl Tape {
         (self.turn, self.at, self.is_durable) = (turn, at, false);
     }
 
-    /// Returns the last known content of a record that the current step has not written. Also looks
-    /// in the step's reads, because the cache omits large records.
+    /// Returns the last known content of a record. The current step must not have written the
+    /// record. If the cache lacks the record, looks in the step's reads, because large records are
+    /// not cached.
     fn latest(&self, name: &RecordKey) -> Option<&Content> {
         let read = || self.reads.iter().find(|read| read.0 == *name).map(|read| &read.1);
         self.known.get(name).or_else(read)
@@ -102,7 +105,8 @@ impl Tape {
         self.decode()
     }
 
-    /// Ends a step: compares its effects and writes with those of the node.
+    /// Ends a replayed step. Compares the step's effects and writes with the recorded ones, and
+    /// returns the mismatch, if any.
     pub(crate) fn end(&mut self, effects: &Effects) -> Option<Mismatch> {
         if self.trouble.is_some() {
             return self.trouble.take();
@@ -148,7 +152,8 @@ impl Tape {
         Some(content)
     }
 
-    /// Caches the content of a record as the recorder does, and returns the previous content.
+    /// Caches the content of a record, and returns the previous content. Follows the same caching
+    /// rules as the recorder that wrote the journal.
     fn keep(&mut self, name: &RecordKey, content: Content) -> Option<Content> {
         match weight(content.as_deref()) {
             bytes @ ..=MAX_KNOWN_RECORD => self.known.set(name.clone(), bytes, content),
@@ -156,8 +161,8 @@ impl Tape {
         }
     }
 
-    /// Passes `answer` through. If it is `None`, records a mismatch: the replayed core reads the
-    /// store differently than the recorded node did.
+    /// Returns `answer` unchanged. If it is `None`, also records a mismatch, because the replayed
+    /// node has made a store read that the recorded node did not make.
     fn or_note<T>(&mut self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && self.trouble.is_none() {
             self.trouble = Some(Mismatch::Questions);
@@ -191,8 +196,8 @@ impl Tape {
     }
 }
 
-/// Whether two contents of a record are equal, ignoring Merkle trees. Tree records change without
-/// recorded writes when their keys change, and they are gone after a restart.
+/// Whether two contents of a record are equal, ignoring Merkle trees. Trees are ignored because the
+/// journal does not record their updates, and a restart discards them.
 fn is_same(known: &Content, now: &Content) -> bool {
     let without_trees = |content: &Content| match content.as_deref() {
         Some(Record::Tree(_)) => None,

@@ -1,9 +1,9 @@
 //! Writes a node's journal as files of limited size, called segments, in one folder. The oldest
 //! segments are deleted to make room.
 //!
-//! One system call for each event-loop iteration would cost a node that serves gets a quarter of
-//! its CPU time. So iterations that accept no put and change nothing on disk are buffered and
-//! written together. `kill -9` can lose only the last of them.
+//! If a node that serves gets made one system call for each event-loop iteration, these calls would
+//! take a quarter of its CPU time. So iterations that accept no put and change nothing on disk are
+//! buffered and written together. `kill -9` can lose only these buffered iterations.
 
 use crate::format::{Checkpoint, FRAME_BYTES, Header, MAGIC};
 use std::fs::{self, File};
@@ -14,10 +14,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The file extension of a segment.
 pub const ENDING: &str = "journal";
 
-/// Into how many segments a full journal is divided. The oldest is deleted to make room.
+/// The number of segments (files) in a full journal. The oldest segment is deleted to make room.
 const SEGMENTS: u64 = 4;
 
-/// Most bytes that may stay buffered before they are written to the file.
+/// The maximum number of buffered bytes. Above it, the buffer is written to the file.
 const MAX_WAITING_BYTES: usize = 64 << 10;
 
 /// How long bytes may stay buffered, in microseconds. The first iteration after this time writes
@@ -40,8 +40,8 @@ pub struct Files {
 }
 
 impl Files {
-    /// A journal in `folder` of at most `limit` bytes, plus at most one iteration. It continues the
-    /// segments of earlier runs.
+    /// Creates a journal in `folder`. Its size is at most `limit` bytes, plus the data of one
+    /// event-loop iteration. New segments are numbered after those that earlier runs have left.
     pub fn new(folder: &Path, header: Header, limit: u64) -> Files {
         Files {
             folder: folder.into(),
@@ -54,8 +54,8 @@ impl Files {
         }
     }
 
-    /// Begins a segment, and deletes the oldest ones if they take too much room. `inputs` is the
-    /// number of inputs before it.
+    /// Starts a new segment (file), and deletes the oldest segments if the journal is too large.
+    /// `inputs` is the number of inputs that the node handled before the new segment.
     pub(crate) fn begin(&mut self, checkpoint: &Checkpoint, inputs: u64) -> io::Result<()> {
         fs::create_dir_all(&self.folder)?;
         let old = self.old()?;

@@ -68,19 +68,20 @@ pub struct Header {
     pub run: u64,
     /// The number of this segment among all that the node has written.
     pub segment: u64,
-    /// How many inputs of the run come before this segment.
+    /// The number of inputs that the node's process handled before this segment began.
     pub inputs: u64,
     /// The table `[cluster]` of the node.
     pub settings: Settings,
     /// The layout on which the cluster was founded.
     pub founding: Layout,
-    /// The `name` of the cluster. It is part of the cluster's identity, which the core writes and
-    /// sends.
+    /// The `name` of the cluster. Replay needs it, because the name is part of the cluster's
+    /// identity, and that identity appears in the node's records and messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
     /// Whether the node gossips.
     pub gossip: bool,
-    /// For each protocol decision that can re-create a known bug, the name of the selected choice.
+    /// The node's policy: the switches that can re-create known bugs. Maps the name of each switch
+    /// to the name of its selected choice.
     pub policy: BTreeMap<String, String>,
 }
 
@@ -116,8 +117,8 @@ impl Header {
         })
     }
 
-    /// The configuration of the node; `None` if this program does not know one of its settings or
-    /// decisions.
+    /// Returns the node's configuration. Returns `None` if the header names a setting or a policy
+    /// switch that this build does not know.
     pub fn config(&self) -> Option<Arc<Config>> {
         let mut policy = Policy::default();
         if !self.policy.iter().all(|(decision, choice)| policy.choose(decision, choice)) {

@@ -15,12 +15,13 @@ use dynamo_protocol::membership::View;
 use dynamo_protocol::message::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The minimum number of sent messages that are remembered.
+/// The number of recently sent messages that the join remembers at least, so that it can match them
+/// with their receipts.
 const MESSAGES: usize = 1 << 18;
 
-/// How long a received message waits for its send to appear in the sender's journal, in
-/// microseconds of journal time. After that, the send counts as missing. The value must exceed the
-/// longest message delay.
+/// How long the join waits for the send of a received message to appear in the sender's journal, in
+/// microseconds of journal time. After that, the join treats the send as missing. The value must
+/// exceed the longest message delay.
 const PATIENCE_US: u64 = 10_000_000;
 
 /// An iterator that merges the replayed runs of several nodes into one sequence. Each item is an
@@ -40,8 +41,8 @@ struct Node<R> {
 }
 
 impl<R: Iterator<Item = Event>> Joined<R> {
-    /// Joins these runs. A node's journal may be missing: its messages are then accepted without a
-    /// matching send.
+    /// Joins the replayed `runs` of several nodes. If a node has no run here, the messages from
+    /// that node are accepted without a matching send.
     pub fn new(runs: impl IntoIterator<Item = (NodeId, R)>) -> Joined<R> {
         let nodes = runs.into_iter().map(|(id, run)| {
             let mut node = Node { id, run, head: None, awaits: None };
@@ -56,8 +57,8 @@ impl<R: Iterator<Item = Event>> Joined<R> {
     fn waits(&self, node: &Node<R>) -> bool {
         let Some((hash, from)) = node.awaits else { return false };
         let may_send = |sender: &Node<R>| {
-            // `kill -9` can lose the last iterations of a journal. If the sender restarts next, the
-            // missing send will never appear, so do not wait for it.
+            // If the sender's next event is a restart, do not wait. `kill -9` may have lost the end
+            // of its journal, and the missing send would then never appear.
             let patience = if sender.starts_again() { 0 } else { PATIENCE_US };
             sender.id == from
                 && sender.head.is_some()
@@ -109,7 +110,8 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
 
     fn next(&mut self) -> Option<(usize, Event)> {
         let left = self.nodes.iter().enumerate().filter(|(_, node)| node.head.is_some());
-        // If every node waits, a send is missing from the journals. Then the timestamps decide.
+        // Prefer a node that does not wait for a send. If all nodes wait, a send is missing from
+        // the journals, so pick the earliest timestamp.
         let (at, _) = left.min_by_key(|(_, node)| (self.waits(node), node.time_us()))?;
         let event = self.nodes[at].advance()?;
         if let Event::Step(step) = &event {
@@ -165,7 +167,7 @@ mod tests {
         let one =
             || vec![step(5, Some((0, 7)), None), step(6, None, Some((0, 8))), step(7, None, None)];
         assert_eq!(order(vec![(0, zero()), (1, one())]), [0, 1, 1, 1, 0]);
-        // Without the sender's journal, the clocks decide.
+        // If the sender's journal is missing, the steps are ordered by their timestamps alone.
         assert_eq!(order(vec![(2, zero()), (1, one())]), [1, 1, 1, 0, 0]);
     }
 

@@ -4,8 +4,9 @@ use dynamo_protocol::store::Record;
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
-/// A bounded cache of the latest content of each record. It has two generations. When the young
-/// generation is full, it replaces the old one, whose entries are dropped.
+/// A bounded cache of the latest content of each record. Entries are kept in two generations, young
+/// and old. When the young generation is full, the old generation is dropped and the young one
+/// takes its place.
 pub(crate) struct RecordCache<K, V> {
     young: HashMap<K, V, Quick>,
     old: HashMap<K, V, Quick>,
@@ -17,8 +18,8 @@ pub(crate) struct RecordCache<K, V> {
 /// The minimum weight of a record, in bytes.
 pub(crate) const LEAST: usize = 64;
 
-/// The weight of a record in the cache, in bytes. It only has to approximate the record's memory,
-/// but must be equal in the writer and the reader of a journal.
+/// Returns the approximate size of a record in bytes, for the cache's size limit. The result need
+/// not be exact, but recording and replay must compute the same value.
 pub(crate) fn weight(record: Option<&Record>) -> usize {
     match record {
         Some(Record::Object(object)) => 4 * LEAST + object.value_bytes(),
@@ -28,8 +29,8 @@ pub(crate) fn weight(record: Option<&Record>) -> usize {
     }
 }
 
-/// A fast hasher whose hashes never leave the process. It is several times faster than encoding and
-/// then hashing a record, and collisions are no more likely.
+/// A fast hasher for hashes that never leave the process. Hashing a record with it is several times
+/// faster than encoding the record and hashing the bytes, and gives no more collisions.
 pub(crate) type Quick = BuildHasherDefault<Folded>;
 
 /// The state of the `Quick` hasher. For each input word it computes a 128-bit product and XORs the

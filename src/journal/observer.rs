@@ -17,7 +17,8 @@ pub struct Replayed<'a> {
     /// journal recently is reported as absent. That is safe: the step did not read the record, so
     /// it would behave the same without it.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
-    /// The written records that a crash can undo.
+    /// The records that the step has written without durability, so that a crash can undo the
+    /// writes.
     pub buffered: &'a [RecordKey],
 }
 

@@ -44,20 +44,22 @@ pub struct Recorder<S> {
 /// The journal data that is being collected for the current event-loop iteration.
 struct Tape {
     files: Files,
-    /// Whether the node is handling an input. Reads by others, such as status requests, are not
-    /// recorded.
+    /// Whether the node is handling an input. Store reads at other times, for example for status
+    /// requests, are not recorded.
     is_on: bool,
     /// The frame of this iteration: space for its header, followed by the inputs so far.
     turn: Vec<u8>,
     /// Writes and effects of the current input.
     outcome: Vec<u8>,
-    /// The hash of each record's latest content, by the hash of its name.
+    /// Maps the hash of each record's name to the hash of the record's latest content.
     known: RecordCache<u64, u64>,
-    /// Whether this iteration must be written at once: it writes a record, or starts a put that
-    /// other nodes may store first.
+    /// Whether this iteration must be written to the journal file without buffering. That is the
+    /// case if the iteration writes a record, or starts a put that other nodes may store before
+    /// this node.
     is_urgent: bool,
     inputs: u64,
-    /// The number of inputs at which the memory is hashed again.
+    /// When the count of inputs reaches this number, the journal records the next hash of the
+    /// node's memory.
     next_hash: u64,
     /// The number of the last store commit that the journal has recorded.
     commit: u64,
@@ -116,7 +118,7 @@ pub fn end_turn<S: Store>(
 ) -> io::Result<()> {
     let Some(tape) = node.store_mut().tape.take() else { return Ok(()) };
     let mut tape = tape.into_inner();
-    // A compaction commits without an input.
+    // Also record an iteration that has a commit but no input. A compaction causes such commits.
     let has_committed = std::mem::replace(&mut tape.commit, commit) != commit;
     if has_committed || tape.turn.len() > FRAME_BYTES + TURN_BYTES {
         let hash = if tape.inputs >= tape.next_hash {
@@ -259,8 +261,8 @@ impl<S: Store> Store for Recorder<S> {
     }
 
     fn root(&self, range: RangeId) -> Hash {
-        // While recording, compute the root from records: a replay has only the records that were
-        // read.
+        // While recording, compute the root hash by reading the tree's records, so that the reads
+        // appear in the journal. A replay has no other source for the root.
         if self.tape.is_some() { merkle::root(self, range) } else { self.store.root(range) }
     }
 

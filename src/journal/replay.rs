@@ -41,7 +41,7 @@ pub struct Difference {
     pub what: Mismatch,
     /// The step, with the effects and writes of the re-executed core.
     pub step: Step,
-    /// The unfinished requests before and after the step.
+    /// The node's unfinished requests: first the list before the step, then the list after it.
     pub pending: [Vec<RequestId>; 2],
     /// The records that the step has read from the store.
     pub reads: Vec<(RecordKey, Content)>,
@@ -50,9 +50,9 @@ pub struct Difference {
 /// How a recorded step differs from its re-execution.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mismatch {
-    /// The node's messages, answers or writes differ from the core's.
+    /// The recorded node and the re-executed core produced different messages, answers or writes.
     Outcome,
-    /// The node's reads from its store differ from the core's.
+    /// The recorded node and the re-executed core made different reads from the store.
     Questions,
     /// The store returned content that differs from what was last written or read.
     Store {
@@ -63,7 +63,7 @@ pub enum Mismatch {
         /// Its content now.
         answer: Content,
     },
-    /// The node's memory after this step differs from the core's.
+    /// After this step, the recorded node and the re-executed core have different in-memory state.
     Memory,
     /// The node restarted on a store that lacks a durable commit, and did not notice.
     OldStore {
@@ -87,8 +87,9 @@ pub struct Replay {
     commit: u64,
     /// The last commit that no crash can undo.
     durable: u64,
-    /// Set if the node restarted on a store that lacks a durable commit. The next start reports
-    /// this mismatch, unless the node has itself noticed the data loss.
+    /// Set if the node restarted on a store that lacks a durable commit. The replay reports this
+    /// mismatch when it reaches the node's start, unless that start shows that the node noticed the
+    /// data loss.
     lost: Option<Mismatch>,
 }
 
@@ -106,7 +107,8 @@ impl Replay {
     }
 
     /// Continues with the next segment of the same node. Returns `Ok(Some(reason))` if the replay
-    /// can continue, but inputs before the segment are missing or a comparison was skipped.
+    /// can continue but has a gap: either some inputs before the segment are missing, or a
+    /// comparison was skipped.
     pub fn enter(
         &mut self,
         header: &Header,
@@ -197,8 +199,9 @@ impl Replay {
         Err(Box::new(Difference { what, step, pending, reads }))
     }
 
-    /// Handles a start of the node's process. Only a restart on the same disk requires the store to
-    /// keep its content.
+    /// Handles a start of the node's process. After a normal restart, the store must still have its
+    /// earlier content, so this returns any loss that was found. After any other kind of start, the
+    /// replay forgets what it knew about the store.
     fn starts(&mut self, start: Start) -> Option<Mismatch> {
         if matches!(start, Start::Restart { .. }) {
             return self.lost.take();

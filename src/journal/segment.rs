@@ -35,8 +35,8 @@ pub enum SkipReason {
          ran without one, so what its store held is not compared"
     )]
     OtherCommit,
-    /// A different version of the core, with this hash, wrote the segment, and it behaves
-    /// differently from this build's core.
+    /// The segment was written by a different version of the protocol core, which behaves
+    /// differently from this build. The field is the hash of that version's source code.
     #[error(
         "was written by another version of the core ({0}, this is {CORE}), which does something else, so it cannot be \
          judged; use the `dynamo` that ran the node"
@@ -112,7 +112,7 @@ impl<R: Read> Segment<R> {
 
 /// The content of the next frame; `None` at the end. `at` is the position in the file.
 fn frame(from: &mut impl Read, at: &mut u64) -> Result<Option<Vec<u8>>, SkipReason> {
-    // A length in a damaged file must not cause an allocation larger than the file.
+    // The length in a damaged file can be huge, so never allocate more than the file really holds.
     let mut read = |bytes: u64| {
         let mut content = Vec::new();
         from.by_ref().take(bytes).read_to_end(&mut content).map(|_| content)

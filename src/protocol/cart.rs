@@ -46,7 +46,8 @@ pub struct NotACart;
 /// The contents of a cart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Contents {
-    /// Each add, and whether it was removed. An add without a tag is never marked as removed.
+    /// Each add (an item and its tag), and whether it was removed. An add without a tag is never
+    /// marked as removed.
     adds: BTreeMap<(String, Option<Tag>), bool>,
 }
 

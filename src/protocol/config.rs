@@ -11,7 +11,7 @@ use crate::versions::Versioning;
 use alloc::format;
 use alloc::sync::Arc;
 
-/// The configuration of a node. It does not change while the node runs, and is no part of the
+/// The configuration of a node. It does not change while the node runs, and is not part of the
 /// node's state.
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -19,7 +19,7 @@ pub struct Config {
     /// Whether nodes gossip about the layouts (paper §4.8).
     gossip: bool,
     policy: Policy,
-    /// Whether pages and batches hold one item each.
+    /// Whether each page or batch of background work holds only one item. Models use this.
     has_small_batches: bool,
     ring: Arc<Ring>,
     founding: Option<Arc<Membership>>,
@@ -57,9 +57,9 @@ impl Config {
         layout: Layout,
     ) -> Result<Config, Problem> {
         let config = Config::new(settings, Ring::new(&layout))?;
-        // These settings and the founding layout identify the cluster: nodes that disagree on
-        // owners, quorums or the order of versions must not work together. Every other setting
-        // belongs to one node and may change at each start.
+        // These settings and the founding layout form the cluster's identity, because nodes that
+        // disagree on owners, quorums or the order of versions must not work together. All other
+        // settings may differ between nodes, and may change at each start.
         let shared = (settings.r, settings.w, settings.versioning, settings.quorum);
         let founding = match name {
             Some(name) => Membership::founding(layout, &(shared, name)),
@@ -80,15 +80,15 @@ impl Config {
         Config { policy, ..self }
     }
 
-    /// Limits each page and batch to one item. A model with only two keys then exercises the code
-    /// that continues with the next page or batch.
+    /// Limits each page and batch of background work to one item. With this limit, two keys are
+    /// enough for a model to reach the code that continues with the next page or batch.
     #[doc(hidden)]
     #[must_use]
     pub fn with_small_batches(self) -> Config {
         Config { has_small_batches: true, ..self }
     }
 
-    /// The size of a page or batch whose usual size is `limit`.
+    /// Returns the maximum number of items in a page or batch: `limit`, or 1 with small batches.
     pub(crate) fn batch(&self, limit: usize) -> usize {
         if self.has_small_batches { 1 } else { limit }
     }

@@ -37,27 +37,28 @@ pub enum Input {
     },
     /// A timer that the node has set fires. The node ignores a timer that is no longer needed.
     Timer(Timer),
-    /// The clock was corrected. A clock that ran ahead can make the node refuse sessions whose ids
-    /// still lie in the future. After this input it accepts sessions after `latest` again.
+    /// The node's clock was corrected. While the clock ran ahead, the node may have marked future
+    /// session ids as forgotten, so that it refuses new sessions. After this input, the node again
+    /// accepts all sessions with ids above `latest`.
     Clock {
-        /// The highest id that a client session can have by now.
+        /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
     },
     /// An operator gives a command. [`crate::node::Node::check_command`] says beforehand whether
     /// the node accepts it.
     Operator(Command),
-    /// The disk may be a restored backup: the node asks its neighbours, and serves no requests
-    /// until they answer. A shell gives this input right after [`Input::Start`], unless it knows
-    /// that the disk is up to date.
+    /// Starts the check whether the disk is a restored backup. The node asks its neighbours, and
+    /// serves no requests until they answer. The shell sends this input right after
+    /// [`Input::Start`], unless it knows that the disk is up to date.
     Verify {
-        /// A random incarnation, which the node takes if the disk is old. If the preceding start
-        /// began a new incarnation, pass that one.
+        /// A random incarnation that the node switches to if the disk turns out to be a backup. If
+        /// the preceding start already began a new incarnation, pass that incarnation.
         life: Incarnation,
-        /// The highest id that a client session can have by now.
+        /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
     },
-    /// Raise the node's rollback counters, so that it detects the restore of any backup made before
-    /// now.
+    /// Makes the node raise its rollback counters, which its neighbours store too. If a backup made
+    /// before now is restored later, the node detects it by its lower counters.
     Mark,
     /// An operator imports an object from a backup or another cluster. An owner of the key merges
     /// it, and emits [`Note::Imported`]. The model checker never sends this input; instead, a
@@ -77,23 +78,24 @@ pub enum Input {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Start {
     /// The node starts with an empty disk in a new cluster. An operator must ask for this
-    /// explicitly, and only once: a node that bootstraps again has forgotten acknowledged writes.
+    /// explicitly, and only once. A node that bootstraps a second time would not know that it has
+    /// lost acknowledged writes.
     Bootstrap {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
     },
     /// The node starts with the disk of its previous run.
     Restart {
-        /// The highest id that a client session can have by now.
+        /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
     },
     /// The node has lost its disk, and starts with an empty one in an existing cluster. It accepts
-    /// writes at once. Its copies count for reads only after it has merged the copies of all other
-    /// owners.
+    /// writes immediately. Its copies count towards read quorums only after it has merged the
+    /// copies of all other owners.
     Amnesia {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
-        /// The highest id that a client session can have by now.
+        /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
     },
     /// The node starts with an older state of its disk: a restored backup or a damaged store. It
@@ -103,7 +105,7 @@ pub enum Start {
     Restored {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
-        /// The highest id that a client session can have by now.
+        /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
     },
 }
@@ -114,8 +116,8 @@ pub enum Start {
 pub struct Ambient {
     /// The time on the shell's clock.
     pub stamp: Stamp,
-    /// An epoch that this node has never used. If an epoch came twice, one dot could name two
-    /// writes.
+    /// An epoch number that this node has never used. If an epoch were reused, two writes could get
+    /// the same dot (version id).
     pub epoch: Epoch,
 }
 
@@ -124,9 +126,9 @@ pub struct Ambient {
 pub enum Timer {
     /// A request has not reached its quorum in time.
     Request(RequestId),
-    /// A get or sloppy put that is already answered stops waiting for the remaining replicas.
+    /// Ends the wait for the remaining replicas of a get or a sloppy put that was already answered.
     Straggler(RequestId),
-    /// Offer the given node the hints that are kept for it.
+    /// Send the given node the hints that this node keeps for it.
     Handoff(NodeId),
     /// Stop suspecting the given node, so that requests try it again (paper §4.8.3). A shell may
     /// first check whether the node is reachable.
@@ -153,12 +155,12 @@ pub enum Delay {
     Request,
     /// How long an answered request waits for the remaining replicas.
     Straggler,
-    /// The time between two offers of hints. The shell backs off while the hints' home node stays
-    /// silent.
+    /// The time between two attempts to hand off hints. The shell increases it while the owner that
+    /// the hints are meant for does not answer.
     Handoff,
     /// How long a node waits before it tries a suspect again.
     Retry,
-    /// The time between two exchanges with the same node.
+    /// The time between two anti-entropy exchanges with the same node.
     Exchange,
     /// The time between two rounds of reaping. It must be longer than the lifetime of any message:
     /// otherwise a late message can bring a deleted value back.
@@ -224,7 +226,7 @@ pub enum Note {
     FallbackPut(NodeId),
     /// A get has counted the copy of this fallback.
     FallbackRead(NodeId),
-    /// An exchange has sent an object to the given node.
+    /// Anti-entropy has sent an object to the given node.
     Exchanged(NodeId),
     /// This node is refilling and has merged all copies of the given node.
     Refilled(NodeId),
@@ -232,7 +234,7 @@ pub enum Note {
     Reaped,
     /// This node uses these layouts from now on.
     Layout(View),
-    /// A proposed change was withdrawn. This node goes on with the layout that it had.
+    /// A proposed layout change was withdrawn, so this node keeps its current layout.
     Withdrawn(View),
     /// This node has removed its copy of a key that it no longer owns.
     Dropped,
@@ -256,18 +258,18 @@ pub enum Ignored {
     BadStart,
     /// This node has already seen this put, or a later put of the same session.
     Duplicate,
-    /// The input belongs to a request, a question or a timer that is finished, or that this node
-    /// never had.
+    /// The input refers to a request, query or timer that has already finished, or that never
+    /// existed on this node.
     Stale,
-    /// The object does not fit: another versioning scheme, a malformed object, or a key that this
-    /// node does not own.
+    /// The node cannot store the object. The object is malformed, uses another versioning scheme,
+    /// or belongs to a key that this node does not own.
     ForeignObject,
     /// The key is longer than [`crate::limits::MAX_KEY_BYTES`].
     KeyTooLong,
     /// The sender is not a member of the cluster.
     Stranger,
-    /// The message is about a key that its sender or its receiver does not own, or is about to
-    /// lose.
+    /// The sender or the receiver does not own the message's key, or will lose that key in the
+    /// current layout change.
     NotAReplica,
     /// The sender uses different layouts than this node.
     OtherView,
@@ -276,8 +278,8 @@ pub enum Ignored {
     OtherCluster,
     /// The command is impossible in the node's present state.
     BadCommand,
-    /// The message brings an object to store, and the disk is full. To the sender it looks like a
-    /// lost message.
+    /// The message carries an object to store, but the disk is full. The sender gets no answer, as
+    /// if the message were lost.
     DiskFull,
     /// The node's rollback check is not finished, so the node serves no requests.
     Verifying,

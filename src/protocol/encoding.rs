@@ -40,9 +40,9 @@ impl Flavor for Append<'_> {
     }
 }
 
-/// Extends a one-byte field of a released format. Released versions never write 0 there, so the
-/// byte 0 now means that a `T` follows. Values that need no `T` keep their encoding, and therefore
-/// their hashes.
+/// A one-byte field of a released format, extended so that it can hold a `T` instead. Released
+/// versions never write 0 in this field, so the byte 0 now means that a `T` follows. Values that
+/// need no `T` are encoded as before, so their hashes do not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Extended<T> {
     Byte(u8),

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A node of the cluster. At run time the id is a random number that stays when the address
-/// changes; in the model ids are 0, 1, 2, ...
+/// The id of a node. In a real cluster it is a random number that does not change when the node's
+/// address changes. In the model, the ids are 0, 1, 2, ...
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
@@ -15,8 +15,8 @@ pub struct NodeId(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 
-/// The id of a client's request. It is never reused, because a node would take a new put with an
-/// old id for a duplicate.
+/// The id of a client's request. An id is never reused, because a node would treat a new put with
+/// an old id as a duplicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
     /// The client session that sends the request.

@@ -1,4 +1,5 @@
-//! Consistency levels: how many replicas one request waits for, and which ones count.
+//! Consistency levels: how many replicas one request waits for, and which replicas count towards
+//! that number.
 
 use crate::ids::NodeId;
 use crate::names::{Problem, unknown};
@@ -85,7 +86,8 @@ impl Quorum {
     }
 
     /// Combines a request's kind of quorum (strict or sloppy) with its consistency level. If the
-    /// level sets no count, returns `kind` unchanged, which nodes of all releases understand.
+    /// level sets no number of replicas, returns `kind` unchanged, so that nodes of older releases
+    /// can still decode the request.
     pub fn of_request(kind: Option<Quorum>, level: Level) -> Option<Quorum> {
         if level.counts().next().is_none() {
             return kind;
@@ -114,9 +116,9 @@ impl Quorum {
         matches!(self, Quorum::Sloppy | Quorum::Level(Level { is_strict: Some(false), .. }))
     }
 
-    /// Decides whether a request's level is strict or sloppy. A level that counts by zones is
-    /// always strict. Otherwise the request's choice applies, or else `usual`, the cluster's
-    /// quorum.
+    /// Decides whether a request's consistency level is strict or sloppy. A level that counts
+    /// replicas by zone is always strict. Any other level uses the request's own choice if there is
+    /// one, and otherwise `usual`, the cluster's default.
     #[doc(hidden)]
     #[must_use]
     pub fn in_cluster(self, usual: Quorum) -> Quorum {
@@ -140,7 +142,8 @@ impl Level {
         if is_put { ["w", "pw"] } else { ["r", "pr"] }
     }
 
-    /// The level as in a scenario's step, such as ` r=all pr=2`. Each word has a space before it.
+    /// Formats the level as it is written in a step of a scenario, such as ` r=all pr=2`. Each word
+    /// has a space before it.
     #[doc(hidden)]
     pub fn words(self, is_put: bool) -> String {
         let counts = Level::names(is_put).into_iter().zip([self.replicas, self.owners]);
@@ -161,8 +164,8 @@ impl Level {
         self.is_local() || self.counts().any(|count| count == Count::EachQuorum)
     }
 
-    /// Whether the level can wait for fewer than `usual` of a key's `n` replicas. A zone may have
-    /// only one of them.
+    /// Whether a request with this level may wait for fewer than `usual` of a key's `n` replicas. A
+    /// level that counts by zone may wait for only one, because a zone may have only one replica.
     #[doc(hidden)]
     pub fn can_be_below(self, usual: u8, n: u8) -> bool {
         self.replicas.is_some_and(|count| match count {

@@ -83,8 +83,8 @@ pub fn unknown(what: &str, text: &str, known: &[&str]) -> Problem {
     Problem::new(format!("{what} `{text}` is unknown"), help(text, known))
 }
 
-/// Returns advice for a user who wrote the unknown name `text`: the nearest of the `known` names,
-/// or else the whole list.
+/// Returns advice for a user who wrote the unknown name `text`. The advice suggests the most
+/// similar of the `known` names, or lists all of them if none is similar.
 pub fn help(text: &str, known: &[&str]) -> String {
     match nearest(text, known) {
         Some(name) => format!("did you mean `{name}`?"),
@@ -92,8 +92,8 @@ pub fn help(text: &str, known: &[&str]) -> String {
     }
 }
 
-/// The name that `text` is most likely a misspelling of: the nearest one, if it differs in at most
-/// a third of the letters.
+/// Returns the name that the user most likely meant by `text`. This is the most similar of `names`,
+/// provided that at most a third of the letters differ.
 pub fn nearest<'n>(text: &str, names: &[&'n str]) -> Option<&'n str> {
     let text = text.to_lowercase().replace('_', "-");
     let near = names.iter().map(|&name| (edits(&text, name), name));

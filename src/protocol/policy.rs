@@ -87,8 +87,8 @@ decisions! {
     "counter": "recorded", CounterOfCopy = "of-copy", CounterOfContext = "of-context";
 
     // Correct: after a put, the version vector has the dots of the old copy, the dots of the
-    // client's context, and the new dot.
-    // Museum bug A16: the vector also gets all earlier dots of the new version's actor.
+    // client's context, and the new dot. Museum bug A16: the vector also gets all earlier dots of
+    // the coordinator's actor, even those that the coordinator's copy has not seen.
     "claims": "known", ClaimsAllBefore = "all-before";
 
     // Correct: a put replaces the versions that its context covers.
@@ -141,8 +141,9 @@ decisions! {
     // Museum bug C2: the client is told that the put was not applied.
     "failed-put": "maybe-applied", FailedPutNotApplied = "not-applied";
 
-    // Correct: a put fails if too few replicas answer and no fallback is left.
-    // Museum bug C7: the coordinator stands in for the missing replicas, and counts once for each.
+    // Correct: a put fails if too few replicas answer and no fallback is left. Museum bug C7: the
+    // coordinator stores a hint for each missing replica, and counts each hint as an
+    // acknowledgement.
     "stand-in": "nobody", CoordinatorStandsIn = "coordinator";
 
     // Correct: read repair writes to all owners that lack part of the merged object.
@@ -196,8 +197,8 @@ decisions! {
     // Museum bug E4: gets already read from the new owners.
     "moving-reads": "present-owners", MovingReadsOfNext = "next-owners";
 
-    // Correct: the copies of an owner that is still fetching its data do not count for gets.
-    // Museum bug E4: the owner answers gets with whatever it has fetched so far.
+    // Correct: while an owner is still fetching its data, its copies do not count towards read
+    // quorums. Museum bug E4: the owner answers gets with whatever it has fetched so far.
     "while-refilling": "refuses", AnswersWhileRefilling = "answers";
 
     // Correct: two nodes compare their layouts by hash.

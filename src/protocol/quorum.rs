@@ -68,7 +68,7 @@ pub enum Standing {
     Failed,
 }
 
-/// How far a request is from one condition of its quorum.
+/// A request's progress towards one condition of its quorum: the answers that it has and needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Score {
     pub(crate) standing: Standing,
@@ -77,7 +77,7 @@ pub(crate) struct Score {
 }
 
 impl Tally {
-    /// A tally that is reached when `need` of the replicas `asked` have accepted.
+    /// Creates a tally whose quorum is reached when `need` of the `asked` replicas have accepted.
     pub fn new(need: impl Into<Need>, asked: impl IntoIterator<Item = Target>) -> Tally {
         let mut tally = Tally { need: need.into(), ..Tally::default() };
         asked.into_iter().for_each(|target| tally.ask(target));
@@ -156,9 +156,9 @@ impl Tally {
 
     /// Counts the distinct replicas among `nodes`. With several quorums, returns the lowest count.
     ///
-    /// A fallback counts as the owner that it stands in for, because after the handoff the two hold
-    /// only one copy. If a quorum needs fewer answers than [`Tally::need`], the difference is added
-    /// to its count, so that all counts can be compared with the same number.
+    /// An owner and its fallback count as one replica, because only one copy remains after the
+    /// handoff. The caller compares the result with [`Tally::need`]. So if one quorum needs fewer
+    /// answers than that, its count is raised by the difference.
     fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
         if self.homes.is_empty() && self.quorums.is_empty() {
             return nodes.count() as u8;
@@ -180,8 +180,8 @@ impl Tally {
     /// Returns how close the tally is to `demand`, one condition of a request's consistency level.
     pub(crate) fn score_for(&self, demand: &Demand) -> Score {
         let answers = |nodes: &BTreeSet<NodeId>, owner: NodeId| {
-            // A node counts for one owner only, even if a change of the layout has made a fallback
-            // an owner.
+            // Count each node for one owner only. A node that was asked as a fallback still counts
+            // as that fallback, even if a layout change has since made it an owner.
             nodes.iter().any(|&node| match self.home(node) {
                 Some(home) => demand.counts_fallbacks && home == owner,
                 None => node == owner,
@@ -202,7 +202,8 @@ impl Tally {
         self.count(self.accepted())
     }
 
-    /// The number of required answers. If two layouts differ in this, returns the larger number.
+    /// The number of required answers. If the old and the new layout need different numbers,
+    /// returns the larger one.
     pub fn need(&self) -> u8 {
         self.need.in_layout(0).max(self.need.in_layout(1))
     }

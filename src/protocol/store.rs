@@ -24,8 +24,9 @@ pub enum RecordKey {
     Session(ClientId),
     /// The object of a key that this node owns.
     Object(Key),
-    /// The last dot that this node has given to a version of the key, so that it can continue the
-    /// epoch. Local: it is never sent to another node and is not part of the Merkle trees.
+    /// The last dot that this node has issued for the key, so that the next put can continue
+    /// counting in the same epoch. The record is never sent to another node, and is not in the
+    /// Merkle trees.
     Counter(Key),
     /// A hint: an object that this node keeps for `home`, an owner of the key that did not answer
     /// (paper §4.6). It is separate from this node's own objects.
@@ -35,8 +36,8 @@ pub enum RecordKey {
         /// The key.
         key: Key,
     },
-    /// The progress of a refill: some copies of this node do not count for reads yet. Absent if all
-    /// copies count.
+    /// The progress of a refill, in which this node fetches copies from the other owners. The
+    /// record exists only while some of this node's copies do not count towards read quorums.
     Refill,
     /// An index entry for a key whose object has only tombstones. It exists only on the node that
     /// is responsible for removing them, the key's first owner.
@@ -48,22 +49,23 @@ pub enum RecordKey {
         /// The path of the tree node.
         path: Path,
     },
-    /// The cluster's layouts as this node knows them. Absent until a change was proposed.
+    /// The cluster's layouts as this node knows them. The record exists only after the first layout
+    /// change was proposed.
     Membership,
     /// The steps that an operator has staged on this node.
     Staged,
     /// The cluster that this disk belongs to, if the cluster was founded on a layout.
     Founding,
-    /// The highest rollback counter that this node has sent to a neighbour. The neighbour's copy
-    /// reveals a restored backup.
+    /// The highest rollback counter that this node has sent to the given neighbour. If the
+    /// neighbour stores a higher value, this disk is a restored backup.
     MarkFor(NodeId),
     /// The highest rollback counter that this node has received from the given node.
     MarkOf(NodeId),
 }
 
 impl RecordKey {
-    /// Whether the record is a rollback counter. Writing one does not count for
-    /// [`Store::has_news`].
+    /// Whether the record is a rollback counter. [`Store::has_news`] ignores writes of such
+    /// records.
     pub fn is_mark(&self) -> bool {
         matches!(self, RecordKey::MarkFor(_) | RecordKey::MarkOf(_))
     }
@@ -123,23 +125,23 @@ pub enum Record {
 /// The durable progress of a refill, in which a node fetches copies from the other owners.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Refill {
-    /// The copies that do not count for reads yet.
+    /// Which of this node's copies do not count towards read quorums yet.
     pub missing: Missing,
     /// The nodes whose copies this node has merged completely.
     pub merged: BTreeSet<NodeId>,
     /// The other nodes that are known to have lost their disks, with their incarnations. When this
-    /// node hears of a new loss, it restarts the refill from all owners. The copies merged so far
-    /// may lack a put that the lost disk had acknowledged.
+    /// node learns of a new loss, it restarts the refill from all owners, because the copies merged
+    /// so far may lack a put that the lost disk had acknowledged.
     pub lost: BTreeSet<(NodeId, Incarnation)>,
 }
 
-/// The copies of a refilling node that do not count for reads.
+/// Which copies of a refilling node do not count towards read quorums yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Missing {
     /// No copy counts, because the node has lost its disk or has missed a layout change.
     All,
-    /// Only the copies of keys that the node gains in the current layout change do not count. If N,
-    /// R or W change, its other copies also do not count for gets in the next layout.
+    /// The node lacks only the keys that it gains in the current layout change, so its other copies
+    /// still count. But if N, R or W change, these copies do not count for gets in the next layout.
     Gained,
 }
 
@@ -166,7 +168,8 @@ pub struct Indexes {
 /// to pick the safer of two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Durability {
-    /// A crash cannot undo the write once the effects of the same step have left the node.
+    /// The write is on disk before any message or reply of the same step leaves the node, so a
+    /// crash after that cannot undo it.
     Durable,
     /// A crash can undo the write, together with all other buffered writes that have not reached
     /// the disk.
@@ -197,8 +200,8 @@ pub trait Store: 'static {
         false
     }
 
-    /// Sets the entry of `key` in the Merkle tree of `range`, or removes it. Later reads of the
-    /// tree's records must show it.
+    /// Sets the hash of `key` in the Merkle tree of `range`, or removes the key if `hash` is
+    /// `None`. Later reads of the tree's records must reflect the change.
     fn index(&mut self, range: RangeId, key: &Key, hash: Option<Hash>, durability: Durability) {
         merkle::update(self, range, key, hash, durability);
     }

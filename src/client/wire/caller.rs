@@ -32,9 +32,9 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// Opens a socket that can reach `node`. If `node` is on loopback, the socket is too, so that
-    /// other machines cannot send to it. A node that this socket cannot reach, such as an IPv6 node
-    /// after an IPv4 one, gets another socket on first use.
+    /// Opens a socket that can reach `node`. If `node` has a loopback address, the socket is bound
+    /// to loopback too, so that other machines cannot send to it. The caller opens further sockets
+    /// later if it needs them, for example for an IPv6 node when the first node was IPv4.
     pub fn towards(node: SocketAddr) -> Result<Caller> {
         Ok(Caller { can_open: true, ..Caller::bind((local_for(node), 0).into())? })
     }
@@ -62,8 +62,9 @@ impl Caller {
         Ok(self.sockets.len() - 1)
     }
 
-    /// Returns the index of the socket that sends to `node`, and opens one if needed. A node always
-    /// gets the same socket, because it identifies a client by its address.
+    /// Returns the index of the socket that sends to `node`, and opens a socket if needed. The same
+    /// socket is always used for the same node, because the node identifies a client by its
+    /// address.
     fn socket_for(&mut self, node: SocketAddr) -> Result<usize> {
         let local = local_for(node);
         let reaches =
@@ -127,8 +128,8 @@ impl Caller {
     }
 
     /// Sends an operator's command, and repeats it until the node answers. Returns the node's
-    /// verdict, or `None` if it does not answer in time. Repeating is safe: the node carries out
-    /// each nonce once.
+    /// answer, or `None` on timeout. Repeating is safe, because the command carries a nonce and the
+    /// node ignores duplicates.
     pub fn command(
         &mut self,
         node: SocketAddr,
@@ -158,8 +159,8 @@ impl Caller {
         Ok(())
     }
 
-    /// Queues a frame. It is sent when [`Caller::receive`] next has to wait, in one batch with
-    /// other frames for the same node. This lets one caller serve many sessions.
+    /// Queues a frame. The next time [`Caller::receive`] has to wait, it sends all queued frames
+    /// for a node in one batch. This lets one caller serve many sessions.
     pub fn queue(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         match self.endpoint.queue(node, frame, self.started.elapsed()) {
             None => Ok(()),
@@ -184,7 +185,8 @@ impl Caller {
                         return Ok(Some(found));
                     }
                 }
-                // The handshake has used up a round trip, so extend the deadline once.
+                // Part of the time was spent on the encryption handshake, so extend the deadline
+                // once.
                 None if !was_open && is_open(self) => {
                     (deadline, was_open) = (deadline + timeout, true)
                 }
@@ -206,8 +208,8 @@ impl Caller {
                 let datagram = &self.sockets[place].1.buffer[..length];
                 let frames = self.endpoint.receive(from, datagram, now);
                 self.frames.extend(frames.into_iter().map(|frame| (from, frame)));
-                // Send acknowledgements now: the caller may exit once it has its frame, and the
-                // sender would wait in vain.
+                // Send acknowledgements now. The program may exit as soon as it has this frame, and
+                // the sender would then never get them.
                 if !self.frames.is_empty() && self.endpoint.owes_acknowledgements() {
                     self.flush();
                 }

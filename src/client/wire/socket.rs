@@ -25,8 +25,8 @@ pub struct Socket {
 pub enum Received {
     /// The sender, and the length of the datagram in [`Socket::buffer`].
     From(SocketAddr, usize),
-    /// Nothing to handle: an injected fault has held the datagram back, or the kernel reported that
-    /// an earlier datagram was rejected.
+    /// There is nothing to handle. Either fault injection has held the datagram back, or the kernel
+    /// reported that an earlier outgoing datagram was rejected.
     Nothing,
     /// No datagram is left to read.
     Drained,
@@ -82,7 +82,8 @@ impl Socket {
     }
 }
 
-/// Counts a datagram that the kernel has refused. The datagram is lost, as any datagram may be.
+/// Counts a failed send in `counters`. No other handling is needed, because the protocol tolerates
+/// lost datagrams.
 pub fn count_failure(sent: Result<usize>, to: SocketAddr, counters: &mut Counters) {
     if let Err(error) = sent {
         counters.count("send-failed");

@@ -137,7 +137,7 @@ fn a_node_is_re_executed_over_segments_and_restarts() {
     assert!(fs::read_dir(folder.path()).unwrap().count() > 2, "several segments");
     let done = [first, again.end()].concat();
     let told = effects(folder.path());
-    // The first segments are deleted.
+    // The oldest segments were deleted, so the replay yields only the end of the run.
     assert!(told.len() > 100 && done.ends_with(&told), "{} of {}", told.len(), done.len());
 }
 
@@ -166,7 +166,8 @@ fn no_damage_is_taken_for_a_difference() {
         let mut damaged = whole.clone();
         damaged[at] ^= 1;
         for bytes in [&damaged, &whole[..at]] {
-            // A new file, because ext4 waits for the disk when an old one is written over.
+            // Remove the file first: overwriting an existing file makes ext4 wait for the disk,
+            // which is slow.
             fs::remove_file(&file).and_then(|()| fs::write(&file, bytes)).unwrap();
             let events = events(folder.path());
             let is_fine = |event: &Event| !matches!(event, Event::Differs(_));

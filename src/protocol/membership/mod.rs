@@ -56,7 +56,7 @@ pub struct LayoutHash(pub [u8; 16]);
 pub enum Stage {
     /// No data has moved, and another change may still replace this one.
     Proposed,
-    /// New owners fetch their keys. Puts write to both layouts, and gets read the old one.
+    /// New owners fetch their keys. Puts write to both layouts, and gets read from the old layout.
     Moving,
     /// Gets read the new layout, and puts write to both.
     Reading,
@@ -69,9 +69,9 @@ pub struct Change {
     pub layout: Layout,
     /// The stage that the change has reached.
     pub stage: Stage,
-    /// How often each member was declared down or up, alternately: an odd number means down. A
-    /// merge keeps the larger number, which is the later declaration. A change that replaces this
-    /// one keeps the numbers, because they describe the members and not the plan.
+    /// For each member, how often an operator has declared it down or up. The two alternate, so an
+    /// odd number means down. A merge keeps the larger number, which is the later declaration. If
+    /// another change replaces this one, it inherits these numbers.
     pub declared: BTreeMap<NodeId, u32>,
 }
 
@@ -107,7 +107,7 @@ pub struct View {
     pub version: u64,
     /// Which layouts gets and puts use: the present one, the next one, or both.
     pub phase: Phase,
-    /// The present layout; the next one while data moves.
+    /// The hash of the current layout in phase `Settled`, and of the next layout in other phases.
     pub layout: LayoutHash,
 }
 
@@ -153,8 +153,8 @@ impl Change {
         let rank = |change: &Change| (leads_back(change), LayoutHash::of_layout(&change.layout));
         match (self.stage, other.stage) {
             (Stage::Proposed, Stage::Proposed) => rank(other) > rank(self),
-            // A change that already moves data beats a withdrawal, which would otherwise wait
-            // forever for the nodes that move the data.
+            // A change that moves data wins over a withdrawal. Otherwise the withdrawal would wait
+            // forever for the nodes that are moving the data.
             (Stage::Moving, Stage::Moving) => leads_back(self),
             (mine, other) => other > mine,
         }
@@ -254,7 +254,7 @@ impl Membership {
         self.with(Some(Change::proposed(layout)))
     }
 
-    /// This membership with a withdrawal in place of the proposed change.
+    /// Returns this membership with its proposed change replaced by a withdrawal of that change.
     #[must_use]
     pub fn withdraw(&self) -> Membership {
         let declared = self.known.change.as_ref().map(|change| change.declared.clone());
@@ -345,8 +345,8 @@ impl Membership {
         self.known.current.has(node) || next.is_some_and(|layout| layout.has(node))
     }
 
-    /// The members that the change under way waits for if those in `down` are left out; empty if
-    /// there is no change.
+    /// Returns the members that the change under way waits for, excluding those in `down`. The set
+    /// is empty if there is no change.
     pub fn awaited(&self, down: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         if self.known.change.is_none() {
             return BTreeSet::new();
@@ -354,9 +354,9 @@ impl Membership {
         self.members().map(|member| member.id).filter(|id| !down.contains(id)).collect()
     }
 
-    /// Whether more than half of the present members are not declared down. This keeps two changes
-    /// from moving data at the same time, unless live nodes are declared down on both sides of a
-    /// partition. Then neither change can end.
+    /// Whether a majority of the current members is not declared down. This prevents two changes
+    /// from moving data at the same time. The exception is a partition in which each side declares
+    /// the other side's live nodes down, but then neither change can end.
     pub fn has_majority(&self) -> bool {
         let down = self.down();
         let is_down = |member: &&Member| down.contains(&member.id);
@@ -364,8 +364,8 @@ impl Membership {
             < self.known.current.members().len()
     }
 
-    /// Whether this can be a membership of the cluster that `config` describes. A node checks it
-    /// before it merges one from a peer, because a peer may be broken or hostile.
+    /// Whether this membership is valid for the cluster that `config` describes. A node checks each
+    /// membership from a peer before merging it, because the peer may be broken or hostile.
     pub fn fits(&self, config: &Config) -> bool {
         let Some(founding) = config.founding() else { return false };
         let strategy = founding.current().strategy();
@@ -400,7 +400,7 @@ impl<'de> Deserialize<'de> for Membership {
 }
 
 impl View {
-    /// Whether `other` is of a later version, or of a later phase of the same version.
+    /// Whether `other` has a higher version, or the same version and a later phase.
     pub fn is_before(&self, other: &View) -> bool {
         (self.version, self.phase) < (other.version, other.phase)
     }
@@ -413,7 +413,7 @@ impl fmt::Debug for LayoutHash {
 }
 
 impl fmt::Display for LayoutHash {
-    /// The first 32 bits, which are enough for a person to tell the layouts of one cluster apart.
+    /// Prints only the first 32 bits, which is enough to tell the layouts of one cluster apart.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0[..4].iter().try_for_each(|byte| write!(f, "{byte:02x}"))
     }

@@ -54,8 +54,8 @@ pub enum Command {
     Stage(Step),
     /// Drops the staged plan.
     Clear,
-    /// Proposes the layout of the staged plan. The hash must be that of the layout which the
-    /// operator has seen.
+    /// Proposes the layout that the staged plan produces. The argument is the hash of the layout
+    /// that the operator has reviewed, and the command fails if the two differ.
     Commit(LayoutHash),
     /// Declares a member down, so that the change under way does not wait for it.
     Down(NodeId),
@@ -125,7 +125,8 @@ pub enum CommandError {
     /// The node has lost its disk, so it may not know the present layout.
     #[error("this node has lost its disk and is being filled again; ask another, or wait")]
     LostDisk,
-    /// The configuration names tokens instead of members.
+    /// The cluster was configured with explicit tokens instead of members, so it has no layout to
+    /// change.
     #[error("the cluster was not founded on a layout")]
     NoLayout,
 }

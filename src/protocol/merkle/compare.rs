@@ -23,9 +23,9 @@ pub struct Comparison {
     /// The paths of the subtrees to compare next. This node sends the peer its own tree node at
     /// each path. At most [`MAX_DESCEND`].
     pub descend: Vec<Path>,
-    /// Keys whose objects to send, because the peer lacks them or holds something else. The peer
-    /// merges them, and sends its copy back if it holds more. At most [`MAX_KEYS`], leaf by leaf in
-    /// the order of paths, and by key within a leaf.
+    /// Keys whose objects this node sends, because the peer lacks them or has a different version.
+    /// The peer merges each object, and sends its own copy back if that copy has more versions. The
+    /// list has at most [`MAX_KEYS`] keys, ordered by leaf and then by key.
     pub mine: Vec<Key>,
     /// Keys whose objects to ask for, because this node lacks them: at most [`MAX_KEYS`].
     pub theirs: Vec<Key>,
@@ -43,7 +43,8 @@ pub fn compare<S: Store + ?Sized>(
     path: &Path,
     theirs: &TreeNode,
 ) -> Comparison {
-    // A malformed tree node comes from a broken peer and says nothing about its objects.
+    // Ignore a malformed tree node. Only a broken peer sends one, so it does not show which objects
+    // the peer has.
     if !theirs.is_sound_with(store.leaf_keys(), path) {
         return Comparison::default();
     }
@@ -71,9 +72,9 @@ pub fn compare<S: Store + ?Sized>(
     }
 }
 
-/// Picks at most `most` of the differences. The choice depends on `hashes`, so it varies as puts
-/// arrive. Puts in flight also look like differences. A fixed choice could keep picking those, and
-/// never reach the real differences while the load lasts.
+/// Picks at most `most` of the `differences`. The choice depends on `hashes`, so it changes as new
+/// puts arrive. This is needed because puts in flight also look like differences. Under constant
+/// load, a fixed choice could pick only those and never reach the real differences.
 pub(crate) fn choose<T>(
     mut differences: Vec<T>,
     most: usize,

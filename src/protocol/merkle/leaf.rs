@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
 
-/// The encoding of a [`Subject::Node`] that is a leaf: two tags, the number of entries, and the
-/// keys with their hashes in the order of the keys. A leaf without entries may have no bytes.
+/// A leaf, encoded as a [`Subject::Node`]. The bytes are two enum tags, the number of entries, and
+/// then each key with its hash, sorted by key. An empty leaf may have no bytes at all.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Leaf(Vec<u8>);
 

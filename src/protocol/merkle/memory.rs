@@ -107,8 +107,8 @@ impl Subtree {
                 let before = child.count;
                 child.set(below, target, key, hash);
                 self.count = self.count - before + child.count;
-                // Turn a small branch into a leaf only after a removal. A branch is also small
-                // during a split, which re-inserts the leaf's keys one by one.
+                // Collapse a small branch into a leaf only after a removal. A leaf that is being
+                // split is briefly a small branch too, because its keys are re-inserted one by one.
                 if hash.is_none() && is_leaf(self.count, LEAF_MAX, &path) {
                     let mut all = Leaf::default();
                     self.copy_into(&mut all);

@@ -52,7 +52,8 @@ pub struct Hash(pub [u8; 16]);
 pub(crate) enum Subject<'a> {
     Object(&'a Key, &'a Object),
     Node(&'a TreeNode),
-    /// Museum bug G1: also hashes the copy before the merge, so equal copies may hash differently.
+    /// Museum bug G1: the hash also covers the copy as it was before the merge. Equal copies can
+    /// then have different hashes.
     Arrival(&'a Key, Option<&'a Object>, &'a Object),
     /// Museum bug G5: hashes only the version stamps, and not the values.
     Clocks(&'a Key, crate::versions::Context),
@@ -123,9 +124,9 @@ impl TreeNode {
         self.count() == 0
     }
 
-    /// Whether a well-formed tree can have this node at `path`. If not, the peer that has sent it
-    /// is broken. The function does not check whether the keys are in the tree's range, because
-    /// only the caller knows the ring.
+    /// Whether a well-formed tree can have this node at `path`. If not, the peer that sent the node
+    /// is broken. Does not check whether the keys belong to the tree's range, because only the
+    /// caller knows the ring.
     pub fn is_sound_at(&self, path: &Path) -> bool {
         self.is_sound_with(LEAF_MAX, path)
     }

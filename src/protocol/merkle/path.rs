@@ -81,8 +81,8 @@ impl Path {
         Path { bits: self.bits & !behind, len }
     }
 
-    /// The next nibble on the way to `target`, and the path with it. `target` must be an extension
-    /// of this path.
+    /// Takes one step from this path towards `target`. Returns the next nibble, and this path
+    /// extended by that nibble. `target` must be an extension of this path.
     pub(super) fn toward(&self, target: &Path) -> Option<(u8, Path)> {
         let next = target.head(self.len + 1);
         next.nibbles().nth(self.len.into()).map(|nibble| (nibble, next))

@@ -38,8 +38,9 @@ pub fn update<S: Store + ?Sized>(
     }
 }
 
-/// The tree's node at `path`. If `path` is below a leaf, this is the part of that leaf under
-/// `path`. If there is nothing, it is an empty leaf. Reads one record for each level.
+/// Returns the tree's node at `path`. If the tree ends in a leaf above `path`, returns a leaf with
+/// only the keys under `path`. If there are no such keys, the leaf is empty. Reads one record for
+/// each level.
 pub fn node<S: Store + ?Sized>(store: &S, range: RangeId, path: &Path) -> TreeNode {
     if let Some(node) = read(store, range, *path) {
         return node;
@@ -53,7 +54,8 @@ pub fn node<S: Store + ?Sized>(store: &S, range: RangeId, path: &Path) -> TreeNo
     }
 }
 
-/// The hash of the whole tree. It equals another replica's if both hold equal copies of all keys.
+/// Returns the root hash of the tree. Two replicas have the same root hash if they hold equal
+/// copies of all keys in the range.
 pub fn root<S: Store + ?Sized>(store: &S, range: RangeId) -> Hash {
     read(store, range, Path::ROOT).map_or(Hash::EMPTY, |node| node.hash())
 }
@@ -84,8 +86,8 @@ pub fn leaf_after<S: Store + ?Sized>(
             return page(items);
         }
     }
-    // In the order of records a branch comes right before its first child, so going on in that
-    // order finds the next leaf.
+    // The store orders records so that a branch comes right before its first child. So reading the
+    // following records in order finds the next leaf.
     let next = |path: &Path| next(store, range, *path).filter(|(found, ..)| *found == range);
     let mut nodes = core::iter::successors(next(after), |(_, path, _)| next(path));
     nodes.find_map(|(_, _, node)| match node {
@@ -173,7 +175,8 @@ impl<S: Store + ?Sized> Editor<'_, S> {
     }
 }
 
-/// The last record on the way from the root to `path`, with its path.
+/// Follows the tree from the root towards `path`, and returns the deepest stored node with its
+/// path.
 fn deepest<S: Store + ?Sized>(store: &S, range: RangeId, path: &Path) -> Option<(Path, TreeNode)> {
     let at = |path: Path| read(store, range, path).map(|node| (path, node));
     let root = at(Path::ROOT);

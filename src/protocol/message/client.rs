@@ -62,25 +62,25 @@ pub enum Answer {
         /// The replicas that have answered.
         replicas: Replicas,
     },
-    /// Too few replicas have answered the coordinator. A put may be applied all the same.
+    /// Too few replicas have answered the coordinator. A put may still have been applied.
     QuorumUnavailable {
         /// The number of replicas that have answered.
         got: u8,
         /// The size of the quorum.
         need: u8,
     },
-    /// No answer came in time, so the result is unknown. The client must go on in a new session.
+    /// No answer came in time, so the result is unknown. The client must continue in a new session.
     TimedOut,
     /// The request was *not* applied and never will be. The client may repeat it under a new
     /// sequence number.
     Refused(Refusal),
     /// The node does not serve this session. Either the node has forgotten the session and cannot
     /// tell whether the put was applied, or the session's id is ahead of the node's clock. The
-    /// client must continue in a new session with the next id after `after`, even if its own clock
-    /// suggests a different id.
+    /// client must continue in a new session whose id follows `after`, even if the client's own
+    /// clock suggests a different id.
     OtherSession {
-        /// The last session that the node has forgotten, or the latest session that its clock
-        /// allows.
+        /// The id that the client's next session must follow. It is the highest id that the node
+        /// has forgotten, or the highest id that the node's clock allows.
         after: ClientId,
     },
 }
@@ -102,7 +102,7 @@ pub enum Refusal {
     /// The node is overloaded.
     #[error("the node is busy; try again later or at another node")]
     Busy,
-    /// The context is of another versioning scheme, or names too many actors.
+    /// The context belongs to another versioning scheme, or names too many actors.
     #[error("the context does not belong to this cluster; read again")]
     ForeignContext,
     /// The key is longer than [`MAX_KEY_BYTES`].

@@ -49,8 +49,9 @@ pub enum SameLayout {
         durability: Durability,
     },
     /// Blocking read repair: the receiver merges the object into its copy, and returns that copy
-    /// once it is durable. The coordinator counts only copies that include the object. So it cannot
-    /// mistake a late answer to the get's earlier `Read` for a confirmation.
+    /// once it is durable. The coordinator accepts a returned copy as a confirmation only if it
+    /// includes the object. So a late answer to the get's earlier `Read` cannot confirm a repair
+    /// that has not happened.
     Confirm {
         /// The client's request.
         id: RequestId,
@@ -108,14 +109,14 @@ pub enum SameLayout {
     },
     /// A refill: send me the next page of your copies of the keys that both of us own.
     RefillAsk {
-        /// The attempt that the page belongs to.
+        /// Identifies the refill attempt, so that late pages of an earlier attempt can be dropped.
         refill: RefillId,
         /// The last key of the previous page; `None` for the first page.
         after: Option<Key>,
     },
     /// The answer to a `RefillAsk`.
     RefillPage {
-        /// The attempt that the page belongs to.
+        /// Identifies the refill attempt, so that late pages of an earlier attempt can be dropped.
         refill: RefillId,
         /// The `after` field of the `RefillAsk` that this page answers.
         after: Option<Key>,
@@ -126,20 +127,21 @@ pub enum SameLayout {
         /// The sender's incarnation, if the sender has lost its own disk and is refilling too.
         lost: Option<Incarnation>,
     },
-    /// Asks for a vote on removing tombstones: are they the only versions of their keys that the
-    /// receiver holds?
+    /// Asks the receiver to vote on removing these tombstones. The receiver votes yes for a
+    /// tombstone if it holds no other version of that key.
     ReapAsk {
-        /// The round of the question.
+        /// The voting round: first, second or third.
         round: Round,
         /// Keys, and the hashes of their objects.
         tombstones: Vec<(Key, Hash)>,
     },
-    /// The answer to a `ReapAsk`: I hold only these tombstones for their keys, and have seen no
-    /// other version of the keys since the first round.
+    /// The yes votes in answer to a `ReapAsk`. The sender holds no other version of these keys, and
+    /// has seen none since the first round.
     ReapYes {
-        /// The round of the question.
+        /// The voting round that this message answers.
         round: Round,
-        /// The tombstones that this answer is about. The answer for all others is no.
+        /// The tombstones that the sender votes yes on. A tombstone that is not listed counts as a
+        /// no.
         tombstones: Vec<(Key, Hash)>,
     },
     /// Tells the receiver to remove these tombstones, because every node has voted yes three times.
@@ -162,7 +164,7 @@ pub enum AnyLayout {
         /// The answer for the client.
         answer: Answer,
     },
-    /// The object of a `Replicate` is merged.
+    /// Acknowledges a `Replicate`: the sender has merged the object.
     Replicated {
         /// The client's request.
         id: RequestId,
@@ -174,7 +176,8 @@ pub enum AnyLayout {
         /// The sender's copy.
         object: Option<Object>,
     },
-    /// I am refilling, and my copy of this key does not count yet.
+    /// Answers a get: the sender is still fetching its data from other owners, so its copy of the
+    /// key does not count towards the read quorum.
     Refilling {
         /// The client's request.
         id: RequestId,
@@ -192,15 +195,16 @@ pub enum AnyLayout {
         /// The object to merge.
         object: Object,
     },
-    /// The object of a `Handoff` is durably merged.
+    /// Acknowledges a `Handoff`: the sender has merged the hint durably.
     HandedOff {
         /// The key.
         key: Key,
         /// The hash of the object that was merged. The fallback deletes its hint only if the hint
-        /// still has this hash. Otherwise the hint has received a newer write (museum bug D2).
+        /// still has this hash. A different hash means that the hint holds a newer write, which the
+        /// owner does not have yet (museum bug D2).
         hash: Hash,
     },
-    /// Gossip (paper §4.8): a hash of what I know of the cluster's layouts.
+    /// Gossip (paper §4.8): a hash of the sender's membership, which holds the cluster's layouts.
     Gossip {
         /// The sender's [`Membership::digest`].
         digest: LayoutHash,
@@ -211,14 +215,15 @@ pub enum AnyLayout {
     },
     /// The sender's whole membership: its current layout and any change in progress.
     News(Arc<Membership>),
-    /// The rollback check after a start: which rollback counter ("mark") do you hold for me?
+    /// Asks a neighbour for the rollback counter ("mark") that it stores for the sender. After a
+    /// start, a node uses the answer to detect that its disk is a restored backup.
     AskMark {
         /// A random incarnation that identifies this check. The answer repeats it.
         life: Incarnation,
     },
     /// The answer to an `AskMark`: the rollback counter that I hold for you; 0 if I hold none.
     KnownMark {
-        /// The incarnation that the question named.
+        /// The incarnation from the `AskMark` that this message answers.
         life: Incarnation,
         /// The rollback counter.
         mark: u64,
@@ -230,8 +235,8 @@ pub enum AnyLayout {
     },
 }
 
-/// The name of one attempt to refill. When the node hears of another lost disk, it starts a new
-/// attempt and drops pages of the old one.
+/// Identifies one attempt to refill a node's data. If the node learns that another node has lost
+/// its disk too, it starts a new attempt and drops the pages of the earlier attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RefillId {
     /// The incarnation of the refilling node.
@@ -244,11 +249,12 @@ pub struct RefillId {
 /// waits longer than any message can be delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Round {
-    /// Voters start to watch the keys.
+    /// Voters say that they hold no other version, and start to watch for other versions.
     First,
     /// Voters confirm that they have seen no other version since the first round.
     Second,
-    /// Voters confirm again, because a duplicate first question may have restarted a watch.
+    /// Voters confirm a second time. This is needed because a duplicate of the first round's
+    /// message can make a voter forget the versions that it has seen.
     Third,
 }
 
@@ -270,8 +276,8 @@ impl From<AnyLayout> for Message {
 #[derive(Clone, Copy, Default)]
 struct Subject<'a> {
     request: Option<RequestId>,
-    /// Whether the message answers a question. It has no effect after the asking node has finished
-    /// the request.
+    /// Whether the message is an answer to an earlier message. An answer has no effect if its
+    /// request has already finished.
     is_answer: bool,
     /// The message's own key, followed by the `after` and `next` keys of a refill message.
     keys: [Option<&'a Key>; 3],
@@ -299,7 +305,7 @@ impl<'a> Subject<'a> {
 }
 
 impl SameLayout {
-    // Inlined, because most callers want one field only.
+    // This function is inlined because most callers need only one field of the result.
     #[inline(always)]
     fn subject(&self) -> Subject<'_> {
         let nothing = Subject::default();

@@ -1,7 +1,7 @@
 //! Anti-entropy (paper §4.7): two owners compare the roots of their Merkle trees over their shared
-//! ranges, descend where the hashes differ, and swap the differing objects. Neither keeps state
-//! between messages. The next exchange finds any difference that a lost message or a limit has
-//! left.
+//! ranges, descend where the hashes differ, and swap the differing objects. Neither owner keeps
+//! state between messages. If a lost message or a size limit ends an exchange early, the next
+//! exchange finds the remaining differences.
 
 use super::base::{Base, Place};
 use crate::door::{Ignored, Note};
@@ -49,7 +49,7 @@ fn share(base: &Base, range: RangeId, peer: NodeId) -> bool {
     stores(base, base.id, range) && stores(base, peer, range)
 }
 
-/// Whether `node` owns the keys of a range in a live layout.
+/// Whether `node` owns the keys of `range` in the current layout or, while data moves, in the next.
 fn stores(base: &Base, node: NodeId, range: RangeId) -> bool {
     let owns = |ring: &Ring| {
         ring.preference_list_of(range).is_some_and(|list| list.contains_primary(node))

@@ -75,8 +75,8 @@ fn release(base: &mut Base, home: NodeId, key: &Key) {
         true => Durability::Durable,
         false => base.usual_durability(),
     };
-    // Keep the key's write counter. In the next outage this node then writes as the same actor, so
-    // version vectors do not grow with the number of outages.
+    // Keep the key's write counter, so that this node writes as the same actor during the owner's
+    // next outage. Otherwise each outage would add an actor to the key's version vector.
     base.store.remove(&RecordKey::Hint { home, key: key.clone() }, durability);
     base.note(Note::ReleasedHint(home));
     if base.config.settings().handoff && base.hints_of(home).next().is_none() {

@@ -83,7 +83,8 @@ impl Node {
         if !is_sound {
             return base.ignore(Ignored::OtherCluster);
         }
-        // A node that is not a member yet can contribute only outdated addresses.
+        // A node that is not a member yet adopts the peer's membership instead of merging. Its own
+        // membership could only add outdated addresses.
         let is_outside = !mine.has(base.id);
         let merged = match mine.change() {
             None if is_outside && theirs.version() == mine.version() => (**theirs).clone(),
@@ -129,7 +130,7 @@ impl Node {
         let before = core::mem::replace(&mut base.rings, rings);
         let record = Record::Membership(membership);
         base.store.put(RecordKey::Membership, record, Durability::Durable);
-        // The confirmations of other nodes were for the previous stage.
+        // Clear the other nodes' confirmations, because they were for the previous stage.
         change.confirmed.clear();
         change::set_gossip_timers(base);
         change::forget_decided_plan(base);
@@ -148,7 +149,8 @@ impl Node {
         }
     }
 
-    /// Restarts the work of every mechanism, because the live layouts differ from `before`.
+    /// Restarts all of the node's work (requests, refill, cleanup and so on), because the layouts
+    /// in use have changed. `before` holds the previous layouts.
     fn layout_changed(&mut self, before: &Rings) {
         let Node { base, requests, refiller, reaper, change, check } = self;
         base.note(match base.rings.is_of_the_layout_of(before) {

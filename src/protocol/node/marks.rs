@@ -35,7 +35,8 @@ use serde::{Deserialize, Serialize};
 /// A rollback check that still waits for answers from neighbours.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Check {
-    /// Identifies this check, and becomes the node's incarnation if the disk is old or in doubt.
+    /// A random incarnation that identifies this check. The node switches to it if the disk is an
+    /// old backup, or if the check times out.
     life: Incarnation,
     /// The highest id that a client session could have had when the node started.
     latest: ClientId,
@@ -43,15 +44,16 @@ pub(super) struct Check {
     /// Neighbours that have not answered, but have sent other messages since the last
     /// [`Timer::Verify`].
     heard: BTreeSet<NodeId>,
-    /// Whether the node still refuses to serve.
+    /// Whether the node still refuses requests because it waits for the answers.
     waits: bool,
     /// Whether the node is in doubt: it serves requests although its disk may be an old backup.
     doubts: bool,
 }
 
 impl Check {
-    /// While the disk may be an old backup, keeps its data from neighbours that have not answered
-    /// the rollback check. Replaces each such message with a repeated `AskMark`.
+    /// While the disk may be an old backup, its data may be outdated. So this function blocks each
+    /// message in `effects` that carries data to a neighbour that has not answered the rollback
+    /// check. It sends that neighbour another `AskMark` instead.
     pub(super) fn hold_back(&self, effects: &mut Effects) {
         for effect in &mut effects.0 {
             if let Effect::Send { to, message, .. } = effect
@@ -76,8 +78,8 @@ impl Node {
         if silent.is_empty() {
             return;
         }
-        // If this start began the incarnation, the disk is new and cannot be rolled back: serve at
-        // once.
+        // If this start began a new incarnation, the disk is new and cannot be an old backup. So
+        // the node need not wait for the answers.
         let waits = own != life;
         if !waits && self.base.refill().is_some() {
             expect_any(&mut self.base, &silent);
@@ -117,8 +119,8 @@ impl Node {
         }
     }
 
-    /// Whether to drop this message because `from` has not answered the rollback check. If so,
-    /// repeats the question, since `from` is evidently up.
+    /// Whether to drop this message because `from` has not answered the rollback check. The message
+    /// shows that `from` is up, so this function also sends the check's query again.
     pub(super) fn must_ask(&mut self, from: NodeId, message: &Message) -> bool {
         let Some(check) = self.check.as_mut().filter(|check| check.silent.contains(&from)) else {
             return false;
@@ -166,8 +168,8 @@ impl Node {
         }
     }
 
-    /// Begins a new incarnation on a disk that was found to be old. Work since the start is lost,
-    /// as in a crash.
+    /// Begins a new incarnation because the disk turned out to be an old backup. The node's
+    /// in-memory state is discarded, as in a crash.
     fn begin_again(&mut self) {
         let Some(check) = self.check.take() else { return };
         let Check { life, latest, .. } = check;
@@ -255,9 +257,9 @@ fn number(base: &Base, name: &RecordKey) -> u64 {
     }
 }
 
-/// The value of a rollback counter on a new disk, meaning "accept any answer": a neighbour may
-/// still hold a higher counter from the lost disk. The value is stored on disk, because the
-/// neighbour may stay down until after this node restarts.
+/// A special rollback counter that a node stores on a new disk. It means "accept any counter that
+/// the neighbour reports", because the neighbour may still hold a high counter from the lost disk.
+/// It is stored on disk, because the neighbour may stay down until after this node restarts.
 const ANY: u64 = u64::MAX;
 
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {

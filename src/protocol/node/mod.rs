@@ -80,7 +80,7 @@ impl<S: Store> Node<S> {
             Some(rest) => postcard::take_from_bytes(rest).ok()?,
             None => (Default::default(), memory),
         };
-        // The owned form of `Node::volatile`.
+        // Decode the same fields that `Node::volatile` encodes, as owned values.
         let parts: ((Volatile, Requests, Refiller, Reaper, Change), _) =
             postcard::take_from_bytes(memory).ok()?;
         let ((base, requests, refiller, mut reaper, change), rest) = parts;
@@ -256,7 +256,8 @@ impl Node {
         let is_behind = base.rings.view.is_before(&view) || !base.rings.contains(base.id);
         if from == base.id || !(is_known || message.is_answer() || (is_news && is_behind)) {
             base.ignore(Ignored::Stranger);
-            // A member that was removed while it was away learns that it was removed.
+            // The sender may be a member that was removed while it was down. Send it the current
+            // layout, so that it learns of its removal.
             if from != base.id && view.is_before(&base.rings.view) {
                 change::send_news(base, from);
             }

@@ -42,9 +42,9 @@ pub(super) fn stand_in_for_silent(base: &mut Base, tally: &mut Tally, key: &Key,
     }
 }
 
-/// Returns the sets of owners in each of which a put needs a quorum. `owners` has one set for each
-/// layout in use, and correct code returns it unchanged. Museum bugs E1, E3 and E6 join the sets or
-/// drop the second one.
+/// Returns the sets of owners for a put, which needs a quorum in each set. `owners` has one set for
+/// each layout in use, and correct code returns it unchanged. Museum bugs E1, E3 and E6 join the
+/// sets or drop the second set.
 pub(super) fn put_quorums(
     policy: &Policy,
     owners: Vec<BTreeSet<NodeId>>,

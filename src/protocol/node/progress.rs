@@ -30,7 +30,7 @@ pub enum OpenRequest {
         dot: Dot,
         tally: Tally,
     },
-    /// `result` is the answer that a blocking get is confirming.
+    /// A get. `result` is the answer that blocking read repair is writing back to the replicas.
     Get {
         key: Key,
         quorum: Quorum,

@@ -48,12 +48,13 @@ impl Node {
         self.base.homes().map(|home| self.base.hints_of(home).count()).sum()
     }
 
-    /// Whether this node's copy of `key` counts for reads.
+    /// Whether this node's copy of `key` counts towards a read quorum.
     pub fn copy_counts(&self, key: &Key) -> bool {
         self.base.copy_counts(key)
     }
 
-    /// Whether some of this node's copies do not count for reads yet.
+    /// Whether this node is still fetching data from other owners. Until it has finished, some of
+    /// its copies do not count towards read quorums.
     pub fn is_refilling(&self) -> bool {
         self.base.refill().is_some()
     }
@@ -70,13 +71,13 @@ impl Node {
         self.base.sweep.is_some()
     }
 
-    /// The latest client session that this node has forgotten. All earlier sessions are forgotten
-    /// too.
+    /// The highest id of a client session that this node has forgotten. The node treats all
+    /// sessions with lower ids as forgotten too.
     pub fn forgotten_sessions(&self) -> Option<ClientId> {
         sessions::known(&self.base).1
     }
 
-    /// Everything that a crash of this node loses, in a canonical encoding.
+    /// Returns the node's in-memory state, which a crash loses, in a canonical encoding.
     pub fn memory(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         if !self.reaper.removed.is_empty() {
@@ -109,7 +110,7 @@ impl Node {
         self.base.rings.contains(self.base.id)
     }
 
-    /// The layouts that this node acts on.
+    /// Identifies the layouts that this node currently uses.
     pub fn view(&self) -> View {
         self.base.rings.view
     }
@@ -155,12 +156,13 @@ impl<S: ?Sized> Node<S> {
     }
 }
 
-/// Marks an encoded `Node::memory` that begins with the list of removed tombstones. These bytes are
-/// not a valid varint, so an encoding without that list never starts with them.
+/// A prefix that shows that an encoded `Node::memory` begins with the list of removed tombstones.
+/// An encoding without that list never starts with these bytes, because they are not a valid
+/// varint.
 pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
 
-/// The last part of a node's encoded memory. `None` takes no bytes, because the journals of earlier
-/// versions lack this part.
+/// The last part of a node's encoded memory: the unfinished rollback check. `None` is encoded as
+/// zero bytes, so that journals of earlier releases, which lack this part, still match.
 #[derive(PartialEq, Eq, Hash)]
 struct Tail<'a>(&'a Option<Check>);
 

@@ -35,7 +35,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// Tombstones that this node is removing, and those that it watches for other reapers.
+/// The state of tombstone removal (reaping) on one node: the votes that this node leads, and the
+/// tombstones that it has voted on for other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Reaper {
     asking: Option<Question>,
@@ -44,9 +45,9 @@ pub(super) struct Reaper {
     /// Tombstones that this node has voted yes on, with the hashes of their objects. The node has
     /// seen no other version of their keys since.
     watched: BTreeMap<Key, Hash>,
-    /// The tombstones that this owner has removed and refuses to store again. The map is kept
-    /// across batches; otherwise two tombstones could come back in turn, forever. Digests leave it
-    /// out, so that traces from earlier releases still replay.
+    /// The tombstones that this owner has removed and refuses to store again. The map outlives each
+    /// batch, because otherwise two tombstones could take turns coming back forever. Digests leave
+    /// the map out, so that traces from earlier releases still replay.
     #[serde(skip)]
     pub(super) removed: BTreeMap<Key, Hash>,
 }
@@ -61,7 +62,8 @@ struct Question {
 /// Keys with the hashes of their objects, which hold only tombstones.
 type Tombstones = Vec<(Key, Hash)>;
 
-/// The reaper's state together with the node's base, borrowed for one step.
+/// A view of the node for removing tombstones during one step. It borrows the reaper's state and
+/// the node's shared state (`Base`).
 pub(super) struct Reaping<'a> {
     pub(super) reaper: &'a mut Reaper,
     pub(super) base: &'a mut Base,
@@ -73,7 +75,7 @@ impl Reaping<'_> {
     /// Handles the reap timer: starts the next voting round, or the next batch of tombstones.
     pub(super) fn timer(&mut self) {
         if self.base.rings.view.phase != Phase::Settled {
-            // Wait: the set of voters is uncertain during a layout change (bug B12).
+            // Wait, because the set of voters is uncertain during a layout change (museum bug B12).
             return self.base.set(Timer::Reap, Delay::Reap);
         }
         let gives_up = self.base.policy().has(Wrong::FailedReapGivenUp);
@@ -128,10 +130,11 @@ impl Reaping<'_> {
     /// and has seen none between the rounds.
     fn agree(&mut self, reaper: NodeId, round: Round, mut tombstones: Tombstones) -> Tombstones {
         if round == Round::First {
-            // A reaper asks about one batch at a time, so drop the watches of its previous batch.
+            // A reaper (the node that leads the vote) handles one batch at a time. So its previous
+            // batch is finished, and this node can stop watching those keys.
             self.reaper.watched.retain(|key, _| self.base.reaper(key) != Some(reaper));
-            // The reaper asks about tombstones that this owner has removed. Accept them again,
-            // because an owner must hold a tombstone to vote yes.
+            // This owner may already have removed some of these tombstones. Allow them to be stored
+            // again, because an owner must hold a tombstone to vote yes.
             tombstones.iter().for_each(|(key, _)| _ = self.reaper.removed.remove(key));
         }
         tombstones.retain(|(key, hash)| {
@@ -188,8 +191,8 @@ impl Reaping<'_> {
 }
 
 impl Reaper {
-    /// Remembers a removed tombstone. At the limit the node forgets all others; they may then come
-    /// back and be reaped again.
+    /// Remembers a removed tombstone, so that the node refuses to store it again. If the list is
+    /// full, it is cleared first. The forgotten tombstones may then come back and be removed again.
     fn remember(&mut self, key: &Key, hash: Hash) {
         if self.removed.len() >= limits::MAX_WATCHED {
             self.removed.clear();
@@ -226,9 +229,9 @@ impl Reaper {
         keys.into_iter().filter_map(with_hash).collect()
     }
 
-    /// Records the yes votes of `from`, and restarts the delay before the next round. A repeated
-    /// vote restarts it too: all messages that the voter sent earlier must expire before that
-    /// round.
+    /// Records the yes votes of `from`, and restarts the delay before the next round. A duplicate
+    /// vote also restarts the delay, because every message that the voter sent before the vote must
+    /// expire before the next round.
     pub(super) fn answered(
         &mut self,
         base: &mut Base,
@@ -300,15 +303,15 @@ fn tell_voters(
 /// Whether this node holds no version of the key except the tombstone with this hash. An owner must
 /// hold that tombstone.
 fn holds_only(base: &Base, key: &Key, hash: Hash) -> bool {
-    // Check the hints for every node: a hint may be meant for a former owner, or be kept by an
-    // owner.
+    // Look for hints kept for any node, not only for the key's owners, because a hint may be meant
+    // for a former owner. Do this even on an owner, which can keep hints too.
     if base.homes().any(|home| base.store.get(&Place::Hint(home).name(key)).is_some()) {
         return false;
     }
     let is_it = |copy: Object| copy.is_deleted() && Hash::of_object(key, &copy) == hash;
     match base.owns(key) {
         true => base.copy(key).is_some_and(is_it),
-        // A former owner may still hold a copy.
+        // This node does not own the key, but it may have owned it earlier and still hold a copy.
         false => base.load(&RecordKey::Object(key.clone())).is_none(),
     }
 }

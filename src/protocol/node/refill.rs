@@ -1,6 +1,6 @@
 //! Refilling: a node fetches the copies of all other owners, page by page, after it has lost its
-//! disk or gained keys in a layout change. The node accepts writes at once. Its copies count for
-//! reads only after it has merged the copies of all other owners.
+//! disk or gained keys in a layout change. The node accepts writes immediately. Its copies count
+//! towards read quorums only after it has merged the copies of all other owners.
 //!
 //! N-W+1 other owners would be enough for the puts that were answered before the disk was lost. But
 //! if the lost disk had accepted a put that was still under way, the put's coordinator may be the
@@ -46,7 +46,7 @@ pub(super) fn review(base: &mut Base) {
     }
 }
 
-/// Stores the progress of the refill, or removes its record once all copies count.
+/// Stores the progress of the refill. If the refill is complete, removes its record instead.
 fn record(base: &mut Base, refill: Refill, durability: Durability) {
     let mine = |position: &Position| base.rings.owns_at(base.id, *position);
     let counts = |position| base.has_merged_enough(&refill, position);
@@ -139,7 +139,8 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
         || (has_ended && (is_withdrawn || then.phase == Phase::Reading));
     let owned_by = |list: crate::ring::PreferenceList<'_>| list.contains_primary(base.id);
     let had = |position| match &known {
-        // A node that has skipped a change cannot tell which of its copies are complete.
+        // If the node has missed a layout change, it cannot tell which copies are complete, so it
+        // trusts none.
         _ if !is_next => false,
         None if has_ended && !is_withdrawn => {
             owned_by(before.target().preference_list_at(position))
@@ -147,7 +148,7 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
         // A withdrawn change never moved data, so `before` has only one ring.
         None => before.owns_at(base.id, position),
         Some(Missing::All) => false,
-        // The old copies do not count under the new N, R and W.
+        // N, R or W have changed, so copies from the old layout no longer count towards quorums.
         Some(Missing::Gained) if has_ended && before.resizes => false,
         Some(Missing::Gained) => owned_by(before.current.preference_list_at(position)),
     };
@@ -171,8 +172,9 @@ fn id(base: &Base) -> Option<RefillId> {
     Some(RefillId { life: base.incarnation?, losses })
 }
 
-/// While a change moves data, pages are written durably: an old owner removes its copy once the new
-/// owners have confirmed that they hold it.
+/// Returns the durability with which to store fetched pages. While a layout change moves data,
+/// pages must be durable, because the old owner removes its copy after the new owners confirm that
+/// they hold it.
 fn durability_of_pages(base: &Base) -> Durability {
     match base.rings.view.phase {
         Phase::Settled => base.usual_durability(),
@@ -188,8 +190,8 @@ pub(super) fn serve(base: &mut Base, from: NodeId, refill: RefillId, after: Opti
     base.send(from, SameLayout::RefillPage { refill, after, objects, next, lost });
 }
 
-/// Returns one page of the objects that `from` and this node both own, starting after a key. Also
-/// returns the last key scanned, or `None` at the end.
+/// Returns one page of the objects that both `from` and this node own, starting after the key
+/// `after`. Also returns the last key scanned, or `None` if this is the last page.
 fn page(base: &Base, from: NodeId, after: Option<&Key>) -> (Vec<(Key, Object)>, Option<Key>) {
     let first = RecordKey::Object(after.cloned().unwrap_or_default());
     let sent = after.cloned().map(RecordKey::Object);

@@ -11,9 +11,9 @@ use crate::versions::Incarnation;
 use alloc::vec::Vec;
 
 impl Node {
-    /// Starts on an empty disk, or on this node's own disk if that matches the configured cluster.
-    /// On any other disk the node writes nothing and ignores all inputs, because folders or
-    /// configurations were mixed up.
+    /// Starts the node, if its disk is empty or belongs to this node and this cluster. Any other
+    /// disk means that an operator has mixed up folders or configurations. The node then writes
+    /// nothing and ignores all inputs.
     pub(super) fn start(&mut self, start: Start) {
         let base = &mut self.base;
         let incarnation = match start {
@@ -71,7 +71,8 @@ fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     } else if indexes != base.indexes() {
         base.rebuild_indexes();
     }
-    // If the indexes are still being rebuilt, keep the identity record: it must say "no indexes".
+    // Do not rewrite the identity record while the indexes are being rebuilt. It must keep saying
+    // "no indexes", so that a restart rebuilds them again.
     if base.sweep.is_none() && (buffered != base.buffers() || indexes != base.indexes()) {
         base.write_identity(incarnation);
     }
@@ -119,9 +120,9 @@ fn is_own_disk(base: &Base) -> bool {
     }
 }
 
-/// Whether the disk's cluster was founded with another layout or other settings than the configured
-/// ones. This node would then look for keys on the wrong nodes, or take too few answers for a
-/// quorum.
+/// Whether the disk belongs to a cluster whose founding layout or settings differ from the
+/// configured ones. With such a disk, the node would look for keys on the wrong nodes, or accept
+/// too few answers as a quorum.
 fn is_of_other_cluster(base: &Base) -> bool {
     let mine = base.config.founding().map(|founding| founding.cluster());
     let founded = match base.store.get(&RecordKey::Founding) {

@@ -17,16 +17,17 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "Unchecked")]
 pub struct Layout {
     strategy: Strategy,
-    /// Holds only N at first. Once an operator changes N, R or W, it holds all three. Earlier
-    /// releases cannot decode that longer form.
+    /// The replication settings. A new layout holds only N. After an operator changes N, R or W, it
+    /// holds all three, in a longer encoding that earlier releases cannot decode.
     n: Extended<Replication>,
     members: Vec<Member>,
     owners: Vec<NodeId>,
 }
 
 impl Layout {
-    /// The layout of `members` with `n` replicas of each key (paper §4.3). The order of the members
-    /// matters only under strategy 3, where they join one after the other.
+    /// Creates a layout of `members` with `n` replicas of each key (paper §4.3). The order of
+    /// `members` matters only under partitioning strategy 3, which assigns partitions as if the
+    /// members joined one after the other.
     pub fn new(strategy: Strategy, n: u8, members: Vec<Member>) -> Result<Layout, LayoutError> {
         let mut sorted = members.clone();
         sorted.sort();
@@ -54,8 +55,9 @@ impl Layout {
         self.with(members, |members| owners::leave(&self.owners, members, leaver))
     }
 
-    /// The layout with `new` in place of `old`. Under strategy 3 no other member's keys move. Under
-    /// strategies 1 and 2 they may, because tokens depend on names.
+    /// Returns the layout with `new` in place of `old`. Under partitioning strategy 3, the keys of
+    /// other members do not move. Under strategies 1 and 2 they may move, because a member's tokens
+    /// are hashes of its name.
     pub fn replace(&self, old: NodeId, new: Member) -> Result<Layout, LayoutError> {
         let new_id = new.id;
         let members = self.with_member(old, |member| *member = new)?;
@@ -92,8 +94,8 @@ impl Layout {
         Ok(self)
     }
 
-    /// Returns this layout with new `members`. The function `owners` computes the partition owners
-    /// from them. Fails if the members are invalid.
+    /// Returns this layout with new `members`. The argument `owners` is a function that computes
+    /// each partition's owner from the new members. Fails if the members are invalid.
     fn with(
         &self,
         mut members: Vec<Member>,

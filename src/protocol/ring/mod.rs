@@ -49,7 +49,7 @@ pub struct Ring {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Ranges {
-    /// The tokens in ascending order. Each ends a range.
+    /// The tokens in ascending order. Each token is the end of one range.
     Tokens(Vec<Position>),
     Equal(EqualPartitions),
 }
@@ -143,8 +143,8 @@ impl Ring {
         RangeId(self.ranges.holding(Position::of(&key.0)) as u32)
     }
 
-    /// All ranges from [`RangeId`] 0 on, each with its number of positions and its preference list.
-    /// A range of all 2^128 positions counts as [`u128::MAX`].
+    /// Returns all ranges in the order of their [`RangeId`], each with its size in ring positions
+    /// and its preference list. The size of the whole ring, 2^128, is reported as [`u128::MAX`].
     pub fn ranges(&self) -> impl Iterator<Item = (u128, PreferenceList<'_>)> {
         (0..self.lists.len()).map(|range| (self.ranges.size(range), self.lists.get(range)))
     }
@@ -172,7 +172,7 @@ impl Ring {
         self.positions_of(PreferenceList::primaries)
     }
 
-    /// For each member, the number of positions in the ranges for which `chosen` selects it.
+    /// For each member, sums the sizes of the ranges in which `chosen` selects that member.
     fn positions_of<'a>(
         &'a self,
         chosen: impl Fn(PreferenceList<'a>) -> &'a [NodeId],
@@ -199,8 +199,8 @@ impl Ranges {
 
     fn size(&self, range: usize) -> u128 {
         match self.end(range).0.wrapping_sub(self.start(range).0) {
-            // All tokens are equal: the first range covers the whole ring, and the others are
-            // empty.
+            // If all tokens are at the same position, every range has size 0 here. The first range
+            // then covers the whole ring.
             0 if range == 0 => u128::MAX,
             size => size,
         }
@@ -236,8 +236,8 @@ fn between_tokens(tokens: Vec<(Position, u16)>, nodes: Nodes) -> (Ranges, Lists)
     (Ranges::Tokens(positions), Lists::of_walks(owners, nodes))
 }
 
-/// Strategy 2: equal partitions. Each has the preference list that strategy 1 gives to its last
-/// position.
+/// Builds the ranges of strategy 2: equal partitions, with random tokens. A partition's preference
+/// list is found by walking the tokens from the partition's last position.
 fn over_partitions(
     tokens: Vec<(Position, u16)>,
     partitions: EqualPartitions,

@@ -146,8 +146,8 @@ pub(super) fn reweigh(owners: &[NodeId], members: &[Member], node: NodeId) -> Ve
     owners
 }
 
-/// Sorts partitions by hashes of the node's name. The paper chooses partitions at random; this
-/// order is as good, and the same on every machine.
+/// Sorts partitions in a pseudo-random order that is derived from the node's name. The paper
+/// chooses partitions at random, but here every machine must compute the same order.
 fn in_token_order(node: &Member, partitions: impl IntoIterator<Item = usize>) -> Vec<usize> {
     let mut order: Vec<usize> = partitions.into_iter().collect();
     order.sort_by_cached_key(|partition| Position::of_token(&node.name, *partition as u32));
@@ -167,14 +167,14 @@ fn holdings(owners: &[NodeId], members: &[Member]) -> Vec<Holding> {
     members.iter().map(holding).collect()
 }
 
-/// The member that has the most partitions for its weight. Of equal members it is the one with the
+/// Returns the member that has the most partitions relative to its weight. A tie goes to the
 /// smallest id, so that every node computes the same table.
 fn most_loaded(holdings: &mut [Holding]) -> Option<&mut Holding> {
     let owning = holdings.iter_mut().filter(|holding| holding.partitions > 0);
     owning.min_by(|a, b| b.last_claim().compare(a.last_claim()).then(a.node.cmp(&b.node)))
 }
 
-/// The member that has the fewest partitions for its weight; of equal members, the one with the
+/// Returns the member that has the fewest partitions relative to its weight. A tie goes to the
 /// smallest id.
 fn least_loaded(holdings: &mut [Holding]) -> Option<&mut Holding> {
     let by_claim = |a: &&mut Holding, b: &&mut Holding| {

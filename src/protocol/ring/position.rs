@@ -14,8 +14,9 @@ impl Position {
         Position(u128::from_be_bytes(Md5::digest(bytes).into()))
     }
 
-    /// The `index`-th token of the node with this name: the MD5 of the text `name:index`. Different
-    /// pairs give different texts, even if a name contains a colon, because an index does not.
+    /// Returns the `index`-th token of the node with this name: the MD5 of the text `name:index`.
+    /// The text is unambiguous even if the name contains a colon, because the index never contains
+    /// one.
     pub(super) fn of_token(name: &str, index: u32) -> Position {
         Position::of(alloc::format!("{name}:{index}").as_bytes())
     }

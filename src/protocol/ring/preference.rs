@@ -38,13 +38,15 @@ impl<'ring> PreferenceList<'ring> {
         &self.lists.primaries[self.place * n..][..n]
     }
 
-    /// The nodes after the owners, which stand in for unreachable owners in this order (paper
-    /// §4.6). To go through all of them takes at most one step for each place of the ring.
+    /// Returns the nodes that follow the owners in the preference list. They replace unreachable
+    /// owners, in this order (paper §4.6). Iterating over all of them walks around the ring at most
+    /// once.
     pub fn fallbacks(self) -> impl Iterator<Item = NodeId> + 'ring {
         let Lists { nodes, ring, .. } = self.lists;
         let primaries = self.primaries();
         let (before, after) = ring.split_at(self.place);
-        // A node without a place on the ring comes at the end.
+        // Append all nodes to the walk, so that a node with no token or partition still appears, at
+        // the end.
         let walk = after.iter().chain(before).copied().chain(nodes.indexes());
         let mut seen = IndexSet::default();
         walk.filter(move |&node| seen.insert(node))
@@ -83,7 +85,7 @@ impl<'ring> PreferenceList<'ring> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Nodes {
     pub(super) ids: Vec<NodeId>,
-    /// The zone of each member, as the index of a member in that zone.
+    /// The zone of each member. A zone is identified by the index of one of its members.
     pub(super) zones: Vec<u16>,
     pub(super) n: usize,
     /// Whether all N replicas are spread evenly over the zones. If false, each zone gets one

@@ -38,8 +38,9 @@ pub enum Strategy {
         /// Q: the number of partitions. It should be much larger than the number of nodes.
         partitions: u32,
     },
-    /// Strategy 3 with `placement = "even"`: a zone gets a further replica of a key only when every
-    /// other zone has as many, or has no more nodes.
+    /// Strategy 3 with `placement = "even"`, which spreads a key's replicas evenly over the zones.
+    /// A zone gets another replica only if every other zone has at least as many, or has no unused
+    /// node.
     EvenZones {
         /// Q: the number of partitions.
         partitions: u32,

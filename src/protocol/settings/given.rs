@@ -63,8 +63,8 @@ impl Choice<'_> {
         }
     }
 
-    /// Reads a number of replicas, which must be at most `most`. The error message names `of` as
-    /// the setting that imposes this limit, and gives `why` as the reason.
+    /// Reads a number of replicas, which must be at most `most`. `of` and `why` are for the error
+    /// message: `of` names the setting that sets the limit, and `why` explains the limit.
     pub(super) fn replicas(&self, most: u32, of: &str, why: &str) -> Result<u8, Problem> {
         let key = self.key;
         match self.value {

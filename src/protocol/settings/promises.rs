@@ -18,8 +18,8 @@ impl Settings {
         };
         let replaced = match self.versioning {
             Versioning::Dotted => "",
-            // A node that does not own the key forwards the put, and the owner stamps it when it
-            // arrives.
+            // With more than N nodes, a put may be forwarded. The owner stamps the put only when it
+            // arrives, so a delayed put can look newer than a later write.
             _ if nodes > self.n.into() => {
                 "A put that has timed out can arrive later and replace a newer write. "
             }
@@ -36,8 +36,8 @@ impl Settings {
         let is_durable = match self.durability {
             DurabilityMode::Durable => true,
             DurabilityMode::Buffered => false,
-            // Only one replica writes durably. A put is sure to wait for that replica only if W
-            // equals N.
+            // Only one replica writes durably. Unless W equals N, the put may be acknowledged
+            // before that replica has answered.
             DurabilityMode::OneDurable => self.w == self.n,
         };
         let (one, many) = match is_durable {

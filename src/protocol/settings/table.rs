@@ -22,8 +22,8 @@ pub struct Setting {
     pub(super) set: fn(&mut Settings, &Choice<'_>) -> Result<(), Problem>,
 }
 
-/// All settings, in the order in which they are read and printed. A setting must come after those
-/// that its check looks at.
+/// All settings, in the order in which they are read and printed. If the validation of a setting
+/// depends on another setting, that other setting must come first.
 pub const SETTINGS: &[Setting] = &[
     Setting {
         key: "n",

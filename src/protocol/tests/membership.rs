@@ -28,8 +28,8 @@ fn plans(current: &Layout) -> Vec<Layout> {
 #[derive(Clone, Debug)]
 struct Way {
     version: usize,
-    /// The index of the proposed layout, if there is a proposal. After the first stage of the
-    /// change, the proposal is always the one with the largest hash.
+    /// The index of the proposed layout, if there is a proposal. After the first stage of a change,
+    /// only the proposal with the largest hash is left.
     proposed: Option<usize>,
     /// Whether the proposal is being withdrawn.
     withdrawn: bool,

@@ -176,8 +176,8 @@ proptest! {
             }
         }
         let moved = layout.owners().iter().zip(joined.owners()).filter(|(a, b)| a != b).count();
-        // The joining node gets its share rounded down. One more partition would only make it as
-        // large as the member that gave up the partition was before.
+        // The joining node gets its share, rounded down. Taking one more partition would not
+        // improve the balance, because the joiner and the giving member would only swap sizes.
         prop_assert_eq!(moved, partitions as usize / joined.members().len());
     }
 

@@ -102,7 +102,8 @@ impl History {
 
     fn next_dot(&mut self, node: usize) -> Dot {
         let actor = if self.shared_dots { 0 } else { node as u64 };
-        // With shared dots each node still has its own counter, so that their dots collide.
+        // Each node has its own counter. With `shared_dots` the nodes use the same actor, so their
+        // dots collide.
         let counter = self.dots.entry(node as u64).or_default();
         *counter += 1;
         dot(actor, *counter)
@@ -153,8 +154,8 @@ fn scheme() -> impl Strategy<Value = Versioning> {
     ]
 }
 
-/// The configuration of the property tests. Failing inputs are printed and not saved to a file:
-/// each belongs in a test of its own.
+/// The configuration of the property tests. Failing inputs are printed but not saved to a file,
+/// because each should become a separate regression test.
 fn cases(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }

@@ -19,8 +19,8 @@ pub struct Dotted {
 
 impl Dotted {
     /// Whether the object is well-formed: the siblings are sorted, and `seen` contains each
-    /// sibling's dot. No context could cover a sibling that `seen` lacks, so no put could replace
-    /// it.
+    /// sibling's dot. If `seen` lacked a sibling's dot, no context would cover that sibling, and no
+    /// put could ever replace it.
     pub(super) fn is_sound(&self) -> bool {
         let mut dots = self.siblings.iter().map(|(dot, _)| dot);
         dots.clone().is_sorted_by(|one, next| one < next)

@@ -1,16 +1,17 @@
 //! Last-writer-wins: a key has one version, the one with the highest stamp (paper §6, "timestamp
-//! based reconciliation"). Of concurrent writes all but one are lost.
+//! based reconciliation"). If writes are concurrent, all but one of them are lost.
 
 use super::{Stamp, Written};
 use crate::ids::NodeId;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// The time of a write. Of two writes with equal times, that of the higher node id wins.
+/// The timestamp of a write. If two writes have equal times, the write whose coordinator has the
+/// higher node id wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WriteStamp {
-    /// The coordinator's clock, or one more than the highest stamp that the coordinator or the
-    /// client had seen.
+    /// The time on the coordinator's clock. If the coordinator or the client has seen a stamp that
+    /// is at least as high, it is that stamp plus one.
     pub stamp: Stamp,
     /// The coordinator of the write.
     pub node: NodeId,
@@ -25,8 +26,9 @@ impl Register {
         self.0.as_ref().map(|&(stamp, _)| stamp)
     }
 
-    /// Writes a version whose stamp is higher than both `read`, which the client has seen, and the
-    /// stored stamp. Otherwise a put could lose to the version that it replaces (museum bug H4).
+    /// Writes a new version. Its stamp is higher than the stored stamp, and higher than `read`, the
+    /// stamp that the client has seen. Otherwise the put could lose to the version that it should
+    /// replace (museum bug H4).
     pub(super) fn put(
         &self,
         read: Option<WriteStamp>,

@@ -26,8 +26,8 @@ use alloc::{
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A time on the shell's clock. The core only compares stamps, and makes one that is higher than
-/// those it has seen.
+/// A timestamp from the shell's clock. The core never reads a clock. It only compares stamps, and
+/// creates stamps that are higher than those it has seen.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -115,8 +115,8 @@ impl Versioning {
         self.empty_object().context()
     }
 
-    /// Whether `object` is of this scheme and well-formed. If not, the peer that has sent it is
-    /// broken or belongs to another cluster.
+    /// Whether `object` is well-formed and uses this versioning scheme. If not, the peer that sent
+    /// it is broken or belongs to another cluster.
     pub fn admits(self, object: &Object) -> bool {
         match (self, object) {
             (Versioning::Dotted, Object::Dotted(object)) => object.is_sound(),
@@ -126,7 +126,7 @@ impl Versioning {
         }
     }
 
-    /// Whether `context` is of this scheme and well-formed.
+    /// Whether `context` is well-formed and uses this versioning scheme.
     pub fn admits_context(self, context: &Context) -> bool {
         match (self, context) {
             (Versioning::Dotted, Context::Dotted(read)) => read.is_canonical(),
@@ -136,8 +136,8 @@ impl Versioning {
         }
     }
 
-    /// The copy of a key after a put through `coordinator`, which replaces what `context` covers.
-    /// `copy` and `context` must be of this scheme.
+    /// Applies a put to `copy`, and returns the new copy. The put replaces the versions that
+    /// `context` covers. `copy` and `context` must use this versioning scheme.
     pub fn put(
         self,
         copy: &Object,
@@ -194,9 +194,9 @@ impl Object {
         }
     }
 
-    /// Whether this copy holds the version with `dot`, or a version that has replaced it. Schemes
-    /// without dots look for the sibling written by the request `by`, so they miss a replaced
-    /// version.
+    /// Whether this copy holds the version with `dot`, or a version that has replaced it.
+    /// Versioning schemes without dots can only look for a sibling written by the request `by`, so
+    /// they return false if that version was replaced.
     pub fn holds(&self, dot: Dot, by: RequestId) -> bool {
         match self {
             Object::Dotted(object) => object.seen.contains(dot),
@@ -263,8 +263,8 @@ impl Object {
 }
 
 impl Context {
-    /// The number of actors in the context. An actor counts once more for each gap in its known
-    /// events.
+    /// The number of entries in the context. Each actor has one entry, plus one for each gap in its
+    /// counters.
     pub fn actors(&self) -> usize {
         match self {
             Context::Dotted(read) => read.len(),

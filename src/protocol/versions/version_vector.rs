@@ -5,8 +5,8 @@ use alloc::{format, vec::Vec};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// One lifetime of a node's disk. The shell draws a new one at random for `Bootstrap`, `Amnesia`
-/// and `Restored`.
+/// Identifies one lifetime of a node's disk. The shell picks a new random incarnation when the node
+/// starts with `Bootstrap`, `Amnesia` or `Restored`.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -58,7 +58,7 @@ pub struct VersionVector(
 );
 
 impl VersionVector {
-    /// Adds a dot. A counter of 0 names no event and is ignored.
+    /// Adds a dot. A dot with counter 0 is ignored, because counters start at 1.
     pub fn add(&mut self, dot: Dot) {
         if dot.counter > 0 {
             self.add_ranges(&[(dot, dot.counter)]);
@@ -135,7 +135,8 @@ impl VersionVector {
         self.0.iter().all(is_range) && self.0.iter().zip(self.0.iter().skip(1)).all(is_apart)
     }
 
-    /// The last dot of the latest actor of `node`, if there is one.
+    /// Returns the highest dot that `node` has issued in this set, ordered by actor and then by
+    /// counter.
     pub fn last_of(&self, node: NodeId) -> Option<Dot> {
         let mut latest = self.0.iter().rev().filter(|(first, _)| first.actor.node == node);
         latest.next().map(|&(first, last)| first.at(last))

@@ -34,7 +34,7 @@ impl Base {
         if self.owns(key) {
             return Some(Place::Own);
         }
-        // A leaving node takes no more hints: it would have to give them away before it goes.
+        // A leaving node accepts no new hints, because it must hand off all hints before it leaves.
         home.filter(|&home| self.rings.owns(home, key) && !self.is_leaving()).map(Place::Hint)
     }
 
@@ -69,7 +69,8 @@ impl Base {
             return self.save(place, key, wrong, durability);
         }
         let merged = match copy {
-            // The copy already includes the object, but may only be buffered. Write it durably.
+            // The copy already includes the object, but it may exist only in the write buffer. The
+            // sender asks for durability, so write the copy again.
             Some(copy) if copy.includes(object) && durability < self.usual_durability() => copy,
             Some(copy) if copy.includes(object) => return,
             Some(copy) => copy.merge(object),

@@ -10,17 +10,18 @@ use crate::ring::Position;
 use crate::store::{Missing, Record, RecordKey, Refill};
 
 impl Base {
-    /// The progress of this node's refill; `None` if all of its copies count for reads.
+    /// The progress of this node's refill; `None` if all of its copies count towards read quorums.
     pub(crate) fn refill(&self) -> Option<Refill> {
         let Some(Record::Refill(refill)) = self.store.get(&RecordKey::Refill) else { return None };
         Some(refill)
     }
 
-    /// Whether this node's copy of `key` counts towards a read quorum. A fallback's hints always
-    /// count, but as hints and not as an owner's copy.
+    /// Whether this node's copy of `key` counts towards a read quorum. If this node is only a
+    /// fallback for `key`, the result is always true, and its hints count as a fallback's answer.
     pub(crate) fn copy_counts(&self, key: &Key) -> bool {
         let Some(refill) = self.refill() else { return true };
-        // Until gets switch to the next layout, the old owners answer them under the old R.
+        // While gets still use the old layout, they also use the old R. So an old owner's copy
+        // still counts, even if the change alters N, R or W.
         let is_of_old_layout = || {
             let list = self.rings.current.preference_list(key);
             !self.rings.reads_next && list.contains_primary(self.id)
@@ -33,9 +34,10 @@ impl Base {
 
     /// Whether the refill is complete for the keys at `position`, which this node owns.
     ///
-    /// It is complete once the node has merged the copies of all other owners. It is also complete
-    /// if the node already owns these keys in the current layout and lacks only newly gained keys.
-    /// That shortcut does not apply to an owner in the next layout if N, R or W change.
+    /// The refill is complete when the node has merged the copies of all other owners. Keys that
+    /// the node already owns in the current layout need no refill, unless the node is refilling
+    /// everything. They do need one if N, R or W change and the node also owns them in the next
+    /// layout.
     pub(crate) fn has_merged_enough(&self, refill: &Refill, position: Position) -> bool {
         let current = self.rings.current.preference_list_at(position);
         let fetches_again = self.rings.resizes

@@ -23,11 +23,11 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Sweep {
-    /// The next record to visit. The sweep removes counters, then index entries, then indexes the
-    /// objects.
+    /// The next record that the sweep visits. The sweep first removes write counters, then removes
+    /// index entries, and finally indexes the objects.
     next: RecordKey,
-    /// Keys whose old counters were removed by a put before the sweep reached them. The sweep keeps
-    /// the new counters of these keys.
+    /// Keys that were written before the sweep reached them. The put has already replaced the key's
+    /// old write counter, so the sweep must keep the new counter.
     renewed: BTreeSet<Key>,
 }
 
@@ -103,16 +103,16 @@ impl Base {
         keys.filter(move |key| Some(key) != after)
     }
 
-    /// Rebuilds the indexes, and removes those that the configuration no longer asks for (museum
-    /// bug G2).
+    /// Rebuilds the indexes that the configuration needs, and removes any other index (museum bug
+    /// G2).
     pub(crate) fn rebuild_indexes(&mut self) {
         self.sweep_from(first_index());
     }
 
     /// Removes the keys' write counters and rebuilds the indexes, after a crash that may have lost
-    /// buffered writes. An index entry may cover objects that were lost. A counter may be lower
-    /// than dots that the node has already sent. Without a counter, a put starts a new epoch, so no
-    /// dot is reused (museum bug A2).
+    /// buffered writes. Neither can be trusted: an index entry may describe a lost object, and a
+    /// counter may be lower than dots that the node has already sent. A put to a key without a
+    /// counter starts a new epoch, so no dot is reused (museum bug A2).
     pub(crate) fn forget_counters_and_indexes(&mut self) {
         self.sweep_from(RecordKey::Counter(Key::default()));
     }
@@ -192,8 +192,8 @@ impl Base {
         if !is_left || sweep.renewed.contains(key) {
             return;
         }
-        // `renewed` is limited. For a key that does not fit, each put starts a new epoch until the
-        // sweep reaches the key.
+        // The set `renewed` has a size limit. If the key does not fit, each put to the key starts a
+        // new epoch until the sweep reaches the key.
         if sweep.renewed.len() < limits::MAX_RENEWED {
             sweep.renewed.insert(key.clone());
         }

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 /// must be met.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// The level must be met in the one layout that gets read from.
+    /// A get must meet its level only in the layout that reads currently use.
     Read,
     /// The level must be met in every layout in use: the old and the new one during a change.
     Write,
@@ -30,8 +30,8 @@ impl Base {
     }
 
     /// Whether the request's consistency level can be met if all asked nodes answer. It cannot be
-    /// met if the key has too few owners. Nor can it if the level counts only owners, and fallbacks
-    /// have replaced too many of them.
+    /// met in two cases: the key has too few owners, or the level counts only owners and too many
+    /// of them were replaced by fallbacks.
     pub(crate) fn can_meet(&self, key: &Key, quorum: Quorum, access: Access) -> bool {
         let Some(level) = quorum.level() else { return true };
         let asked = match access {
@@ -42,8 +42,8 @@ impl Base {
         demands.iter().all(|demand| asked.score_for(demand).standing != Standing::Failed)
     }
 
-    /// Whether `node` may coordinate a put that this node has received. A local level refers to the
-    /// coordinator's zone, so the put must stay in this zone.
+    /// Whether this node may forward a put to `node`. A put with a local consistency level must
+    /// stay in this node's zone, because "local" means the zone of the coordinator.
     pub(crate) fn may_forward_to(&self, node: NodeId, quorum: Quorum) -> bool {
         !quorum.level().is_some_and(Level::is_local) || self.zone(node) == self.zone(self.id)
     }
@@ -57,7 +57,8 @@ impl Base {
         lists.iter().flat_map(|list| level.demands(list.primaries(), self.id, zone)).collect()
     }
 
-    /// The zone of a member. For levels, the members without a zone form one zone.
+    /// Returns the zone of a member. Consistency levels treat all members without a zone as one
+    /// zone.
     fn zone(&self, node: NodeId) -> Option<&str> {
         self.rings.membership.as_ref()?.members().find(|member| member.id == node)?.zone.as_deref()
     }

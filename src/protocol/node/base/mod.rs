@@ -1,6 +1,6 @@
-//! The layer below the mechanisms: the node's identity, its layouts, its disk, and the effects of
-//! the current step. Requests, hints, exchange, refill, reaping and layout changes call this layer,
-//! and never each other.
+//! The state and helpers that all parts of a node share: the node's identity, its layouts, its
+//! disk, and the effects of the current step. Requests, hints, anti-entropy, refill, tombstone
+//! removal and layout changes all call this layer, but never call each other.
 
 mod copies;
 mod counts;
@@ -25,7 +25,8 @@ use alloc::sync::Arc;
 use indexes::Sweep;
 use serde::Serialize;
 
-/// A node's in-memory state as owned values: the same fields that [`Base::volatile`] borrows.
+/// An owned copy of this layer's in-memory state. It has the same fields as the borrowed form that
+/// [`Base::volatile`] returns.
 pub(crate) type Volatile = (NodeId, Option<Incarnation>, BTreeSet<NodeId>, Option<Sweep>);
 
 /// The state that all mechanisms of a node share.
@@ -162,7 +163,7 @@ impl<S: ?Sized> Base<S> {
         effects
     }
 
-    /// The part of this layer that a crash loses, for comparisons and digests.
+    /// Returns this layer's in-memory state, which a crash loses. Used to compare and hash nodes.
     pub(crate) fn volatile(&self) -> impl Serialize + Eq + core::hash::Hash + '_ {
         // `rings` is left out: it is computed from `store`, which is compared separately.
         let Base { id, incarnation, suspects, sweep, .. } = self;

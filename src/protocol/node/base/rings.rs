@@ -20,8 +20,8 @@ pub(crate) struct Rings {
     /// The present layout; the old one while data moves.
     pub(crate) current: Arc<Ring>,
     next: Option<Arc<Ring>>,
-    /// Whether both rings have the same ranges. Cached, because the comparison is slow under
-    /// strategy 1.
+    /// Whether the current and the next ring have the same range boundaries. Cached, because the
+    /// comparison is slow with random tokens (partitioning strategy 1).
     pub(crate) cut_alike: bool,
     /// Whether data is moving to a layout with a different N, R or W.
     pub(crate) resizes: bool,
@@ -81,14 +81,14 @@ impl Rings {
         self.next.as_ref().unwrap_or(&self.current)
     }
 
-    /// The ring that gets read from.
+    /// Returns the ring that is used for reads.
     pub(crate) fn read(&self) -> &Ring {
         if self.reads_next { self.target() } else { &self.current }
     }
 
-    /// Whether a get may count a copy from a replica that used `view`. Once N, R or W have changed,
-    /// the view must equal this node's: a copy from a different view may be too old for the current
-    /// R.
+    /// Whether a get may count a copy that a replica sent while it used the layouts `view`. If N, R
+    /// or W have ever changed, `view` must equal this node's view, because a copy from a different
+    /// view may be too old for the current R.
     pub(crate) fn counts_copies_of(&self, view: View) -> bool {
         view == self.view || self.target().replication.is_none()
     }
@@ -106,10 +106,11 @@ impl Rings {
         self.live().map(move |ring| ring.preference_list_at(position))
     }
 
-    /// Whether `node` is among the key's top N of a live layout.
+    /// Whether `node` is one of the key's N owners in the current layout or, while data moves, in
+    /// the next layout.
     pub(crate) fn owns(&self, node: NodeId, key: &Key) -> bool {
-        // Each request asks this several times. In a cluster of N nodes the answer needs no hash of
-        // the key.
+        // Fast path, because each request calls this several times. In a cluster of exactly N nodes
+        // every member owns every key, so the key need not be hashed.
         let owns_all = |ring: &Ring| ring.members() == usize::from(ring.n()) && ring.contains(node);
         self.live().any(owns_all) || self.owns_at(node, Position::of(&key.0))
     }
@@ -137,8 +138,8 @@ impl Rings {
         mine.version() > other.version() && mine.current() == other.current()
     }
 
-    /// Whether there are nodes beyond a key's top N. Without such fallbacks, suspicion cannot
-    /// reroute a request.
+    /// Whether the cluster has more than N nodes, so that keys have fallbacks. Without fallbacks, a
+    /// request has no other node to go to when an owner is suspected.
     pub(crate) fn have_fallbacks(&self) -> bool {
         self.live().any(|ring| ring.members() > usize::from(ring.n()))
     }
@@ -159,9 +160,9 @@ fn resizes(config: &Config, membership: &Membership) -> bool {
     membership.change().is_some_and(|change| of(&change.layout) != of(membership.current()))
 }
 
-/// Returns the nodes that operators have declared down, which a layout change does not wait for. If
-/// they are too many, returns the empty set, and the change waits for every member. That can happen
-/// when two operators each declare the maximum number.
+/// Returns the nodes that operators have declared down, so that the layout change does not wait for
+/// them. If too many are declared down, returns the empty set, and the change waits for every
+/// member. This can happen when two operators each declare the maximum number.
 fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> BTreeSet<NodeId> {
     let waits_for_all = config.policy().has(Wrong::DeclaredDownAwaited);
     match !waits_for_all && suffice(config, membership, current) {

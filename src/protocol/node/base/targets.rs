@@ -25,7 +25,7 @@ impl Base {
         self.targets(self.rings.read().preference_list(key), quorum)
     }
 
-    /// N, R and W of the layout that gets read from.
+    /// Returns N, R and W of the layout that is used for reads.
     pub(crate) fn read_replication(&self) -> Replication {
         self.rings.read().replication(self.config.settings())
     }
@@ -45,7 +45,8 @@ impl Base {
         for target in self.rings.lists(key).flat_map(|list| self.targets(list, quorum)) {
             match targets.iter_mut().find(|other| other.node == target.node) {
                 None => targets.push(target),
-                // A node that is an owner in one layout and a fallback in the other is an owner.
+                // If a node is an owner in one layout and a fallback in the other, treat it as an
+                // owner.
                 Some(other) => other.home = other.home.and(target.home),
             }
         }
@@ -59,8 +60,8 @@ impl Base {
         put_quorums(self.policy(), owners.collect(), &self.suspects)
     }
 
-    /// Like `quorums` while two layouts are in use. With one layout, returns no sets, which means
-    /// that every node that was asked counts.
+    /// Returns the key's owners in each layout, but only while two layouts are in use. With one
+    /// layout, returns an empty list, which tells the tally to count every node that was asked.
     pub(crate) fn several_quorums(&self, key: &Key) -> Vec<BTreeSet<NodeId>> {
         if self.rings.live().count() > 1 { self.quorums(key) } else { Vec::new() }
     }
@@ -91,14 +92,15 @@ impl Base {
         up.chain(stand_ins).chain(down).take(n).collect()
     }
 
-    /// Suspects the nodes in `tally` that have not answered. For a sloppy quorum the caller passes
-    /// `key`. The function then picks a healthy fallback for each missing owner, adds these
-    /// fallbacks to the tally, and returns them so that the caller can ask them.
+    /// Marks the nodes in `tally` that have not answered as suspects. If `key` is given, the quorum
+    /// is sloppy, and the function also picks a healthy fallback for each missing owner. It adds
+    /// these fallbacks to the tally and returns them, so that the caller can ask them.
     pub(crate) fn turn_to_others(&mut self, tally: &mut Tally, key: Option<&Key>) -> Vec<Target> {
         let silent: Vec<NodeId> = tally.silent().collect();
         self.suspect(silent.iter().copied());
         let Some(key) = key else { return Vec::new() };
-        // Pick one fallback for each missing owner, even if several nodes timed out for that owner.
+        // Pick only one fallback for each missing owner, even if both the owner and an earlier
+        // fallback for it have timed out.
         let home_of = |node| tally.home(node).unwrap_or(node);
         let missing = |home: &&NodeId| silent.iter().any(|&node| home_of(node) == **home);
         let replaced = |home: &&NodeId| tally.accepted().any(|node| home_of(node) == **home);
@@ -135,8 +137,9 @@ impl Base {
         }
     }
 
-    /// Records that the failure detector suspects `node`. Unlike a timeout, this also counts in a
-    /// cluster without fallbacks, where it shows an operator which nodes are unreachable.
+    /// Records that the failure detector suspects `node`. A request timeout creates suspects only
+    /// in a cluster with fallbacks. This function always does, so that an operator can see which
+    /// nodes are unreachable.
     pub(crate) fn detected(&mut self, node: NodeId) {
         if node == self.id || !self.rings.contains(node) || !self.suspects.insert(node) {
             return self.ignore(Ignored::Stale);

@@ -91,7 +91,8 @@ fn declare_down(
     if !membership.has(node) || base.rings.down.contains(&node) {
         return Err(CommandError::NotAwaited(node));
     }
-    // A joining node may have an old disk, with copies that the cluster has dropped since.
+    // Do not skip a joining node at this stage. It may have an old disk, with copies that the
+    // cluster has removed since.
     if base.rings.view.phase == Phase::Settled && !membership.current().has(node) {
         return Err(CommandError::Newcomer(node));
     }
@@ -117,8 +118,9 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
     None
 }
 
-/// Removes the staged plan once the cluster has irrevocably chosen the plan's layout. If the
-/// cluster chose a different plan, the staged plan stays, so that the operator can review it.
+/// Removes the staged plan when the cluster has chosen the plan's layout and can no longer withdraw
+/// it. If the cluster chose a different plan, the staged plan stays, so that the operator can
+/// review it.
 pub(crate) fn forget_decided_plan(base: &mut Base) {
     let staged = staged(base);
     let Some(membership) = base.membership().filter(|_| !staged.is_empty()) else { return };

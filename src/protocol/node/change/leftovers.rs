@@ -18,7 +18,8 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 impl Change {
-    /// Starts the cleanup scan, if there may be leftovers.
+    /// Starts the cleanup scan if this node may hold copies or hints that belong elsewhere after a
+    /// layout change.
     pub(crate) fn begin_to_settle(&mut self, base: &mut Base) {
         let first = begins_at(base).filter(|first| {
             let names: Vec<RecordKey> =
@@ -47,9 +48,9 @@ impl Change {
         true
     }
 
-    /// Finishes the cleanup at once. A node that was declared down may learn of the next layout
-    /// before its cleanup is done. An old copy must be gone before that layout gives its key back
-    /// to this node.
+    /// Runs the rest of the cleanup immediately. A node that was declared down may learn of the
+    /// next layout before its cleanup is done. That layout may give the node an old key back, so
+    /// the node must remove its outdated copy first.
     pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
         while let Some(first) = self.settling.take() {
             for key in self.settle_batch(base, &first, &is_being_put) {
@@ -74,7 +75,8 @@ impl Change {
         let mut again = Vec::new();
         for name in names {
             match name {
-                // Keep the object during an open put: a silent replica may need it again.
+                // Keep the object while a put to its key is open, because the put may have to
+                // resend it to a replica that has not answered.
                 RecordKey::Object(key) if !base.owns(&key) && is_being_put(&key) => again.push(key),
                 RecordKey::Object(key) => settle_object(base, &key),
                 RecordKey::Hint { home, key } => settle_hint(base, home, &key),
@@ -85,8 +87,8 @@ impl Change {
     }
 }
 
-/// Where the cleanup scan starts: at the objects after a change has ended, or at the hints if this
-/// node is leaving and data moves.
+/// Returns the record at which the cleanup scan starts. After a layout change has ended, it starts
+/// at the objects. On a leaving node, while data moves, it starts at the hints.
 fn begins_at(base: &Base) -> Option<RecordKey> {
     match base.rings.view.phase {
         Phase::Settled if base.rings.view.version > 0 => Some(RecordKey::Object(Key::default())),
@@ -153,7 +155,8 @@ fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
 /// layout. While data moves, owners that are declared down are left out, so that a leaving node
 /// does not wait for them.
 fn owners_to_be(base: &Base, key: &Key) -> BTreeSet<NodeId> {
-    // Peers drop messages from a node that is no longer a member.
+    // A node that is no longer a member cannot hand hints to any owner, because peers drop its
+    // messages.
     let is_outside = !base.rings.contains(base.id);
     let moves = base.rings.view.phase == Phase::Moving;
     let owners = base.rings.target().preference_list(key).primaries().iter().copied();

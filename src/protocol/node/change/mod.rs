@@ -47,11 +47,11 @@ impl Change {
             // Otherwise an old copy could bring back a value whose tombstone is already reaped
             // (museum bug B12).
             Phase::Settled => self.settling.is_none(),
-            // The change must not end while this node refills, after a lost disk or a late fetch. A
-            // leaving node must also answer its open requests first: afterwards no replica serves
-            // them.
+            // The change must not end while this node still fetches data, for example after a lost
+            // disk. A leaving node must also answer its open requests first, because replicas drop
+            // its messages after it has left.
             Phase::Reading => !(is_refilling || serves && base.is_leaving()),
-            // A leaving node gives its hints away first.
+            // A leaving node is done only when it has handed off all its hints.
             Phase::Moving => !is_refilling && (!base.is_leaving() || base.homes().next().is_none()),
         }
     }

@@ -32,9 +32,11 @@ pub(super) struct Get {
 pub(super) enum Stage {
     /// Fewer than R copies have arrived.
     Reading,
-    /// Blocking read repair: `holders` must hold `result` before it is returned.
+    /// Blocking read repair is in progress. The get returns `result` when enough replicas hold it,
+    /// and `holders` counts these replicas.
     Confirming { result: Object, holders: Tally },
-    /// Answered; read repair waits for the rest of the copies.
+    /// The client has its answer. The get stays open to collect the remaining copies for read
+    /// repair.
     Straggling,
 }
 
@@ -70,8 +72,9 @@ impl Coordinator<'_> {
         self.advance_get(id, get);
     }
 
-    /// Handles a replica that has no copy that counts for this get. `stores` is true if the replica
-    /// still accepts writes, so that it can take part in blocking read repair.
+    /// Handles a replica's answer that it has no copy that counts towards the read quorum. `stores`
+    /// is true if the replica still accepts writes, so that it can take part in blocking read
+    /// repair.
     pub(super) fn get_refused(&mut self, id: RequestId, mut get: Get, from: NodeId, stores: bool) {
         get.tally.refuse(from);
         if let Stage::Confirming { holders, .. } = &mut get.stage
@@ -201,7 +204,7 @@ impl Get {
             let is_new = |target: &Target| !self.tally.was_asked(target.node);
             asked.extend(base.write_targets(&self.key, self.quorum).into_iter().filter(is_new));
         }
-        // Any N-R+1 replicas overlap with the R replicas of every later get.
+        // Wait for N-R+1 replicas, because that many overlap with the R replicas of any later get.
         let need = base.need(|Replication { n, r, .. }| n - r + 1);
         let holders = Tally::new(need, asked.iter().copied());
         let mut holders = holders.in_each(quorums);
@@ -246,7 +249,7 @@ impl Get {
     }
 
     /// Read repair: sends the merge of all copies to every owner whose copy lacks something.
-    /// Fallbacks are left alone; hinted handoff brings their copies home.
+    /// Fallbacks are not repaired, because hinted handoff later moves their copies to the owners.
     pub(super) fn repair_copies(&self, base: &mut Base) {
         let Some(merged) = self.merged() else { return };
         for (&owner, copy) in &self.copies {
@@ -277,7 +280,7 @@ impl Get {
         self.copies.values().flatten().chain(confirmed).map(Object::value_bytes).sum()
     }
 
-    /// Whether the get ends the same way in whatever order the remaining copies arrive.
+    /// Whether the get's outcome is independent of the order in which the remaining copies arrive.
     pub(super) fn takes_copies_in_any_order(&self, read_repair: ReadRepair) -> bool {
         match self.stage {
             _ if self.quorum.level().is_some() => false,
@@ -326,7 +329,7 @@ fn give_up(base: &mut Base, id: RequestId, score: Score) {
     base.reply(id, unavailable(score));
 }
 
-/// The answer for a client that has read `object`.
+/// Builds the answer to a get whose merged result is `object`.
 fn found(object: &Object, replicas: Replicas) -> Answer {
     let context = object.context();
     let siblings: Vec<_> = object.siblings().cloned().collect();

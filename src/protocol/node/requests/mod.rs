@@ -75,7 +75,8 @@ impl Pending {
     }
 }
 
-/// The open requests together with the node's base, borrowed for one step.
+/// A view of the node for handling requests during one step. It borrows the open requests and the
+/// node's shared state (`Base`).
 pub(crate) struct Coordinator<'a> {
     pub(crate) requests: &'a mut Requests,
     pub(crate) base: &'a mut Base,
@@ -124,7 +125,8 @@ impl Coordinator<'_> {
 
     /// Returns the reason why this node must refuse the request, or `None` if it can serve it.
     fn refusal(&self, request: &Request) -> Option<Refusal> {
-        // A leaving node only finishes its open requests: once it has left, no replica serves them.
+        // A leaving node refuses new requests in the last phase of the change. It could not finish
+        // them, because replicas drop its messages after it has left.
         let rings = &self.base.rings;
         let has_left = rings.view.phase == Phase::Reading && self.base.is_leaving();
         if has_left || !rings.contains(self.base.id) {
@@ -177,8 +179,9 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Handles the answer that `from` has no copy that counts. `stores` is true if `from` is only
-    /// refilling: it then still accepts writes, such as those of blocking read repair.
+    /// Handles the answer that `from` has no copy that counts towards the read quorum. `stores` is
+    /// true if `from` is only refilling its data. Such a node still accepts writes, including those
+    /// of blocking read repair.
     pub(crate) fn has_no_copy(&mut self, from: NodeId, id: RequestId, stores: bool) {
         match self.requests.take(id) {
             Some(Pending::Put(put)) => self.put_answered(id, put, from, false),
@@ -187,7 +190,8 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Ignores an answer that no request waits for. An open request with that id stays unchanged.
+    /// Ignores an answer that no request waits for. If the caller took an open request with that id
+    /// (`found`), puts it back unchanged.
     fn stale(&mut self, id: RequestId, found: Option<Pending>) {
         if let Some(pending) = found {
             self.requests.keep(id, pending);
@@ -339,9 +343,9 @@ impl Node {
         self.requests.open.get(&id).is_some_and(Pending::is_answered)
     }
 
-    /// Whether the get `id` ends the same way in whatever order the remaining copies arrive. This
-    /// is true if the get needs all of them. It is also true if the get already knows its answer
-    /// and ignores later copies.
+    /// Whether the outcome of the get `id` is independent of the order in which the remaining
+    /// copies arrive. This is true if the get needs all of them. It is also true if the get already
+    /// knows its answer and ignores later copies.
     pub fn takes_copies_in_any_order(&self, id: RequestId) -> bool {
         let repair = self.base.config.settings().read_repair;
         match self.requests.open.get(&id) {
@@ -372,7 +376,7 @@ impl Node {
     }
 }
 
-/// Sends the answer to a put to where the put came from.
+/// Sends the answer to a put back to the client, or to the node that forwarded the put.
 fn answer(base: &mut Base, origin: Origin, id: RequestId, answer: Answer) {
     match origin {
         Origin::Client => base.reply(id, answer),

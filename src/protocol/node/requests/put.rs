@@ -53,8 +53,9 @@ impl Coordinator<'_> {
             false => (self.base.write_targets(&key, quorum), self.base.several_quorums(&key)),
         };
         let mine = targets.iter().find(|target| target.node == self.base.id).copied();
-        // This node may end up with the only copy. If it is not a target, the put was forwarded to
-        // it because the targets seemed to be down.
+        // Whether this node may end up with the only copy. That is the case if there is only one
+        // target. It is also the case if this node is not a target, because it then got the put
+        // only since all targets seemed to be down.
         let is_alone = targets.len() == 1 || mine.is_none();
         let mine = mine.unwrap_or_else(|| {
             // The forwarder found all preferred nodes down, so act as the first owner's fallback.
@@ -63,7 +64,8 @@ impl Coordinator<'_> {
             Target { node: self.base.id, home }
         });
         let durability = match self.base.config.settings().durability {
-            // In this mode another replica usually writes durably, if there is one (paper §6.1).
+            // In this mode another replica normally does the durable write (paper §6.1). This node
+            // may have the only copy, so it must write durably itself.
             DurabilityMode::OneDurable if is_alone => Durability::Durable,
             _ => self.base.usual_durability(),
         };
@@ -109,9 +111,9 @@ impl Coordinator<'_> {
         self.advance_put(id, put);
     }
 
-    /// Advances the put as far as the received answers allow. After its answer a sloppy put still
-    /// waits for the other replicas: if one stays silent, a fallback gets a hint for it (paper
-    /// §4.6).
+    /// Advances the put as far as the received answers allow. A sloppy put keeps waiting for the
+    /// remaining replicas after the client has its answer. If one of them does not answer, a
+    /// fallback stores a hint for it (paper §4.6).
     fn advance_put(&mut self, id: RequestId, mut put: Put) {
         let is_silent = put.tally.silent().next().is_some();
         let is_sloppy = put.quorum.is_sloppy();
@@ -168,9 +170,9 @@ impl Put {
         }
     }
 
-    /// Returns this node's copy of the key, if that copy still contains the put's version. It may
-    /// not: the put's hint may have been handed off, and a newer hint may come from a different
-    /// put.
+    /// Returns this node's copy of the key, if that copy still contains the put's version. On a
+    /// fallback the version can be missing: its hint may have been handed off, and the current hint
+    /// may come from a different put.
     fn held_by(&self, base: &Base, id: RequestId) -> Option<Object> {
         // After a layout change, the node may still store the object of a key that it no longer
         // owns.

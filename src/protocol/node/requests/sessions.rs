@@ -15,11 +15,12 @@ use crate::node::base::Base;
 use crate::store::{Durability, Record, RecordKey};
 
 /// Records a put in its session, and returns whether the put is new. Call this before any other
-/// work on the put, even a refusal. A refusal guarantees "not applied", so a later duplicate must
-/// not be applied. And once the put is applied, a duplicate must not be refused or forwarded, even
-/// after a restart.
+/// work on the put, even before refusing it. A refusal guarantees "not applied", so the node must
+/// never apply a later duplicate. Likewise, the node must never refuse or forward a duplicate of an
+/// applied put, even after a restart.
 pub(super) fn admit(base: &mut Base, origin: Origin, id: RequestId) -> bool {
-    // Check for a forgotten session first: its record, if any, may be older than its last put.
+    // Check first whether the session is forgotten. A forgotten session may still have a record,
+    // but that record can be out of date.
     if let Some(after) = known(base).1.filter(|forgotten| id.client <= *forgotten) {
         // The put may have been applied before its session was forgotten.
         answer(base, origin, id, Answer::OtherSession { after });
@@ -69,16 +70,17 @@ pub(crate) fn forget(base: &mut Base, latest: ClientId) {
         count = count.saturating_sub(1);
     }
     if oldest(base).is_none() {
-        // The count may have been lost in the buffer as well.
+        // No session records are left. The stored count may be wrong after the crash, so reset it.
         count = 0;
     }
     let record = Record::Sessions { count, forgotten };
     base.store.put(RecordKey::Sessions, record, Durability::Durable);
 }
 
-/// Corrects the bound of forgotten sessions after the clock ran ahead. `latest` is the highest id
-/// that a session can have by now, and a higher bound is lowered to it. This is safe because every
-/// session that really was forgotten has already begun, so its id is at most `latest`.
+/// Corrects the highest forgotten session id after the clock ran ahead. `latest` is the highest id
+/// that an existing session can have, and a higher stored id is lowered to `latest`. This is safe,
+/// because any session that the node really forgot has already started, so its id is at most
+/// `latest`.
 pub(crate) fn clock_shows(base: &mut Base, latest: ClientId) {
     let (count, forgotten) = known(base);
     if forgotten <= Some(latest) {

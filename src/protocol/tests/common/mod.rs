@@ -80,8 +80,9 @@ impl Store for Disk {
     }
 }
 
-/// A ring on which n0 to n(`n`-1) own every key of the tests, and the nodes up to n(`nodes`-1) are
-/// fallbacks. All tokens are at the very beginning of the ring, so every walk begins at n0.
+/// Builds a ring of `nodes` nodes on which the first `n` nodes own every key of the tests. The
+/// other nodes are fallbacks. All tokens are at the very beginning of the ring, so every preference
+/// list begins at n0.
 pub(crate) fn ring(n: usize, nodes: u64) -> Ring {
     let tokens: Vec<_> =
         (0..nodes).map(|node| (Position(u128::from(node)), NodeId(node))).collect();

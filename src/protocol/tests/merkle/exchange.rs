@@ -61,7 +61,7 @@ proptest! {
     ) {
         let mut a = Replica::of(common.iter().chain(&a));
         let mut b = Replica::of(common.iter().chain(&b));
-        // There are at most MAX_DESCEND differences, so no limit cuts the exchange.
+        // There are at most MAX_DESCEND differences, so one exchange finds them all.
         prop_assert!(converge(&mut a, &mut b) <= 1);
     }
 }

@@ -20,8 +20,8 @@ fn update(store: &mut impl Store, range: RangeId, key: &Key, hash: Option<Hash>)
     merkle::update(store, range, key, hash, Durability::Durable);
 }
 
-/// The keys of the random trees. Half of them have paths that agree in three nibbles, so that trees
-/// are both deep and wide.
+/// The keys for the random trees. The paths of half of the keys share three nibbles, so that the
+/// trees are both deep and wide.
 static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     let near = keys_under(&[1, 2, 3], 24);
     let far = (0..24).map(|i| Key::from(&*format!("far {i}")));
@@ -292,7 +292,8 @@ fn all_roots_are_found_with_one_read_a_tree() {
             keys[..count].iter().for_each(|k| update(&mut store, range, k, Some(hash(1))));
             expected.push((range, root(&store, range)));
         }
-        // Records of other kinds come before the trees in the order of the store.
+        // Add records of other kinds, which the store sorts before the trees. `roots` must skip
+        // them.
         let counter = RecordKey::Counter(Key(vec![255; 9]));
         store.put(counter, Record::Session(1), Durability::Durable);
         store.put(RecordKey::Identity, Record::Session(1), Durability::Durable);

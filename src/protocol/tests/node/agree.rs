@@ -26,7 +26,7 @@ enum Event {
     Up(u64, u64),
     Abort(u64),
     /// The first node gossips with the second, and all messages between the two are delivered.
-    /// `Fetch` works alike, but fetches copies.
+    /// `Fetch` is similar, but the first node fetches copies instead of gossiping.
     Talk(u64, u64),
     Fetch(u64, u64),
     /// A node sends a gossip message, which stays in flight.

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Put(usize),
-    /// A put, or a delete, with the context of the last get.
+    /// A put or a delete that uses the context of the last get.
     Over(usize, bool),
     Get(usize),
     Deliver(usize),
@@ -158,7 +158,7 @@ impl World {
     /// So the reaping timer fires only after all older messages are delivered or lost.
     fn fire(&mut self, (at, timer): (u64, Timer)) {
         if timer == Timer::Reap {
-            // A message from before the wait is lost, or arrives just before the timer fires.
+            // Each message sent before the timer was set is now either lost or delivered.
             let since = self.waits[&(at, timer)];
             let old: Vec<_> = (0..self.network.len()).filter(|&i| self.born[i] < since).collect();
             if let Some(&first) = old.first() {
@@ -252,7 +252,7 @@ impl World {
             self.deliver_all();
             let timers: Vec<_> = self.timers.iter().copied().collect();
             timers.into_iter().for_each(|timer| self.fire(timer));
-            // A get reads all owners, so that read repair makes their copies equal.
+            // Run a get from time to time, so that read repair makes the owners' copies equal.
             if round % 4 == 0 {
                 self.step(Step::Get(round / 4));
             }
@@ -301,7 +301,8 @@ impl World {
             .collect();
         let covered: BTreeSet<RequestId> =
             held.iter().flat_map(|&put| self.covered_by(put)).collect();
-        // An acknowledged put may also be gone because a reaped tombstone has covered it.
+        // An acknowledged put may also be missing because a delete replaced it, and the delete's
+        // tombstone was then removed.
         let reaped = |put| self.reaped.iter().any(|&by| self.covered_by(by).contains(&put));
         for &put in &self.acknowledged {
             assert!(covered.contains(&put) || reaped(put), "{put} is lost: {held:?}");

@@ -75,7 +75,7 @@ fn a_step_that_gives_no_layout_is_refused_with_the_reason() {
     refuses(&mut town, 0, Command::Stage(join(1)), &double);
     let unknown = refused(LayoutError::UnknownMember(NodeId(7)));
     refuses(&mut town, 0, Command::Stage(Step::Leave(NodeId(7))), &unknown);
-    // Two members are enough for N=2, one is not.
+    // N=2 needs two members. So one of the three members may leave, but a second may not.
     town.stage(0, Step::Leave(NodeId(2)));
     let few = refused(LayoutError::TooFewMembers { n: 2, members: 1 });
     refuses(&mut town, 0, Command::Stage(Step::Leave(NodeId(1))), &few);
@@ -133,18 +133,19 @@ fn down_is_only_who_is_waited_for() {
     refuses(&mut town, 0, down(2), &CommandError::NotAwaited(NodeId(2)));
 }
 
-/// Operators may declare at most W-1 current owners and at most W-1 future owners of each key down.
-/// They may also declare only fewer than half of the members down.
+/// For each key, operators may declare at most W-1 current owners and at most W-1 future owners
+/// down. In addition, fewer than half of all members may be declared down.
 #[test]
 fn down_are_at_most_so_many_that_nothing_can_be_lost() {
     let mut town = three();
     town.order(0, vec![join(3)]);
     town.take(0, Input::Operator(down(1)));
     refuses(&mut town, 0, down(2), &CommandError::TooManyDown(NodeId(2)));
-    // n3 owns nothing yet, but n1 and n3 are the next owners of some key.
+    // n3 cannot be declared down either. n1 is already down, and n1 and n3 are the two future
+    // owners of some key.
     town.tell(0, 1, &town.membership(0).advance());
     refuses(&mut town, 0, down(3), &CommandError::TooManyDown(NodeId(3)));
-    // With W=1, n1 may be the only node that holds a write.
+    // With W=1, n1 cannot be declared down, because it may be the only node that holds a write.
     let mut town = Town::new((2, 2, 1), 3, 4);
     town.order(0, vec![join(3)]);
     refuses(&mut town, 0, down(1), &CommandError::TooManyDown(NodeId(1)));
@@ -152,7 +153,7 @@ fn down_are_at_most_so_many_that_nothing_can_be_lost() {
     // down.
     town.tell(0, 1, &town.membership(0).advance());
     refuses(&mut town, 0, down(3), &CommandError::TooManyDown(NodeId(3)));
-    // One of two members is no majority.
+    // With two members, n1 cannot be declared down, because the remaining member is not a majority.
     let mut town = Town::new((2, 1, 2), 2, 3);
     town.order(0, vec![join(2)]);
     refuses(&mut town, 0, down(1), &CommandError::TooManyDown(NodeId(1)));

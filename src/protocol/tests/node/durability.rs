@@ -1,4 +1,5 @@
-//! Which writes survive a crash (paper §6.1), and what a node may trust after one.
+//! Tests which writes survive a crash (paper §6.1), and which records a node may trust after a
+//! crash.
 
 use crate::common::*;
 use dynamo_protocol::config::DurabilityMode::{self, Buffered, Durable, OneDurable};
@@ -195,7 +196,7 @@ fn indexes_agree_with_the_objects_after_a_crash() {
         let tombstone = n0.copy().unwrap();
         n0.hear(1, replicate(7, tombstone.clone()));
         n0.ask(write(3, Some(tombstone.context()), Some("b")));
-        // A durable write brings the object with "b" back to the disk.
+        // This `Replicate` message is written durably, so the object with "b" survives the crash.
         n0.hear(1, replicate(8, n0.copy().unwrap()));
         let again = n0.crashed();
         assert_eq!(again.values(), ["b"]);

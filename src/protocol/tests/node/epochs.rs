@@ -89,7 +89,7 @@ fn a_replica_write_that_mentions_me_does_not_make_me_trust_my_counter() {
 fn a_merge_that_knows_more_of_me_than_i_do_ends_the_epoch() {
     let mut n0 = owner(0);
     n0.ask(put(1, "a"));
-    // The disk as it was before the second put, for instance a restored backup.
+    // Save n0's state before the second put. The clone acts as a restored backup.
     let mut restored = n0.clone();
     n0.ask(put(2, "b"));
     repaired(&mut restored, &n0.copy().unwrap());

@@ -112,7 +112,8 @@ fn a_client_put_that_arrives_twice_is_forwarded_once() {
     n3.ask(put(1, "a"));
     assert_eq!(n3.ask(put(1, "a")), ignored(Ignored::Duplicate));
     n3.hear(0, forwarded(1, stored(&[0, 1])));
-    // n3 suspects n0 now. If it forwarded the put again, a second coordinator would get it.
+    // Let a second put time out, so that n3 suspects n0. If n3 now forwarded the first put again,
+    // that put would get a second coordinator.
     n3.ask(put(2, "b"));
     n3.fire(Timer::Request(id(2)));
     assert_eq!(n3.ask(put(1, "a")), ignored(Ignored::Duplicate));

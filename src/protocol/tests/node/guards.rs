@@ -1,5 +1,5 @@
-//! What a node refuses to do during a change of the layout. These rules have tests here because no
-//! small scenario of the checker shows why they are needed.
+//! Tests what a node refuses to do during a layout change. These rules are tested here because no
+//! small model-checker scenario fails without them.
 
 use super::town::*;
 use crate::common::*;

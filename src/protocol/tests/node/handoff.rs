@@ -257,7 +257,8 @@ fn in_every_mode_the_home_takes_a_hint_durably() {
     for mode in [DurabilityMode::Durable, DurabilityMode::Buffered, DurabilityMode::OneDurable] {
         let mut n0 = ONE.writing(mode).node(0);
         let object = object_of(USUAL, 1, 1, "a");
-        // n0 holds the object, but only in its buffer.
+        // Read repair gives n0 the object first. In the buffered modes, that write is not durable
+        // yet.
         n0.hear(1, repair(object.clone()));
         n0.hear(1, offer(&object));
         assert_eq!(n0.crashed().values(), ["a"], "{mode:?}");

@@ -1,5 +1,5 @@
-//! An owner and the fallback in its place count as one replica: after the handoff only the owner
-//! holds the object.
+//! Tests that an owner and the fallback that replaces it count as one replica. After the handoff
+//! only the owner holds the object, so the two give only one copy.
 
 use crate::common::*;
 use dynamo_protocol::door::Timer;

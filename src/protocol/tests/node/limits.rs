@@ -86,7 +86,7 @@ fn context(actors: usize) -> Context {
 fn contexts() {
     let n0 = Setup { w: 1, ..USUAL }.node(0);
     let over = |actors| write(1, Some(context(actors)), Some("a"));
-    // The coordinator's own dot adds one actor.
+    // The context may have one actor fewer than the limit, because the coordinator adds its own.
     assert_eq!(both_answers(&n0, over(MAX_CONTEXT_ACTORS - 1)), [ok(), ok()]);
     let foreign = refusal(Refusal::ForeignContext);
     let too_many = over(MAX_CONTEXT_ACTORS);
@@ -201,7 +201,7 @@ fn a_put_that_was_refused_for_an_overload_is_never_applied() {
     assert_eq!(n0.ask(put(2, "a")), ignored(Ignored::Duplicate));
     assert_eq!(n0.restarted().ask(put(2, "a")), ignored(Ignored::Duplicate));
     assert_eq!(n0.copy(), None);
-    // A put that was applied is never reported as refused.
+    // An overloaded node must not refuse the duplicate of a put that it has already applied.
     assert_eq!(answers(&n0.ask(put(3, "b"))), [ok()]);
     assert_eq!(n0.take(Input::Overload(put(3, "b"))), ignored(Ignored::Duplicate));
     assert_eq!(n0.values(), ["b"]);
@@ -238,7 +238,8 @@ fn a_put_that_was_refused_is_never_applied_by_a_second_copy_of_the_message() {
     for client in 1..10 {
         n0.fire(Timer::Request(id(client)));
     }
-    // In the meantime n3 may have forwarded the put to another owner.
+    // n0 is no longer busy, but must not apply the put that it refused. n3 may have forwarded that
+    // put to another owner in the meantime.
     assert_eq!(n0.hear(3, forward()), ignored(Ignored::Duplicate));
     assert_eq!(n0.copy(), None);
     let mut later = put(70_000, "a");
@@ -329,7 +330,8 @@ fn a_key_of_many_actors_can_still_be_written_and_deleted() {
     assert_eq!(n0.values(), ["c"]);
 }
 
-/// An object whose context names many actors, as merges can produce it.
+/// Builds an object whose version vector includes all actors of `context`. Merges can produce such
+/// an object.
 fn object_over(context: Context) -> Object {
     let actor = Actor { node: NodeId(1), incarnation: Incarnation(7), epoch: Epoch(0) };
     let new = NewVersion::new(Dot { actor, counter: 1 }, Stamp(0));

@@ -93,8 +93,8 @@ fn it_goes_on_without_the_silent_but_in_doubt() {
     let object = n0.copy().expect("it is stored");
     let is_new = |(dot, by): (Dot, RequestId)| by == id(1) && dot.actor.incarnation == LIFE;
     assert!(object.dots().any(is_new), "an old disk has forgotten dots of its own life");
-    // n0 sends no copy to a neighbour that has not answered yet. That neighbour may have removed
-    // the copy on purpose.
+    // n0 sends no copy to a neighbour that has not answered the rollback check. n0's disk may be a
+    // backup, so the copy may hold a value that the neighbour has deleted.
     let told = sent(&effects);
     assert_eq!((told.len(), &told[1]), (2, &(2, ask())));
     assert_eq!(sent(&n0.hear(2, read_for(5))), [(2, ask())]);

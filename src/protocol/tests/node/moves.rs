@@ -240,7 +240,8 @@ fn a_new_owner_takes_writes_and_answers_no_reads_before_that() {
 #[test]
 fn where_too_many_are_declared_down_everybody_is_waited_for_after_all() {
     let mut scene = usual();
-    // No single command allows this, but two operators can do it, each on another node.
+    // One node would refuse to declare this many members down. But the state can arise when two
+    // operators give commands to different nodes.
     let without_n0 = scene.moving.declare_down(NodeId(0));
     scene.town.tell(2, 1, &without_n0);
     scene.page(2, 1, Vec::new());
@@ -408,7 +409,7 @@ fn whoever_leaves_has_not_done_before_its_hints_are_gone() {
     let hash = dynamo_protocol::merkle::Hash::of_object(key, object);
     scene.town.hear_here(0, 1, Message::AnyLayout(AnyLayout::HandedOff { key: key.clone(), hash }));
     assert!(scene.town.node(0).has_done());
-    // The leaving node accepts no new hints.
+    // Send the leaving node a write to keep as a hint. It must not accept new hints.
     scene.replicate(0, 1, Some(1));
     assert_eq!(scene.hint(0, 1), None);
 }

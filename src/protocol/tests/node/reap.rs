@@ -436,14 +436,15 @@ fn a_repeated_question_does_not_hide_what_has_moved() {
     for node in [1, 2, 3] {
         hosts[4].hear(node, Message::AnyLayout(AnyLayout::Replicated { id: id(801) }));
     }
-    // After its answer n4 begins a get, and n1 sends it a copy from before the tombstone.
+    // After n4 has voted yes, it begins a get. n1 does not have the tombstone yet, so it answers
+    // with the old value.
     let read = hosts[4].ask(get(1));
     let copy = to(&hosts[1].hear(4, to(&read, 1)), 4);
     hosts[1].hear(2, repair(tombstone));
     let effects = hosts[1].hear(0, to(&first, 1));
     hosts[0].hear(1, to(&effects, 0));
-    // All nodes have answered, and n0 waits. The copy arrives at n4, the get times out, and the
-    // first question arrives again.
+    // All nodes have voted, and n0 waits before the second round. Meanwhile the old value reaches
+    // n4, the get times out, and n4 receives a duplicate of the first round's request.
     let confirm = to(&hosts[4].hear(1, copy), 3);
     hosts[4].fire(Timer::Request(id(1)));
     hosts[4].hear(0, to(&first, 4));

@@ -1,4 +1,5 @@
-//! The limits of reaping, each at its value and one beyond it.
+//! Tests each limit of tombstone removal, with an input exactly at the limit and one just beyond
+//! it.
 
 use super::reap::{reaping, tombstone};
 use crate::common::*;
@@ -142,7 +143,7 @@ fn spread_ring(nodes: u64) -> Ring {
 #[test]
 fn what_a_reaper_has_given_up_is_forgotten() {
     let mut n3 = reaping().node(3);
-    // n0 restarts after each question, and forgets what it has asked.
+    // n0 restarts after each voting request, and so forgets which tombstones it has asked about.
     for round in 0..2 * MAX_WATCHED / REAP_BATCH {
         let effects = n3.hear(0, many(round * REAP_BATCH, REAP_BATCH));
         assert_eq!(agreed(&effects), REAP_BATCH, "after {round} questions");

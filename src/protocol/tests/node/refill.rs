@@ -390,7 +390,8 @@ fn name(number: usize) -> Key {
     Key(format!("{number:05}").into_bytes())
 }
 
-/// The number of objects and the last key of each page, when `asker` requests all pages in turn.
+/// Lets `asker` request all refill pages from `host`, one after the other. Returns the number of
+/// objects and the last key of each page.
 fn pages(host: &mut Host, asker: u64) -> Vec<(usize, Option<Key>)> {
     let mut pages = Vec::new();
     let mut after = None;

@@ -23,7 +23,8 @@ fn suspecting(setup: Setup, id: u64, silent: &[u64]) -> Host {
     host
 }
 
-/// Makes the host suspect exactly the nodes in `silent`, by a get of session `client`.
+/// Runs a get in session `client` that the nodes in `silent` do not answer. Afterwards the host
+/// suspects exactly these nodes.
 fn falls_silent(host: &mut Host, client: u64, silent: &[u64]) {
     host.ask(strictly(get(client)));
     host.fire(timer(client));
@@ -155,7 +156,7 @@ fn a_put_whose_replicas_are_silent_goes_on_to_the_fallbacks() {
     assert_eq!(sent(&effects), [(3, replicate_as(1, object, Some(1)))]);
     assert!(timers(&effects).contains(&(timer(1), Delay::Request)));
     assert_eq!(answers(&effects), []);
-    // The owner that answers late counts as the third replica, just as its fallback would.
+    // If the owner answers late, it counts as the third replica, just as its fallback would.
     let mut late = n0.clone();
     assert_eq!(answers(&late.hear(1, replicated(1))), [stored(&[0, 1, 2])]);
     let stored = Answer::Stored { replicas: replicas(&[0, 2], &[3]) };
@@ -245,8 +246,9 @@ fn suspects_are_not_asked_again() {
     assert_eq!(homes(&n0.fire(timer(2))), [(5, Some(1)), (6, Some(2))]);
 }
 
-/// The fallback n2 coordinates a put, and hands its hint off to n0 before the put ends. If n2 then
-/// sends a node an object without the put, that node must not count towards W.
+/// The fallback n2 coordinates a put, and hands its hint off to n0 before the put ends. n2's copy
+/// then no longer contains the put. If n2 sends that copy to another node, that node's
+/// acknowledgement must not count towards W.
 #[test]
 fn a_put_whose_hint_has_gone_home_is_not_counted_where_it_is_not() {
     let setup = Setup { n: 2, nodes: 6, w: 2, ..USUAL }.sloppy();

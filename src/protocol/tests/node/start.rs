@@ -85,8 +85,8 @@ fn a_restart_keeps_the_disk_and_nothing_else() {
     assert_eq!(answers(&once.ask(put(1, "a"))), [stored(&[0])]);
 }
 
-/// Whether a further put of `session` is applied. Otherwise the node must answer that it has
-/// forgotten the session.
+/// Sends another put in `session`, and returns whether the node applies it. If it does not, asserts
+/// that the node answers that it has forgotten the session.
 fn is_done(host: &mut Host, session: u64) -> bool {
     let mut request = put(session, "late");
     request.id.sequence = 9;

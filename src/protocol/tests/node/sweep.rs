@@ -12,7 +12,7 @@ use dynamo_protocol::settings::{DurabilityMode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store, records};
 use dynamo_protocol::versions::Incarnation;
 
-/// A number of keys that takes more than two batches.
+/// A number of keys that is too large for two batches of the startup sweep.
 const MANY: u64 = 2 * SWEEP_BATCH as u64 + 50;
 
 /// Two owners with all indexes and buffered writes. One replica is enough for a put.

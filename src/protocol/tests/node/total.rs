@@ -75,8 +75,8 @@ fn kept(host: &Host) -> impl Iterator<Item = Timer> {
     })
 }
 
-/// The timers that run although their work is finished. Timers of exchanges and of reaping may fire
-/// once more.
+/// Returns the request, retry and handoff timers in `running` that have no work left to do. Other
+/// timers, such as those of anti-entropy and reaping, may fire one more time.
 fn without_reason(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     let kept: BTreeSet<Timer> = kept(host).collect();
     let is_idle = |timer: &&Timer| match timer {
@@ -164,8 +164,8 @@ proptest! {
         id in 0..4_u64,
         inputs in vec(input(), 0..40),
     ) {
-        // Use durable writes, because a restart in another mode drops counters. Do not reap,
-        // because a reaper keeps further state in memory.
+        // Use durable writes, because in the other modes a restart drops the write counters. Turn
+        // off tombstone removal, because it keeps extra state in memory.
         let durability = DurabilityMode::Durable;
         let settings = Settings { durability, reap: false, ..setup.settings };
         let mut host = Setup { settings, ..setup }.node(id);

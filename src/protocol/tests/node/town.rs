@@ -28,7 +28,7 @@ pub(crate) fn layout(n: u8, count: u64) -> Layout {
     Layout::new(STRATEGY, n, (0..count).map(member).collect()).expect("a valid layout")
 }
 
-/// Returns a key whose owners are as given in `lists`, for each of the layouts.
+/// Finds a key that has the given owners in each of the layouts in `lists`.
 pub(crate) fn key_of(lists: &[(&Layout, &[u64])]) -> Key {
     let is_it = |key: &Key| {
         let fits = |(layout, owners): &(&Layout, &[u64])| {
@@ -39,7 +39,8 @@ pub(crate) fn key_of(lists: &[(&Layout, &[u64])]) -> Key {
     (0..2000).map(|i| Key::from(&*format!("key-{i}"))).find(is_it).expect("there is such a key")
 }
 
-/// Builds a membership directly from its fields. No real cluster needs to be able to reach it.
+/// Builds a membership directly from its fields. The result may be a state that no real cluster can
+/// reach.
 pub(crate) fn made_up(cluster: LayoutHash, version: u64, current: &Layout) -> Membership {
     let (absent, change): (BTreeSet<NodeId>, Option<Change>) = (BTreeSet::new(), None);
     let plain = (cluster, version, current, absent, change);
