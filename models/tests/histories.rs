@@ -163,6 +163,7 @@ const UNSEEN: &[&str] = &[
     "no-resurrection-one-disk no-lost-write: at the end nothing is lost",
     "no-resurrection-one-disk no-resurrection: at the end nothing is lost",
     "disk-two-losses no-lost-write: no final read shows the loss",
+    "zone-lost-local no-lost-write: at the end nothing is lost",
     "lost-answer-last-writer-wins no-lost-write: either of two concurrent writes may win",
     "timeouts-last-writer-wins no-lost-write: either of two concurrent writes may win",
     "timeouts-last-writer-wins read-your-writes: either of two concurrent writes may win",

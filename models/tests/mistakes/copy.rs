@@ -14,7 +14,7 @@ use std::time::Duration;
 const PLANTED: &str = r#"
 extern crate std;
 
-/// Whether this process is to make the mistake with this number.
+/// Whether `DYNAMO_MISTAKE` enables the injected bug `number` in this process.
 pub fn planted(number: usize) -> bool {
     static CHOSEN: std::sync::LazyLock<usize> = std::sync::LazyLock::new(|| {
         std::env::var("DYNAMO_MISTAKE").ok().and_then(|text| text.parse().ok()).unwrap_or(0)

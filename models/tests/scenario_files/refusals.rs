@@ -57,7 +57,7 @@ r = 2 ⇒ r = 4 ⇒ 10: r is 4 but n is 3; a read cannot wait for more replicas 
 r = 2 ⇒ r = 0 ⇒ 10: r is 0: set r between 1 and 3
 r = 2 ⇒ r = -1 ⇒ 10: r is -1: set r between 1 and 3
 r = 2 ⇒ r = 2.5 ⇒ 10: r is a float: write a whole number
-r = 2 ⇒ r = "2" ⇒ 10: r is a string: write a whole number
+r = 2 ⇒ r = "2" ⇒ 10: r is a string: write a whole number, `one`, `quorum` or `all`
 r = 2 ⇒ r = 99999999999999999999 ⇒ 10: r is 9223372036854775807 but n is 3; a read cannot wait for more replicas than there are: set r to at most 3
 r = 2⏎ ⇒  ⇒ 7: [cluster] has no `r`: add `r = 3`
 w = 2 ⇒ w = 4 ⇒ 11: w is 4 but n is 3; a write cannot wait for more replicas than there are: set w to at most 3
@@ -78,7 +78,7 @@ read-repair ⇒ antientropy ⇒ 15: key `antientropy` is unknown in [cluster]: d
 read-repair ⇒ reaches ⇒ 15: key `reaches` is unknown in [cluster]: it belongs at the top of the file, above the first table
 schedule ⇒ shedule ⇒ 3: key `shedule` is unknown in the file: did you mean `schedule`?
 crashes = 1 ⇒ crash = 1 ⇒ 24: key `crash` is unknown in [faults]: did you mean `crashes`?
-drops = 2 ⇒ losses = 2 ⇒ 25: key `losses` is unknown in [faults]: use `crashes`, `drops`, `duplicates`, `timeouts`, `disk-losses`, `partitions`, `full-disks`, `repeated-puts`, `one-way-partitions`, `lost-answers`, `suspicions`, `restored-disks`, `skewed-clocks` or `total`
+drops = 2 ⇒ losses = 2 ⇒ 25: key `losses` is unknown in [faults]: use `crashes`, `drops`, `duplicates`, `timeouts`, `disk-losses`, `partitions`, `full-disks`, `repeated-puts`, `one-way-partitions`, `lost-answers`, `suspicions`, `restored-disks`, `skewed-clocks`, `zone-cuts`, `zone-loss` or `total`
 drops = 2 ⇒ disk_losses = 2 ⇒ 25: key `disk_losses` is unknown in [faults]: did you mean `disk-losses`?
 drops = 2 ⇒ partition = 2 ⇒ 25: key `partition` is unknown in [faults]: did you mean `partitions`?
 drops = 2 ⇒ reap = "on" ⇒ 25: key `reap` is unknown in [faults]: it belongs in [cluster]
@@ -112,7 +112,7 @@ delete k ⇒   ⇒ 21: a step is empty: write an operation and a key, such as `g
 delete k ⇒ get k @1 ⇒ 21: step `get k @1` has a space before the `@`: write `get KEY@NODE`
 delete k ⇒ put k weak ⇒ 21: a put has no value here, and quorum `weak` is unknown: use `strict` or `sloppy`
 delete k ⇒ get k@1 slopy ⇒ 21: quorum `slopy` is unknown: did you mean `sloppy`?
-delete k ⇒ get k sloppy strict ⇒ 21: step `get k sloppy strict` has more than an operation, a key and a quorum: write `get KEY` or `get KEY@NODE`, then `strict` or `sloppy` if need be
+delete k ⇒ get k sloppy strict ⇒ 21: step `get k sloppy strict` has no use for `strict`: write `get KEY@NODE`, then if need be `r=LEVEL`, `pr=LEVEL`, and `strict` or `sloppy`
 delete k ⇒ get sloppy@3 strict ⇒ 21: step `get sloppy@3 strict` asks node 3, which does not exist: the cluster's nodes are numbered 0 to 2
 delete k ⇒ get k@3 ⇒ 21: step `get k@3` asks node 3, which does not exist: the cluster's nodes are numbered 0 to 2
 delete k ⇒ get k@ ⇒ 21: step `get k@` has no node's number after the `@`: write a number from 0 on, such as `@0`

@@ -138,7 +138,7 @@ impl Delay {
             Delay::Uniform { low, high } => each(uniform, |u| low + (high - low) * u),
             Delay::Normal { mean, deviation } => {
                 // The quantile at `u` = 1 is infinite, so cap `u`.
-                let quantile = |u: f64| normal_quantile(u.min(1.0 - f64::EPSILON / 4.0));
+                let quantile = |u: f64| normal_quantile(u.min(1.0 - f64::EPSILON / 2.0));
                 each(uniform, |u| (mean + deviation * quantile(u)).max(0.0))
             }
             Delay::Exponential { rate } => {

@@ -30,7 +30,6 @@ Exit codes: 0 done, 1 a node refuses or does not answer, 64 bad usage or input.
 Examples:
   dynamo admin status
   dynamo admin join n5 127.0.0.1:7405 && dynamo admin plan
-  dynamo admin replication --n 5 --r 3 --w 3
   dynamo admin commit --wait")]
 pub(crate) struct AdminArgs {
     #[command(subcommand)]
