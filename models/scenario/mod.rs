@@ -343,8 +343,8 @@ impl Scenario {
     }
 
     /// The scenario of `dynamo check --n 3 --r 2 --w 2`: one client writes a key and reads it,
-    /// while another one reads it twice. It checks all properties that it can violate, with no
-    /// expectation.
+    /// while another one reads it twice. The scenario lists the usual properties that its runs
+    /// could violate, and expects no verdicts.
     ///
     /// The reader first asks the put's coordinator, which is the first node to have the value. Its
     /// second get may go to any node, so the search finds every stale copy. All other requests go

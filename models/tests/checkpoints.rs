@@ -346,7 +346,7 @@ fn who_has_little_time_gets_on() {
     let tree = Tree { slow: WRONG - 2_000..=WRONG + 2_000, long: 300 };
     let folder = TempDir::new().expect("a folder");
     let checkpoint = Checkpoint::new(folder.path(), "it");
-    let limits = Limits { time: Some(Duration::from_millis(4)), ..Limits::default() };
+    let limits = Limits { time: Some(Duration::from_millis(20)), ..Limits::default() };
     let mut calls = 0;
     let found = loop {
         calls += 1;

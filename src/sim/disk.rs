@@ -44,7 +44,7 @@ pub(super) struct Change {
     pub(super) home: Option<NodeId>,
     /// The writes that the object's siblings came from, before the change.
     pub(super) before: Vec<RequestId>,
-    /// The writes that the object's siblings come from, after the change.
+    /// The ids of the writes that the object holds as siblings after the change.
     pub(super) after: Vec<RequestId>,
     pub(super) dots: Vec<(Dot, RequestId)>,
     pub(super) removed: Option<Object>,

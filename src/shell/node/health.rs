@@ -31,8 +31,8 @@ const STALL: Duration = Duration::from_secs(1);
 pub(super) struct Confirmations {
     /// The view that the range ids in `ranges` refer to.
     view: View,
-    /// The ranges whose Merkle root was seen to equal a neighbour's. The value counts the exchanges
-    /// in which the roots have differed since then.
+    /// The confirmed ranges, by neighbour. A range is confirmed when both nodes have the same
+    /// Merkle root for it. The number counts the exchanges with different roots since then.
     ranges: BTreeMap<(NodeId, RangeId), u8>,
 }
 
