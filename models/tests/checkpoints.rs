@@ -343,7 +343,7 @@ fn what_a_limit_cuts_short_is_done_again() {
 #[test]
 fn who_has_little_time_gets_on() {
     let asked = [Property::Converges, Property::AvailableWrites];
-    let tree = Tree { slow: WRONG - 2_000..=WRONG + 2_000, long: 300 };
+    let tree = Tree { slow: WRONG - 2_000..=WRONG + 2_000, long: 1_500 };
     let folder = TempDir::new().expect("a folder");
     let checkpoint = Checkpoint::new(folder.path(), "it");
     let limits = Limits { time: Some(Duration::from_millis(20)), ..Limits::default() };
