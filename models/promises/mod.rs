@@ -3,7 +3,7 @@
 //!
 //! | source | covers |
 //! |---|---|
-//! | [`proved`] | what the theorems of `dynamo prove` guarantee, for any size; it comes first |
+//! | `proved` | what the theorems of `dynamo prove` guarantee, for any size; it comes first |
 //! | [`table`] | most settings with N up to 3, precomputed by searches that take minutes |
 //! | `rules` | larger N, where a search does not finish, and the cases that the table lacks |
 //! | [`explored`] | all other settings: a search of the standard scenarios ([`Promise::scenarios`]) |
