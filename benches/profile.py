@@ -15,7 +15,7 @@ SECONDS = 4
 PHASES = ("put, 50", "get, 50", "put, 200", "get, 200")
 # The first pattern that matches "program-or-library function" wins.
 GROUPS = (
-    ("kernel: the log and its syncs", r"kernel.*(ext4|jbd2|blk|bio|virt|folio|filemap|writeback|buffer|xas_|fsync)"),
+    ("kernel: writing, syncing and reading the log", r"kernel.*(ext4|jbd2|blk|bio|virt|folio|filemap|writeback|buffer|xas_|fsync)"),
     ("kernel: datagrams", r"kernel.*(udp|ip_|skb|sock|net|inet|dst|fib|sendto|recv|softirq|loopback|csum|_iter)|libc.*(send|recv)"),
     ("kernel: waking, waiting and the rest", r"kernel"),
     ("allocating and copying memory", r"mi_|memmove|memset|memcpy|drop_in_place|clone|finish_grow"),
