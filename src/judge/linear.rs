@@ -52,10 +52,11 @@ impl Judge<'_> {
         })
     }
 
-    /// The set after an operation; `None` if a get returned something other than the current set.
+    /// Applies an operation to `set`, the key's current writes, and returns the new set. Returns
+    /// `None` if the operation is a get whose result differs from `set`.
     fn apply(&self, operation: usize, phase: Phase, set: Puts) -> Option<Puts> {
         match (phase, (self.put_of)(operation)) {
-            // A reaped tombstone is invisible: a get may or may not have returned it.
+            // Ignore tombstones that were garbage-collected: a get may or may not return them.
             (Phase::Returned(returned), _) => {
                 let [returned, shown] = [returned, set].map(|set| set.without(self.ghost.reaped));
                 (returned == shown).then_some(set)

@@ -1,9 +1,11 @@
 //! A history of any number of writes of many keys.
 //!
-//! Writes are numbered in the order in which they were called. An acknowledged write *replaces* all
-//! writes that it covers, except itself. The *frontier* of a key is its acknowledged writes that
-//! are not replaced. A write that covers the frontier covers every acknowledged write. So a check
-//! looks at few writes, however long the history is.
+//! Writes are numbered in the order in which they were called. A write *covers* itself and all
+//! writes that it overwrote. Once it is acknowledged, the writes that it overwrote are *replaced*.
+//!
+//! The *frontier* of a key is the set of its acknowledged writes that are not replaced. A write
+//! that covers the frontier covers every acknowledged write. So a check needs only the frontier,
+//! which stays small however long the history is.
 
 use alloc::{boxed::Box, collections::BTreeSet, vec, vec::Vec};
 
@@ -38,7 +40,8 @@ struct KeyHistory {
     frontier: Vec<Write>,
     /// The writes with at least one copy.
     held: Vec<Write>,
-    /// The reaped tombstones. They leave no copy, but still cover the writes that they covered.
+    /// The tombstones that were garbage-collected. No node stores them, but the writes that they
+    /// deleted still count as overwritten and not as lost.
     reaped: Vec<Write>,
 }
 
@@ -54,22 +57,24 @@ impl History {
         History { keys: vec![KeyHistory::default(); keys], ..History::default() }
     }
 
-    /// Records that a client calls a write, and returns the write's number. `read` lists the writes
-    /// to `key` that the client had read. Those writes must already be recorded, unless the only
-    /// query made on this history is [`History::covered_by`].
+    /// Records that a client starts a write, and returns the write's number. `read` lists the
+    /// writes to `key` that the client had read. Record those writes first. Only
+    /// [`History::covered_by`] also works if they are recorded later.
     pub fn call(&mut self, key: u32, read: &[Write]) -> Write {
         self.writes.push(Past { key, read: read.into(), ..Past::default() });
         self.writes.len() as Write - 1
     }
 
-    /// Records that a write is acknowledged to its client. It replaces all writes that it covers.
+    /// Records that a write is acknowledged to its client. Marks all writes that it overwrote as
+    /// replaced.
     pub fn acknowledge(&mut self, write: Write) {
         self.moment += 1;
         let key = self.writes[write as usize].key as usize;
         let mut open = self.writes[write as usize].read.to_vec();
         while let Some(older) = open.pop() {
             let past = &mut self.writes[older as usize];
-            // Stop at a replaced write: everything that it covers is replaced already.
+            // Stop at a write that is already marked as replaced: the writes that it overwrote are
+            // marked too.
             if past.replaced.is_none() {
                 past.replaced = Some(self.moment);
                 past.is_gone = past.copies == 0;
@@ -101,15 +106,16 @@ impl History {
         }
     }
 
-    /// Whether any copy of a replaced write of this key is left. If not, [`History::merged`] finds
-    /// nothing and need not be called.
+    /// Whether any node still stores a replaced write of this key. If not, the caller can skip
+    /// [`History::merged`], which would find no resurrected write.
     pub fn holds_replaced(&self, key: u32) -> bool {
         let mut held = self.keys[key as usize].held.iter();
         held.any(|write| self.writes[*write as usize].replaced.is_some())
     }
 
     /// Records that merging all copies of a key gives the writes `all`. Returns the resurrected
-    /// writes among them: those that were replaced, and were missing from an earlier merge.
+    /// writes in `all`. A write is resurrected if it was replaced, was missing from an earlier
+    /// merge, and is now back.
     pub fn merged(&mut self, key: u32, all: &[Write]) -> Vec<Write> {
         let mut back = Vec::new();
         for write in &self.keys[key as usize].held {
@@ -123,7 +129,7 @@ impl History {
         back
     }
 
-    /// Records that the reaper has removed a tombstone.
+    /// Records that a tombstone was garbage-collected (reaped).
     pub fn reap(&mut self, write: Write) {
         let reaped = &mut self.keys[self.writes[write as usize].key as usize].reaped;
         if !reaped.contains(&write) {
@@ -136,9 +142,9 @@ impl History {
         &self.keys[key as usize].frontier
     }
 
-    /// Removes the lost writes of a key from its frontier and returns them, so each loss is
-    /// reported once. A write of the frontier is lost if neither a copy nor a reaped tombstone
-    /// covers it.
+    /// Returns the key's lost writes, and removes them from its frontier so that each loss is
+    /// reported once. A write in the frontier is lost if no node stores it, and it was not
+    /// overwritten by a stored write or a garbage-collected tombstone.
     pub fn take_lost(&mut self, key: u32) -> Vec<Write> {
         let held = &self.keys[key as usize].held;
         let lost = self.uncovered(key, held, self.frontier(key));
@@ -151,9 +157,9 @@ impl History {
         Begun { moment: self.moment, frontier: self.frontier(key).to_vec() }
     }
 
-    /// Whether a read's result, `returned`, is regular. The result must cover every write that was
-    /// acknowledged before the read began. It must not contain a write that one of those writes had
-    /// replaced.
+    /// Whether a read's result, `returned`, is regular. Consider the writes that were acknowledged
+    /// before the read began. The result must contain each of them, or a write that overwrote it.
+    /// The result must not contain a write that they had replaced.
     pub fn is_regular(&self, key: u32, begun: &Begun, returned: &[Write]) -> bool {
         let is_old = |write: &Write| {
             self.writes[*write as usize].replaced.is_some_and(|moment| moment < begun.moment)
@@ -161,12 +167,13 @@ impl History {
         !returned.iter().any(is_old) && self.covers(key, returned, &begun.frontier)
     }
 
-    /// Whether the result of a read of `key` covers all of `writes`.
+    /// Whether a read of `key` returned each of `writes`, or a write that overwrote it. A write
+    /// that a garbage-collected tombstone overwrote need not be returned.
     pub fn covers(&self, key: u32, returned: &[Write], writes: &[Write]) -> bool {
         self.uncovered(key, returned, writes).is_empty()
     }
 
-    /// Whether one of these writes covers another. If so, they are not true siblings.
+    /// Whether one of these writes overwrote another. If so, they are not true siblings.
     pub fn has_order_within(&self, writes: &[Write]) -> bool {
         let Some(floor) = writes.iter().min() else { return false };
         writes.iter().any(|write| {
@@ -175,8 +182,8 @@ impl History {
         })
     }
 
-    /// Returns the members of `writes` that are not covered by `from` or by a reaped tombstone. A
-    /// write covers itself and every write that it overwrote.
+    /// Returns the members of `writes` that are missing from `from`. A write is not missing if it
+    /// was overwritten by a write in `from` or by a garbage-collected tombstone.
     pub fn uncovered(&self, key: u32, from: &[Write], writes: &[Write]) -> Vec<Write> {
         if writes.iter().all(|write| from.contains(write)) {
             return vec![];
@@ -191,8 +198,8 @@ impl History {
         self.covered_from(0, writes)
     }
 
-    /// Returns the writes that `from` covers, ignoring those with a number below `floor`. A write
-    /// covers only itself and earlier writes, so the search can stop at `floor`.
+    /// Returns the writes in `from` and all writes that they overwrote, except those numbered below
+    /// `floor`. A write can overwrite only earlier writes, so the search stops at `floor`.
     fn covered_from(&self, floor: Write, from: &[Write]) -> BTreeSet<Write> {
         let mut open = from.to_vec();
         let mut covered = BTreeSet::new();
@@ -211,8 +218,8 @@ mod tests {
 
     const NONE: [Write; 0] = [];
 
-    /// One key whose writes are acknowledged when they are called. Entry i lists the writes that
-    /// write i had read.
+    /// Builds a history of one key, in which every write is acknowledged at once. `reads[i]` lists
+    /// the writes that the client of write i had read.
     fn history(reads: &[&[Write]]) -> History {
         let mut history = History::new(1);
         for read in reads {

@@ -61,7 +61,7 @@ named! {
     }
 }
 
-/// What a property depends on. This decides when it is evaluated.
+/// The part of a run that a property depends on. This decides when the property is evaluated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
     /// An invariant over the stores, hints, messages and history of one state.
@@ -76,18 +76,18 @@ pub enum Subject {
 }
 
 impl Property {
-    /// One sentence that says what is true while the property holds.
+    /// Returns a one-sentence description of the property.
     pub const fn meaning(self) -> &'static str {
         Property::NAMES[self as usize].1
     }
 
-    /// The heading of its column in tables, which is its name.
+    /// Returns the property's column heading in tables. The heading is the property's name.
     #[deprecated(note = "use `Property::name`")]
     pub const fn heading(self) -> &'static str {
         Property::NAMES[self as usize].0
     }
 
-    /// What the property depends on.
+    /// Returns the part of a run that the property depends on.
     pub const fn subject(self) -> Subject {
         match self {
             Property::NoLostWrite => Subject::Stores,
@@ -113,16 +113,16 @@ impl Property {
         }
     }
 
-    /// Whether this property is checked by default, in every scenario that lists no properties.
-    /// `can-converge` is not, because `converges` implies it. `only-merges` and `refines` are not,
+    /// Whether a scenario that lists no properties checks this one by default. The default omits
+    /// `can-converge`, because `converges` implies it. It omits `only-merges` and `refines`,
     /// because every search checks them anyway.
     pub const fn is_usual(self) -> bool {
         !matches!(self, Property::CanConverge | Property::OnlyMerges | Property::Refines)
             && !self.is_of_application()
     }
 
-    /// Whether only some applications need the property. A scenario that lists no properties checks
-    /// it if its clients behave like such an application.
+    /// Whether the property matters only to some applications, such as shopping carts. By default,
+    /// a scenario checks such a property only if its clients behave like that application.
     #[doc(hidden)]
     pub const fn is_of_application(self) -> bool {
         matches!(self, Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem)
@@ -133,7 +133,8 @@ impl Property {
         matches!(self, Property::Converges | Property::CanConverge)
     }
 
-    /// Whether the property depends on the states that can follow: convergence and availability.
+    /// Whether the property depends on the future of a run. This is true of convergence and
+    /// availability.
     pub const fn is_about_continuations(self) -> bool {
         matches!(self.subject(), Subject::Continuations)
     }

@@ -79,17 +79,17 @@ pub struct Ghost {
     overwrote: [Puts; MAX_PUTS],
     pub called: Puts,
     pub acknowledged: Puts,
-    /// The reaped or expired tombstones. They leave no copy, but still cover the puts that they
-    /// covered.
+    /// The tombstones that were garbage-collected or have expired. No node stores them, but the
+    /// puts that they deleted still count as overwritten and not as lost.
     pub reaped: Puts,
-    /// The puts that must never reappear: an acknowledged put overwrote them, and at some point no
-    /// store held them. Kept only for `no-resurrection`.
+    /// The puts that must never reappear. An acknowledged put overwrote each of them, and each has
+    /// been absent from all stores at some time. Used only to check `no-resurrection`.
     pub gone: Puts,
     /// The deleted values that a get returned after their tombstone was removed. Kept only for
     /// `no-resurrection`.
     pub revived: Puts,
-    /// The puts that overwrote an acknowledged put without their client having read it. This
-    /// happens under last-writer-wins. Kept only for `no-siblings`.
+    /// The puts that overwrote an acknowledged put which their client had not read. This happens
+    /// under last-writer-wins. Used only to check `no-siblings`.
     pub uninformed: Puts,
     /// Every operation with its real-time order. Kept only for `linearizable`.
     pub history: Option<Vec<Operation>>,
@@ -114,7 +114,7 @@ pub enum Phase {
     Returned(Puts),
 }
 
-/// Skips the puts that were not called: their entry in `overwrote` is always empty.
+/// The hash skips puts that have not started, because their entry in `overwrote` is always empty.
 impl Hash for Ghost {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         (self.called, self.acknowledged, self.reaped, self.gone).hash(hasher);
@@ -184,8 +184,8 @@ impl Ghost {
         stored.iter().filter(has_rival).map(Puts::one).fold(Puts::default(), Puts::with)
     }
 
-    /// Returns the members of `puts` that are not covered by `held` or by a reaped tombstone. A put
-    /// covers itself and every put that it overwrote.
+    /// Returns the members of `puts` that are missing from `held`. A put is not missing if it was
+    /// overwritten by a put in `held` or by a garbage-collected tombstone.
     #[inline]
     pub fn uncovered(&self, held: Puts, puts: Puts) -> Puts {
         puts.without(self.covered_by(held.with(self.reaped)))
@@ -206,9 +206,9 @@ impl Ghost {
             && returned.shared(self.overwritten_by(acknowledged)).is_empty()
     }
 
-    /// Returns [`Ghost::gone`] plus every put that an acknowledged put overwrote and that no store
-    /// holds now. `held` is the set of puts that the stores hold. A put that is in both `held` and
-    /// the old `gone` has been resurrected.
+    /// Returns the new value of [`Ghost::gone`], the puts that must never reappear. `held` is the
+    /// set of puts in the stores. A put is added if an acknowledged put overwrote it and it is not
+    /// in `held`. A put of the old `gone` that is in `held` has been resurrected.
     #[inline]
     pub fn gone_from(&self, held: Puts) -> Puts {
         self.gone.with(self.overwritten_by(self.acknowledged).without(held))

@@ -32,13 +32,13 @@ named! {
     }
 }
 
-/// The unique id of one add to a cart. Two adds of an item must have different tags; otherwise
-/// removing the first add would also remove the second. A retried add must keep its tag; otherwise
-/// a remove would miss the attempt that arrives late.
+/// The unique id of one add to a cart. Two adds of an item need different tags, or removing the
+/// first add would also remove the second. A retry of an add must reuse the tag, or a delayed
+/// attempt could bring a removed item back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tag(pub u64);
 
-/// The error that a stored value cannot be parsed as a cart.
+/// An error: the stored value cannot be parsed as a cart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the key holds a value that is not a cart")]
 pub struct NotACart;
@@ -46,8 +46,8 @@ pub struct NotACart;
 /// The contents of a cart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Contents {
-    /// Each add (an item and its tag), and whether it was removed. An add without a tag is never
-    /// marked as removed.
+    /// Maps each add (an item and its tag) to whether it was removed. Removing an add without a tag
+    /// deletes its entry instead.
     adds: BTreeMap<(String, Option<Tag>), bool>,
 }
 

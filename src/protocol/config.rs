@@ -1,5 +1,5 @@
-//! The configuration of a node: the settings of its cluster, and the layout on which the cluster
-//! was founded.
+//! The configuration of a node: the settings of its cluster, and the cluster's initial layout (its
+//! members and the ranges that they own).
 
 use crate::membership::Membership;
 use crate::names::Problem;
@@ -16,10 +16,11 @@ use alloc::sync::Arc;
 #[derive(Clone, Debug)]
 pub struct Config {
     settings: Settings,
-    /// Whether nodes gossip about the layouts (paper §4.8).
+    /// Whether nodes gossip about cluster membership (paper §4.8).
     gossip: bool,
     policy: Policy,
-    /// Whether each page or batch of background work holds only one item. Models use this.
+    /// Whether background work handles only one item per message or step. Only the model checker
+    /// uses this.
     has_small_batches: bool,
     ring: Arc<Ring>,
     founding: Option<Arc<Membership>>,
@@ -57,8 +58,8 @@ impl Config {
         layout: Layout,
     ) -> Result<Config, Problem> {
         let config = Config::new(settings, Ring::new(&layout))?;
-        // These settings and the founding layout form the cluster's identity, because nodes that
-        // disagree on owners, quorums or the order of versions must not work together. All other
+        // Nodes must not work together if they disagree on owners, quorums or the order of
+        // versions. So these settings and the initial layout form the cluster's identity. All other
         // settings may differ between nodes, and may change at each start.
         let shared = (settings.r, settings.w, settings.versioning, settings.quorum);
         let founding = match name {
@@ -68,20 +69,22 @@ impl Config {
         Ok(Config { gossip: true, founding: Some(Arc::new(founding)), ..config })
     }
 
-    /// Turns gossip off. Models whose layout never changes use this to reduce the number of states.
+    /// Turns gossip off. Model-checker scenarios without membership changes use this to reduce the
+    /// number of states.
     #[must_use]
     pub fn without_gossip(self) -> Config {
         Config { gossip: false, ..self }
     }
 
-    /// Replaces the policy, so that a scenario can re-create a known bug.
+    /// Replaces the policy, which is the set of deliberately enabled bugs. A model-checker scenario
+    /// uses this to re-create a known bug.
     #[must_use]
     pub fn with_policy(self, policy: Policy) -> Config {
         Config { policy, ..self }
     }
 
-    /// Limits each page and batch of background work to one item. With this limit, two keys are
-    /// enough for a model to reach the code that continues with the next page or batch.
+    /// Makes background work handle only one item per page or batch. The model checker then needs
+    /// only two keys to exercise the code that continues with a second page or batch.
     #[doc(hidden)]
     #[must_use]
     pub fn with_small_batches(self) -> Config {
@@ -103,7 +106,7 @@ impl Config {
         &self.settings
     }
 
-    /// Whether nodes gossip about the layouts (paper §4.8).
+    /// Whether nodes gossip about cluster membership (paper §4.8).
     pub fn gossips(&self) -> bool {
         self.gossip
     }
@@ -113,7 +116,7 @@ impl Config {
         self.settings.versioning
     }
 
-    /// The ring of the founding layout.
+    /// Returns the hash ring of the cluster's initial layout.
     pub fn ring(&self) -> &Arc<Ring> {
         &self.ring
     }

@@ -1,5 +1,6 @@
-//! The interface of the core: [`Input`] is everything that can happen to a node, [`Effect`]
-//! everything that a node can do. To add something that the core reports, see [`Note`].
+//! The interface of the protocol core. An [`Input`] is an event that a node handles, and an
+//! [`Effect`] is an action that the node requests. To report a new event to logs and counters, add
+//! a [`Note`].
 
 use crate::ids::{ClientId, Key, NodeId, RequestId};
 use crate::membership::{Command, View};
@@ -28,7 +29,7 @@ pub enum Input {
     Peer {
         /// The sender.
         from: NodeId,
-        /// The layouts that the sender was using.
+        /// Identifies the cluster layouts that the sender was using.
         view: View,
         /// The message.
         message: Message,
@@ -37,8 +38,8 @@ pub enum Input {
     },
     /// A timer that the node has set fires. The node ignores a timer that is no longer needed.
     Timer(Timer),
-    /// The node's clock was corrected. While the clock ran ahead, the node may have marked future
-    /// session ids as forgotten, so that it refuses new sessions. After this input, the node again
+    /// The node's clock was set back to the correct time. Session ids grow with time, so a node
+    /// whose clock ran ahead may refuse new sessions as too old. After this input, the node again
     /// accepts all sessions with ids above `latest`.
     Clock {
         /// The highest id that an existing client session can have. Ids grow with time.
@@ -47,9 +48,9 @@ pub enum Input {
     /// An operator gives a command. [`crate::node::Node::check_command`] says beforehand whether
     /// the node accepts it.
     Operator(Command),
-    /// Starts the check whether the disk is a restored backup. The node asks its neighbours, and
-    /// serves no requests until they answer. The shell sends this input right after
-    /// [`Input::Start`], unless it knows that the disk is up to date.
+    /// Makes the node check whether its disk is a restored backup. The node asks its neighbours,
+    /// and serves no requests until they answer. The caller sends this input right after
+    /// [`Input::Start`], unless the disk is known to be up to date.
     Verify {
         /// A random incarnation that the node switches to if the disk turns out to be a backup. If
         /// the preceding start already began a new incarnation, pass that incarnation.
@@ -57,12 +58,13 @@ pub enum Input {
         /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
     },
-    /// Makes the node raise its rollback counters, which its neighbours store too. If a backup made
-    /// before now is restored later, the node detects it by its lower counters.
+    /// Makes the node increase its rollback counters and send them to its neighbours. If an earlier
+    /// backup is ever restored, its counters are lower than the neighbours' copies. The node then
+    /// detects that its disk is old.
     Mark,
     /// An operator imports an object from a backup or another cluster. An owner of the key merges
-    /// it, and emits [`Note::Imported`]. The model checker never sends this input; instead, a
-    /// scenario can start with such copies (`[past]`).
+    /// the object, and emits [`Note::Imported`]. The model checker never sends this input. A
+    /// scenario can instead list such objects in its `[past]` table.
     Import {
         /// The object's key.
         key: Key,
@@ -77,9 +79,9 @@ pub enum Input {
 /// How a node's process starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Start {
-    /// The node starts with an empty disk in a new cluster. An operator must ask for this
-    /// explicitly, and only once. A node that bootstraps a second time would not know that it has
-    /// lost acknowledged writes.
+    /// The node starts with an empty disk in a new cluster. An operator must request this
+    /// explicitly, and only for the first start. After a disk loss, this kind of start would hide
+    /// that the node has lost acknowledged writes.
     Bootstrap {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
@@ -98,10 +100,9 @@ pub enum Start {
         /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
     },
-    /// The node starts with an older state of its disk: a restored backup or a damaged store. It
-    /// keeps the objects, as if late messages had delivered them. Otherwise it behaves as after
-    /// [`Start::Amnesia`]. A node refuses this start if tombstones are reaped, because old objects
-    /// could bring deleted values back.
+    /// The node starts from a restored backup or a damaged store. It keeps the objects on the disk,
+    /// and otherwise behaves as after [`Start::Amnesia`]. A node refuses this start if the cluster
+    /// garbage-collects tombstones, because old objects could bring deleted values back.
     Restored {
         /// The new incarnation, drawn at random.
         incarnation: Incarnation,
@@ -116,19 +117,20 @@ pub enum Start {
 pub struct Ambient {
     /// The time on the shell's clock.
     pub stamp: Stamp,
-    /// An epoch number that this node has never used. If an epoch were reused, two writes could get
-    /// the same dot (version id).
+    /// An epoch number that this node has never used. The epoch is part of each write's unique id
+    /// (its dot), so reusing an epoch could give two writes the same id.
     pub epoch: Epoch,
 }
 
-/// The name of a timer. The shell owns the clock and decides how long each [`Delay`] is.
+/// Identifies a timer. The core has no clock, so its caller (the shell) decides how long each
+/// [`Delay`] is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Timer {
     /// A request has not reached its quorum in time.
     Request(RequestId),
-    /// Ends the wait for the remaining replicas of a get or a sloppy put that was already answered.
+    /// Stop waiting for slow replicas of a get or a sloppy put. The client already has its answer.
     Straggler(RequestId),
-    /// Send the given node the hints that this node keeps for it.
+    /// Send the given node the hints that are stored for it.
     Handoff(NodeId),
     /// Stop suspecting the given node, so that requests try it again (paper §4.8.3). A shell may
     /// first check whether the node is reachable.
@@ -143,42 +145,42 @@ pub enum Timer {
     /// Process the next batch of background work: cleanup after a layout change, or an index
     /// rebuild.
     Settle,
-    /// Stop waiting for the neighbours that have not answered the rollback check of
-    /// [`Input::Verify`].
+    /// Stop waiting for neighbours to answer whether this node's disk is an old backup (see
+    /// [`Input::Verify`]).
     Verify,
 }
 
-/// How long a timer runs. The shell gives each class its duration.
+/// A kind of timer delay. The caller of the core (the shell) chooses the duration of each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Delay {
     /// How long a client may wait for an answer.
     Request,
-    /// How long an answered request waits for the remaining replicas.
+    /// How long a coordinator waits for the remaining replicas after it has answered the client.
     Straggler,
-    /// The time between two attempts to hand off hints. The shell increases it while the owner that
-    /// the hints are meant for does not answer.
+    /// The time between two attempts to deliver hints to their owner. The delay grows while the
+    /// owner does not answer.
     Handoff,
-    /// How long a node waits before it tries a suspect again.
+    /// How long a node waits before it sends requests again to a peer that it suspects to be down.
     Retry,
     /// The time between two anti-entropy exchanges with the same node.
     Exchange,
-    /// The time between two rounds of reaping. It must be longer than the lifetime of any message:
-    /// otherwise a late message can bring a deleted value back.
+    /// The time between two rounds of voting on the removal of tombstones. It must be longer than
+    /// any message can be delayed. Otherwise a late message can bring a deleted value back.
     Reap,
     /// The time between two gossip messages to the same node.
     Gossip,
-    /// The time between two batches of [`Timer::Settle`].
+    /// The time between two batches of background cleanup or index rebuilding ([`Timer::Settle`]).
     Settle,
 }
 
-/// Something that a node asks its shell to do.
+/// An action that a node asks its caller (the shell) to perform, such as sending a message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Effect {
     /// Send a message to another node.
     Send {
         /// The receiver.
         to: NodeId,
-        /// The layouts that the sender is using.
+        /// Identifies the cluster layouts that the sender is using.
         view: View,
         /// The message.
         message: Message,
@@ -194,7 +196,7 @@ pub enum Effect {
     SetTimer {
         /// The timer.
         timer: Timer,
-        /// The class of its duration.
+        /// The kind of delay, which determines the timer's duration.
         delay: Delay,
     },
     /// Stop a timer.
@@ -206,11 +208,11 @@ pub enum Effect {
 /// An event for logs, counters and traces. Nothing in the protocol depends on a note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Note {
-    /// A put has left siblings: the key now has this many.
+    /// After a put, the key has this many siblings (concurrent versions).
     Siblings(u16),
     /// Read repair has sent an object to the given replica.
     Repaired(NodeId),
-    /// A put has begun this new epoch.
+    /// A put has started this new epoch, so the node's write counter for the key restarts at 1.
     FreshEpoch(Epoch),
     /// The given node did not answer in time.
     Suspects(NodeId),
@@ -218,21 +220,22 @@ pub enum Note {
     Trusts(NodeId),
     /// This node has stored a hint for the given owner.
     KeptHint(NodeId),
-    /// This node has merged a hint that the given fallback had kept for it.
+    /// This node has received a hint from the given fallback, and has merged it.
     MergedHint(NodeId),
     /// This node has deleted a hint, because the given owner has merged it.
     ReleasedHint(NodeId),
     /// This node coordinates a put as a fallback for the given owner.
     FallbackPut(NodeId),
-    /// A get has counted the copy of this fallback.
+    /// A get has counted this fallback's copy towards its quorum.
     FallbackRead(NodeId),
     /// Anti-entropy has sent an object to the given node.
     Exchanged(NodeId),
-    /// This node is refilling and has merged all copies of the given node.
+    /// This node is fetching its data from other owners, and has now merged all copies from the
+    /// given node.
     Refilled(NodeId),
     /// This node has removed a tombstone.
     Reaped,
-    /// This node uses these layouts from now on.
+    /// This node has switched to the cluster layouts that this view identifies.
     Layout(View),
     /// A proposed layout change was withdrawn, so this node keeps its current layout.
     Withdrawn(View),
@@ -242,8 +245,8 @@ pub enum Note {
     Rehomed(NodeId),
     /// The node has ignored the input.
     Ignored(Ignored),
-    /// A neighbour's rollback counter shows that this node's disk is old. The node begins a new
-    /// incarnation on it, as after [`Start::Restored`].
+    /// This node's disk is an old backup: a neighbour stores a higher rollback counter than the
+    /// disk does. The node starts a new incarnation, as after [`Start::Restored`].
     OldDisk,
     /// The node has merged the object of [`Input::Import`].
     Imported,
@@ -254,7 +257,7 @@ pub enum Note {
 pub enum Ignored {
     /// The node has not been started, or its disk belongs to another node.
     NotStarted,
-    /// The node was started already, or in a way that contradicts its disk.
+    /// The node is already started, or the kind of start does not match the contents of its disk.
     BadStart,
     /// This node has already seen this put, or a later put of the same session.
     Duplicate,
@@ -281,13 +284,14 @@ pub enum Ignored {
     /// The message carries an object to store, but the disk is full. The sender gets no answer, as
     /// if the message were lost.
     DiskFull,
-    /// The node's rollback check is not finished, so the node serves no requests.
+    /// The node is still checking whether its disk is an old backup, and serves no requests until
+    /// then.
     Verifying,
 }
 
-/// The effects of one input, in order. The caller must commit the writes of the same `handle` call
-/// before it sends any message or reply. Otherwise the node could acknowledge a write and then lose
-/// it in a crash.
+/// The effects of one input, in order. The caller must commit this input's disk writes before it
+/// sends any message or reply. Otherwise the node could acknowledge a write and then lose it in a
+/// crash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[must_use]
 pub struct Effects(pub Vec<Effect>);

@@ -40,9 +40,9 @@ impl Flavor for Append<'_> {
     }
 }
 
-/// A one-byte field of a released format, extended so that it can hold a `T` instead. Released
-/// versions never write 0 in this field, so the byte 0 now means that a `T` follows. Values that
-/// need no `T` are encoded as before, so their hashes do not change.
+/// Extends a one-byte field of an already released format, so that the field can store a `T`.
+/// Earlier releases never write the byte 0 here, so 0 now means that a `T` follows. All other bytes
+/// keep their encoding, so existing hashes do not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Extended<T> {
     Byte(u8),

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeId(pub u64);
 
-/// The id of a client session. A session has at most one request in progress. Sessions that start
-/// later have higher ids. So a node can forget the oldest sessions, and still recognise and refuse
-/// their puts by the id alone (see [`crate::limits::MAX_SESSIONS`]).
+/// The id of a client session. A session has at most one request in progress. Later sessions have
+/// higher ids. After a node has forgotten its oldest sessions, it recognises their puts by the low
+/// id and refuses them (see [`crate::limits::MAX_SESSIONS`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 

@@ -10,7 +10,7 @@ use core::fmt;
 use core::str::FromStr;
 use serde::{Deserialize, Serialize};
 
-/// Whose answers count towards R and W.
+/// Selects which nodes count towards R and W.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Quorum {
@@ -18,9 +18,9 @@ pub enum Quorum {
     Strict,
     /// The first N healthy nodes of the key's preference list count (paper §4.6).
     Sloppy,
-    /// A consistency level for one request; a cluster cannot be configured with it. Nodes from
-    /// releases without levels cannot decode this variant, so they never serve the request at a
-    /// weaker level.
+    /// A consistency level for one request. It is not valid as a cluster setting. Older releases
+    /// cannot decode this variant, which prevents them from serving the request with weaker
+    /// consistency.
     Level(Level),
 }
 
@@ -60,7 +60,7 @@ pub enum Count {
     EachQuorum,
 }
 
-/// One condition of a level: `need` of `owners` must answer.
+/// One condition of a consistency level: at least `need` of the nodes in `owners` must answer.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Demand {
@@ -95,7 +95,7 @@ impl Quorum {
         Some(Quorum::Level(Level { is_strict: kind.map(|kind| !kind.is_sloppy()), ..level }))
     }
 
-    /// The request's own level, if it has one.
+    /// Returns the request's own consistency level, if it has one.
     pub fn level(self) -> Option<Level> {
         match self {
             Quorum::Level(level) => Some(level),
@@ -103,7 +103,8 @@ impl Quorum {
         }
     }
 
-    /// Strict or sloppy; `None` for a level that leaves the choice to the cluster.
+    /// Returns `Strict` or `Sloppy`. Returns `None` for a consistency level that uses the cluster's
+    /// default.
     pub const fn kind(self) -> Option<Quorum> {
         match self {
             Quorum::Level(Level { is_strict: None, .. }) => None,
@@ -111,14 +112,14 @@ impl Quorum {
         }
     }
 
-    /// Whether the quorum asks for fallbacks to stand in for owners.
+    /// Whether the quorum is sloppy, so that fallbacks may replace owners.
     pub const fn is_sloppy(self) -> bool {
         matches!(self, Quorum::Sloppy | Quorum::Level(Level { is_strict: Some(false), .. }))
     }
 
-    /// Decides whether a request's consistency level is strict or sloppy. A level that counts
-    /// replicas by zone is always strict. Any other level uses the request's own choice if there is
-    /// one, and otherwise `usual`, the cluster's default.
+    /// Makes a request's consistency level strict or sloppy. A level that counts replicas by zone
+    /// is always strict. For other levels the request may choose. If it does not, the cluster's
+    /// default, `usual`, applies.
     #[doc(hidden)]
     #[must_use]
     pub fn in_cluster(self, usual: Quorum) -> Quorum {
@@ -129,14 +130,15 @@ impl Quorum {
 }
 
 impl Level {
-    /// Returns this level with the added condition that `owners` of the answers come from owners.
+    /// Returns this consistency level with one more condition: at least `owners` answers must come
+    /// from owners of the key, not from fallbacks.
     #[must_use]
     pub fn with_owners(self, owners: Count) -> Level {
         Level { owners: Some(owners), ..self }
     }
 
-    /// The names of `replicas` and `owners` in scenarios and flags: `r` and `pr` for a get, `w` and
-    /// `pw` for a put.
+    /// Returns the names that scenarios and flags use for the fields `replicas` and `owners`. They
+    /// are `r` and `pr` for a get, and `w` and `pw` for a put.
     #[doc(hidden)]
     pub fn names(is_put: bool) -> [&'static str; 2] {
         if is_put { ["w", "pw"] } else { ["r", "pr"] }
@@ -164,8 +166,9 @@ impl Level {
         self.is_local() || self.counts().any(|count| count == Count::EachQuorum)
     }
 
-    /// Whether a request with this level may wait for fewer than `usual` of a key's `n` replicas. A
-    /// level that counts by zone may wait for only one, because a zone may have only one replica.
+    /// Whether this consistency level can need fewer than `usual` answers, for a key with `n`
+    /// replicas. A level that counts by zone can need as few as one, because a zone may have a
+    /// single replica.
     #[doc(hidden)]
     pub fn can_be_below(self, usual: u8, n: u8) -> bool {
         self.replicas.is_some_and(|count| match count {
@@ -239,7 +242,7 @@ impl fmt::Display for Count {
     }
 }
 
-/// Also reads Cassandra's spelling, such as `LOCAL_QUORUM`.
+/// Parsing also accepts Cassandra's spelling, such as `LOCAL_QUORUM`.
 impl FromStr for Count {
     type Err = Problem;
 

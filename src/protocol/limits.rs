@@ -1,5 +1,5 @@
-//! Limits on all data whose size a peer or a client can increase. When a limit is reached, the node
-//! refuses new work. But it never refuses a merge, so that replicas can always converge.
+//! Limits on all data that a peer or a client can make grow. At a limit, the node refuses new work.
+//! Merges are the exception: the node always accepts them, so that replicas can converge.
 
 /// Longest key in bytes.
 pub const MAX_KEY_BYTES: usize = 1024;
@@ -14,60 +14,62 @@ pub const MAX_SIBLINGS: usize = 64;
 /// The maximum total size of a key's values, in bytes. A put that would exceed it is refused.
 pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 
-/// The maximum number of actors in a key's version vector. At this limit, a put's context may not
-/// add new actors. A key usually has one actor for each node that has coordinated a put to the key,
-/// and one more each time such a node has lost its disk.
+/// The maximum number of actors (writer identities) in a key's version vector. At this limit, a
+/// put's context may not add new actors. Each node that coordinates a put to the key usually adds
+/// one actor, and another after each disk loss.
 pub const MAX_CONTEXT_ACTORS: usize = 256;
 
 /// The maximum number of requests that a node coordinates or forwards at the same time. Further
 /// requests are refused as busy.
 pub const MAX_IN_FLIGHT: usize = 16 * 1024;
 
-/// Most bytes of values that a node's open requests may hold, including the copies that gets have
-/// received. Above the limit, new requests are refused as busy.
+/// The maximum total size of the values in a node's unfinished requests, in bytes. This includes
+/// the copies that gets have received. Above the limit, new requests are refused as busy.
 pub const MAX_IN_FLIGHT_BYTES: usize = 64 * 1024 * 1024;
 
-/// Most client sessions that a node tracks to detect duplicate puts. Above the limit, the node
-/// forgets the oldest session. It no longer applies that session's puts, because it cannot tell a
-/// new put from a duplicate.
+/// The maximum number of client sessions that a node tracks to detect duplicate puts. Above the
+/// limit, the node forgets the oldest session. It then refuses that session's puts, because it
+/// cannot tell a new put from a duplicate.
 pub const MAX_SESSIONS: u64 = 64 * 1024;
 
-/// Most hints that a fallback sends to their owner in one batch.
+/// The maximum number of hints that a fallback sends to an owner in one batch.
 pub const HANDOFF_BATCH: usize = 64;
 
 /// The maximum number of objects in one page of a refill (a node fetching data from other owners).
 pub const MAX_PAGE_OBJECTS: usize = 64;
 
-/// The maximum number of records that a node reads to fill one page of a refill.
+/// The maximum number of records that a node scans to build one page for a peer that is fetching
+/// its data (a refill).
 pub const MAX_PAGE_RECORDS: usize = 1024;
 
-/// A refill page is full once its values have this many bytes. A single object may be larger.
+/// A page of objects for a peer that is fetching its data (a refill) is full at this many bytes of
+/// values. A single object may be larger.
 pub const MAX_PAGE_BYTES: usize = 16 * 1024;
 
-/// A batch of hints, or the answer to one anti-entropy message, is full once its values have this
-/// many bytes. A single object may be larger.
+/// The size limit for a batch of hints, and for the answer to one anti-entropy message. The node
+/// stops adding objects when their values reach this many bytes. A single object may be larger.
 pub const MAX_BATCH_BYTES: usize = 128 * 1024;
 
 /// The maximum number of Merkle root hashes in one anti-entropy message.
 pub const MAX_ROOTS: usize = 48;
 
-/// Most ranges whose Merkle trees a node compares after one `Roots` message. Other differing ranges
-/// wait for the next exchange.
+/// The maximum number of Merkle trees that a node starts to compare after one `Roots` message. If
+/// more trees differ, the next round of anti-entropy compares them.
 pub const MAX_COMPARED_RANGES: usize = 8;
 
 /// The maximum number of tombstones in one vote on removing tombstones.
 pub const REAP_BATCH: usize = 64;
 
-/// The maximum number of objects and hints that one step of the cleanup after a layout change
-/// checks.
+/// After a layout change, a node cleans up in steps. Each step checks at most this many objects and
+/// hints.
 pub const SETTLE_BATCH: usize = 64;
 
 /// The maximum number of records that a node reads in one step while it rebuilds its indexes.
 pub const SWEEP_BATCH: usize = 64;
 
-/// After a crash, a node removes its old per-key write counters in the background. Meanwhile it
-/// remembers up to this many keys that already have a new counter. For any further key, each put
-/// starts a new epoch.
+/// After a crash, a node deletes its old per-key write counters in the background. To keep counters
+/// written since the crash, it remembers up to this many of their keys. Further keys lose their
+/// counter at each put, which is safe but adds an entry to their version vectors.
 pub const MAX_RENEWED: usize = 64 * 1024;
 
 /// The maximum number of steps in an operator's plan to change the layout.
@@ -78,8 +80,8 @@ pub const MAX_STAGED: usize = 256;
 /// change again (museum bug F5).
 pub const MAX_LAYOUT_LEAD: u64 = 1 << 20;
 
-/// Most tombstones that a node watches while the cluster votes on their removal. The same limit
-/// applies to the removed tombstones that a node remembers.
+/// The maximum number of tombstones that a node tracks during votes on their removal. A node also
+/// remembers at most this many tombstones that it has already removed.
 pub const MAX_WATCHED: usize = 4096;
 
 /// The maximum number of times that a member may be declared down or up during one layout change.

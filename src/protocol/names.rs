@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}: {help}")]
 pub struct Problem {
-    /// What is wrong.
+    /// A description of the problem.
     pub message: String,
-    /// How to correct it.
+    /// Advice on how to correct the problem.
     pub help: String,
 }
 
@@ -24,8 +24,8 @@ impl Problem {
 }
 
 /// Declares an enum whose variants have names. The enum gets `ALL`, `NAMES`, `name`, `Display` and
-/// `FromStr`, and serialises as these names. The string after the enum's name says in error
-/// messages what the names stand for. The documentation of a variant is also its help text, so
+/// `FromStr`, and serialises as these names. The string after the enum's name is the noun that
+/// error messages use for its values. The documentation of a variant is also its help text, so
 /// write it as one sentence for users.
 #[macro_export]
 macro_rules! named {
@@ -77,7 +77,7 @@ macro_rules! named {
     };
 }
 
-/// Returns the error that `text` is not one of the `known` names. `what` is the kind of name, such
+/// Builds the error for an unknown name: `text` is not in `known`. `what` is the kind of name, such
 /// as "quorum".
 pub fn unknown(what: &str, text: &str, known: &[&str]) -> Problem {
     Problem::new(format!("{what} `{text}` is unknown"), help(text, known))

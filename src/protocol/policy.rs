@@ -9,7 +9,8 @@
 /// then its wrong choices.
 macro_rules! decisions {
     ($($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*) => {
-        /// A deliberately wrong protocol choice. The comments in `policy.rs` describe each one.
+        /// A deliberately wrong protocol choice, which re-creates a known bug. The comments in
+        /// `policy.rs` describe each choice.
         #[doc(hidden)]
         #[derive(Clone, Copy, Debug)]
         pub enum Wrong {
@@ -30,18 +31,19 @@ macro_rules! decisions {
     };
 }
 
-/// The set of wrong choices that a node makes; empty by default.
+/// The set of known bugs that a node deliberately re-creates. It is empty by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Policy(u64);
 
 impl Policy {
-    /// Whether this wrong choice is made.
+    /// Whether the deliberate bug `wrong` is enabled.
     #[inline]
     pub const fn has(self, wrong: Wrong) -> bool {
         cfg!(feature = "museum") && self.0 >> wrong as u64 & 1 == 1
     }
 
-    /// Sets a decision by name. Returns `false` if there is no such decision or no such choice.
+    /// Selects `choice` for the protocol decision named `decision`. Returns `false` if either name
+    /// is unknown.
     pub fn choose(&mut self, decision: &str, choice: &str) -> bool {
         let mut decisions = Policy::DECISIONS.iter();
         if !decisions.any(|(name, choices)| *name == decision && choices.contains(&choice)) {
@@ -63,7 +65,7 @@ impl Policy {
         })
     }
 
-    /// The decisions whose choice is not the safe one.
+    /// Returns each decision that is set to a wrong choice, with the name of that choice.
     pub fn unsafe_choices(self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let wrong = Policy::WRONG.iter().filter(move |(.., wrong)| self.has(*wrong));
         wrong.map(|&(decision, choice, _)| (decision, choice))
@@ -79,11 +81,10 @@ decisions! {
     // Museum bug A7: the actor is the client.
     "actor": "epoch", ActorNode = "node", ActorStartTime = "start-time", ActorClient = "client";
 
-    // Correct: a new version continues the counter that this node has recorded. If the copy or the
-    // context has a higher counter, the put begins a new epoch.
-    // Museum bugs A3 and A4: the counter comes from the coordinator's copy, so it restarts at 1 if
-    // there is no copy.
-    // Museum bug A15: the counter comes from the client's context.
+    // Correct: a new version's counter is this node's stored counter plus one. If the copy or the
+    // context has a higher counter, the put starts a new epoch instead. Museum bugs A3 and A4: the
+    // counter comes from the coordinator's copy, so it restarts at 1 if there is no copy. Museum
+    // bug A15: the counter comes from the client's context.
     "counter": "recorded", CounterOfCopy = "of-copy", CounterOfContext = "of-context";
 
     // Correct: after a put, the version vector has the dots of the old copy, the dots of the
@@ -91,13 +92,13 @@ decisions! {
     // the coordinator's actor, even those that the coordinator's copy has not seen.
     "claims": "known", ClaimsAllBefore = "all-before";
 
-    // Correct: a put replaces the versions that its context covers.
-    // Museum bug A8: a put replaces all siblings or none, because they share one clock.
-    // Museum bug H4: a put replaces nothing, because its context is ignored.
+    // Correct: a put replaces the versions that its client has read. Museum bug A8: a put replaces
+    // all siblings or none, because they share one clock. Museum bug H4: a put replaces nothing,
+    // because its context is ignored.
     "replaces": "covered", ReplacesAllOrNothing = "all-or-nothing", ReplacesNothingRead = "nothing-read";
 
-    // Correct: an oversized vector clock drops its oldest pairs first, and the coordinator's last.
-    // Museum bug A12: the clock drops its newest pairs first.
+    // Correct: an oversized vector clock drops its oldest entries first, and the coordinator's
+    // entry last. Museum bug A12: the clock drops its newest entries first.
     "truncation": "oldest-first", TruncatesNewestFirst = "newest-first";
 
     // Correct: during a layout change, a coordinator sends the new object to the next owners.
@@ -163,8 +164,8 @@ decisions! {
     // Museum bug A14: the node stamps the object with its own id before merging.
     "store": "merge", StoreOverwrites = "overwrite", StoreKeepsFirstOfTie = "first-of-tie", StoreRestamps = "restamped";
 
-    // Correct: a node reads from its disk which owners it keeps hints for.
-    // Museum bug D3: that list is only in memory, so a restart empties it.
+    // Correct: a node finds the owners of its hints by reading its disk. Museum bug D3: the list of
+    // these owners is kept only in memory, so a restart loses it.
     "hint-index": "on-disk", HintIndexInMemory = "in-memory";
 
     // Correct: a hint for a node that no longer owns the key goes to the key's new owners.
@@ -205,8 +206,8 @@ decisions! {
     // Museum bug E7: they compare only the version numbers.
     "same-layout": "hash", SameLayoutByVersion = "version";
 
-    // Correct: a layout change enters each stage only when all awaited nodes are ready.
-    // Museum bug E8: the change takes effect at once, on the node where it is committed.
+    // Correct: a layout change enters each stage only when all participating nodes are ready.
+    // Museum bug E8: the change takes effect immediately on the node where it is committed.
     "commit": "agreed", CommitAtOnce = "at-once";
 
     // Correct: a member with an empty disk fetches the other owners' copies before it serves reads.
@@ -214,8 +215,8 @@ decisions! {
     // Museum bug F7: the member continues as if it had lost nothing.
     "empty-disk": "refill", EmptyDiskFoundsCluster = "found-cluster", EmptyDiskIgnored = "same-node";
 
-    // Correct: a node answers gossip about an older layout with the present layout.
-    // Museum bug F3: the node ignores such gossip, unless a change is waiting for the sender.
+    // Correct: if a peer gossips about an older layout, the node replies with the current layout.
+    // Museum bug F3: the node ignores such gossip, unless a layout change is waiting for that peer.
     "stale-gossip": "answered", StaleGossipIgnored = "ignored";
 
     // Correct: a layout change waits for joining nodes, as it does for members.

@@ -9,7 +9,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The answers of the replicas that one request was sent to.
+/// Counts the answers to one request, from the replicas that it was sent to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tally {
     need: Need,
@@ -19,7 +19,7 @@ pub struct Tally {
     silent: BTreeSet<NodeId>,
     yes: BTreeSet<NodeId>,
     no: BTreeSet<NodeId>,
-    /// For each fallback that was asked, the owner that it stands in for.
+    /// Maps each fallback that was asked to the owner that it replaces.
     homes: BTreeMap<NodeId, NodeId>,
 }
 
@@ -55,20 +55,20 @@ impl Default for Need {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Target {
     pub node: NodeId,
-    /// The owner that `node` stands in for, if `node` is a fallback.
+    /// If `node` is a fallback, this is the owner that it replaces.
     pub home: Option<NodeId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// More answers are needed, and still possible.
+    /// The quorum is not reached yet, but can still be reached.
     Pending,
     Reached,
     /// So many replicas have refused that the quorum can no longer be reached.
     Failed,
 }
 
-/// A request's progress towards one condition of its quorum: the answers that it has and needs.
+/// A request's progress towards its quorum: how many answers it has, and how many it needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Score {
     pub(crate) standing: Standing,
@@ -154,11 +154,12 @@ impl Tally {
         }
     }
 
-    /// Counts the distinct replicas among `nodes`. With several quorums, returns the lowest count.
+    /// Counts the distinct replicas among `nodes`. An owner and its fallback count as one replica,
+    /// because only one copy remains after the handoff.
     ///
-    /// An owner and its fallback count as one replica, because only one copy remains after the
-    /// handoff. The caller compares the result with [`Tally::need`]. So if one quorum needs fewer
-    /// answers than that, its count is raised by the difference.
+    /// During a layout change there are two quorums, and the result is the lower count. The caller
+    /// compares it with the larger quorum size, [`Tally::need`]. To keep that comparison correct,
+    /// the count of the smaller quorum is first raised by the difference of the two sizes.
     fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
         if self.homes.is_empty() && self.quorums.is_empty() {
             return nodes.count() as u8;
@@ -172,7 +173,8 @@ impl Tally {
         counts.min().unwrap_or(places.len()) as u8
     }
 
-    /// Returns how close the tally is to its own `need`, ignoring any consistency level.
+    /// Returns how close the request is to the plain quorum size `need`. Ignores any consistency
+    /// level.
     pub(crate) fn score(&self) -> Score {
         Score { standing: self.standing(), got: self.got(), need: self.need() }
     }
@@ -180,8 +182,9 @@ impl Tally {
     /// Returns how close the tally is to `demand`, one condition of a request's consistency level.
     pub(crate) fn score_for(&self, demand: &Demand) -> Score {
         let answers = |nodes: &BTreeSet<NodeId>, owner: NodeId| {
-            // Count each node for one owner only. A node that was asked as a fallback still counts
-            // as that fallback, even if a layout change has since made it an owner.
+            // Count each node for only one owner. A node that was asked as a fallback counts for
+            // the owner that it replaced, even if a layout change has since made it an owner
+            // itself.
             nodes.iter().any(|&node| match self.home(node) {
                 Some(home) => demand.counts_fallbacks && home == owner,
                 None => node == owner,
@@ -212,7 +215,8 @@ impl Tally {
         self.silent.iter().copied()
     }
 
-    /// The nodes that have not answered, each with the owner that it stands in for.
+    /// Returns the nodes that have not answered. Each fallback comes with the owner that it
+    /// replaces.
     pub fn silent_targets(&self) -> impl Iterator<Item = Target> + '_ {
         self.silent().map(|node| Target { node, home: self.home(node) })
     }
@@ -226,7 +230,7 @@ impl Tally {
         nodes.map(|&node| Target { node, home: self.home(node) })
     }
 
-    /// The owner that `node` was asked to stand in for.
+    /// If `node` was asked as a fallback, returns the owner that it replaces.
     pub fn home(&self, node: NodeId) -> Option<NodeId> {
         self.homes.get(&node).copied()
     }

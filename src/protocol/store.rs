@@ -24,9 +24,9 @@ pub enum RecordKey {
     Session(ClientId),
     /// The object of a key that this node owns.
     Object(Key),
-    /// The last dot that this node has issued for the key, so that the next put can continue
-    /// counting in the same epoch. The record is never sent to another node, and is not in the
-    /// Merkle trees.
+    /// The id (dot) of the last write that this node has coordinated for the key. The next put
+    /// continues counting from it. The record is local: it is never sent to another node, and is
+    /// not in the Merkle trees.
     Counter(Key),
     /// A hint: an object that this node keeps for `home`, an owner of the key that did not answer
     /// (paper §4.6). It is separate from this node's own objects.
@@ -39,8 +39,8 @@ pub enum RecordKey {
     /// The progress of a refill, in which this node fetches copies from the other owners. The
     /// record exists only while some of this node's copies do not count towards read quorums.
     Refill,
-    /// An index entry for a key whose object has only tombstones. It exists only on the node that
-    /// is responsible for removing them, the key's first owner.
+    /// An index entry for a deleted key, whose object has only tombstones. Only the key's first
+    /// owner has this entry, because that node leads the removal of the tombstones.
     Tombstone(Key),
     /// A node of the Merkle tree over the objects of a range (paper §4.7).
     Tree {
@@ -52,9 +52,10 @@ pub enum RecordKey {
     /// The cluster's layouts as this node knows them. The record exists only after the first layout
     /// change was proposed.
     Membership,
-    /// The steps that an operator has staged on this node.
+    /// The steps of an operator's uncommitted plan for a layout change.
     Staged,
-    /// The cluster that this disk belongs to, if the cluster was founded on a layout.
+    /// The identity of the cluster that this disk belongs to. A cluster that was configured without
+    /// a layout has no such record.
     Founding,
     /// The highest rollback counter that this node has sent to the given neighbour. If the
     /// neighbour stores a higher value, this disk is a restored backup.
@@ -92,7 +93,8 @@ pub enum Record {
     Sessions {
         /// The number of session records.
         count: u64,
-        /// All sessions up to this one are forgotten, and their puts are refused.
+        /// The node has forgotten all client sessions with ids up to this one, and refuses their
+        /// puts.
         forgotten: Option<ClientId>,
     },
     /// The content of [`RecordKey::Session`]: the sequence number of the session's latest put.
@@ -116,7 +118,8 @@ pub enum Record {
     Membership(Arc<Membership>),
     /// The content of [`RecordKey::Staged`]: the steps of an operator's uncommitted plan.
     Staged(Vec<Step>),
-    /// The content of [`RecordKey::Founding`]: [`Membership::cluster`] at the node's first start.
+    /// The content of [`RecordKey::Founding`]: the cluster's identity ([`Membership::cluster`]),
+    /// saved at the node's first start.
     Founding(LayoutHash),
     /// The content of [`RecordKey::MarkFor`] and [`RecordKey::MarkOf`]: a rollback counter.
     Mark(u64),
@@ -130,23 +133,25 @@ pub struct Refill {
     /// The nodes whose copies this node has merged completely.
     pub merged: BTreeSet<NodeId>,
     /// The other nodes that are known to have lost their disks, with their incarnations. When this
-    /// node learns of a new loss, it restarts the refill from all owners, because the copies merged
-    /// so far may lack a put that the lost disk had acknowledged.
+    /// node learns of a new loss, it fetches again from all owners. The copies fetched so far may
+    /// lack a put that was stored on the lost disk.
     pub lost: BTreeSet<(NodeId, Incarnation)>,
 }
 
-/// Which copies of a refilling node do not count towards read quorums yet.
+/// Says which copies a node lacks while it fetches its data from other owners. These copies do not
+/// count towards read quorums yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Missing {
     /// No copy counts, because the node has lost its disk or has missed a layout change.
     All,
-    /// The node lacks only the keys that it gains in the current layout change, so its other copies
-    /// still count. But if N, R or W change, these copies do not count for gets in the next layout.
+    /// The node lacks only the keys that it gains in the current layout change. Its other copies
+    /// still count towards read quorums. If the change alters N, R or W, they count only for gets
+    /// that read the old layout.
     Gained,
 }
 
 impl Refill {
-    /// A refill that has merged nothing yet.
+    /// Returns the initial progress, in which no peer's copies are merged yet.
     pub fn of(missing: Missing) -> Refill {
         Refill { missing, merged: BTreeSet::new(), lost: BTreeSet::new() }
     }
@@ -160,7 +165,7 @@ impl Refill {
 pub struct Indexes {
     /// Merkle trees, for anti-entropy.
     pub trees: bool,
-    /// The list of tombstones, for reaping.
+    /// The list of tombstones that this node must garbage-collect.
     pub tombstones: bool,
 }
 
@@ -168,8 +173,8 @@ pub struct Indexes {
 /// to pick the safer of two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Durability {
-    /// The write is on disk before any message or reply of the same step leaves the node, so a
-    /// crash after that cannot undo it.
+    /// The write reaches the disk before the node sends any message or reply for the same input. A
+    /// later crash cannot undo it.
     Durable,
     /// A crash can undo the write, together with all other buffered writes that have not reached
     /// the disk.
@@ -178,9 +183,9 @@ pub enum Durability {
 
 /// A node's disk as the core sees it. Calls are synchronous, and a read sees all earlier writes.
 ///
-/// The shell commits the writes of a batch of inputs before it sends any effect of that batch. A
-/// failed commit or read ends the process like a crash. So each `handle` is atomic at run time, as
-/// it is in the model.
+/// The caller of the core handles a batch of inputs, commits their writes, and only then sends
+/// their messages. If a commit or a read fails, the process exits as in a crash. So each call of
+/// `handle` is atomic on a real node, as it is in the model checker.
 pub trait Store: 'static {
     /// The record with this name.
     fn get(&self, key: &RecordKey) -> Option<Record>;
@@ -194,8 +199,8 @@ pub trait Store: 'static {
     /// Removes a record if it exists.
     fn remove(&mut self, key: &RecordKey, durability: Durability);
 
-    /// Whether the disk has room only for the records that a node needs to keep running. The node
-    /// then accepts no new data.
+    /// Whether the disk is full, apart from a reserve for the records that keep the node running.
+    /// The node then accepts no new data.
     fn is_full(&self) -> bool {
         false
     }
@@ -219,10 +224,11 @@ pub trait Store: 'static {
         merkle::root(self, range)
     }
 
-    /// Called before the node handles `input`. A journal records the input here.
+    /// A hook that runs before the node handles `input`. A store that keeps a journal of inputs
+    /// records the input here.
     fn begins(&mut self, _input: &Input) {}
 
-    /// Called after the node has handled an input, with the effects.
+    /// A hook that runs after the node has handled an input. It receives the input's effects.
     fn ends(&mut self, _effects: &Effects) {}
 
     /// Whether a record other than a rollback counter was written since the last commit. Only the

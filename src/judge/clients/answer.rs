@@ -48,8 +48,8 @@ impl ReadAnswer<'_> {
         }
     }
 
-    /// Whether the read returned a value that was certainly replaced before it began, or never
-    /// written. Records that as a violation of `regular`.
+    /// Whether the read returned an invalid value: one that was never written, or was certainly
+    /// replaced before the read began. If so, records a violation of `regular`.
     fn is_outdated(&self, begun: &Begun, findings: &mut Findings) -> bool {
         let writes = &self.key.writes;
         if let Some((past, newer)) = writes.stale(begun, self.returned) {

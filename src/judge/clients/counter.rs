@@ -1,7 +1,7 @@
 //! Checks the reads of a counter against the sums that its adds allow.
 //!
-//! A read must count each add that was acknowledged before its call. It may count each other add
-//! that was called before its answer, unless that add was refused.
+//! A read must count each add that was acknowledged before the read began. It may also count any
+//! other add that began before the read ended, unless the store refused that add.
 
 use super::Name;
 use crate::Property;
@@ -12,8 +12,8 @@ use alloc::{
     vec::Vec,
 };
 
-/// The maximum number of possible sums that are listed to check a final read of a counter. If there
-/// are more, the read is compared only with the lowest and the highest sum.
+/// To check a final read of a counter, the checker lists at most this many possible sums. If there
+/// are more, it compares the read only with the lowest and the highest sum.
 const MOST_SUMS: usize = 4096;
 
 #[derive(Debug, Default)]

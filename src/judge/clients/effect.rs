@@ -18,7 +18,7 @@ pub(super) enum Effect {
 }
 
 impl Effect {
-    /// The effect of a write of a register or a counter.
+    /// Returns the effect of `operation`, which is a write to a register or a counter.
     pub(super) fn of(operation: &Asked) -> Effect {
         match operation {
             Asked::Write { name, .. } => Effect::Put { removes: None, adds: Some(name.clone()) },
@@ -29,8 +29,9 @@ impl Effect {
         }
     }
 
-    /// Interprets an operation as an add to a set or a removal from it. By convention, such an
-    /// operation has its own name as its context. Returns `None` for any other operation.
+    /// Interprets an operation as an add to a set or a removal from it. A history marks a set
+    /// operation by using the operation's own name as its context. Returns `None` for any other
+    /// operation.
     pub(super) fn on_set(operation: &Asked) -> Option<Effect> {
         let (Asked::Write { name, context } | Asked::Delete { name, context }) = operation else {
             return None;
@@ -46,7 +47,8 @@ impl Effect {
         }
     }
 
-    /// The value that this write leaves behind, if that does not depend on the previous value.
+    /// Returns the value that this write stores. Returns `None` if the write stores no value, or if
+    /// the result depends on the previous value.
     pub(super) fn adds(&self) -> Option<&Name> {
         match self {
             Effect::Put { adds, .. } => adds.as_ref(),

@@ -39,7 +39,8 @@ const NO_FINAL_READ: &str =
 impl Findings {
     pub(super) fn new(store: Store) -> Findings {
         let mut judged = Vec::from([
-            // The verdict on `no-lost-write` stays `NotJudged` until the history has a final read.
+            // The verdict on `no-lost-write` stays `NotJudged` until the history has a final read:
+            // a read made after all faults and writes have ended.
             Property::NoLostWrite,
             Property::ReadYourWrites,
             Property::MonotonicReads,
@@ -88,7 +89,8 @@ impl Findings {
         }
     }
 
-    /// Records that the history has a final read, which makes `no-lost-write` checkable.
+    /// Records that the history has a final read: a read made after all faults and writes have
+    /// ended. The checker needs such a read to decide `no-lost-write`.
     pub(super) fn has_final_reads(&mut self) {
         let is_new = |finding: &&mut Finding| finding.verdict == Verdict::NotJudged;
         if let Some(finding) = self.of(Property::NoLostWrite).filter(is_new) {
@@ -97,7 +99,8 @@ impl Findings {
     }
 
     /// Returns all findings. Linearizability implies `read-your-writes`, `monotonic-reads` and
-    /// `regular`. So if it holds, an inconclusive verdict on those three becomes `Holds`.
+    /// `regular`. So if the history is linearizable, an inconclusive verdict on any of these three
+    /// properties becomes `Holds`.
     pub(super) fn all(mut self) -> Vec<Finding> {
         const IMPLIED: [Property; 3] =
             [Property::ReadYourWrites, Property::MonotonicReads, Property::Regular];

@@ -17,8 +17,8 @@ use alloc::{
     vec::Vec,
 };
 
-/// The maximum number of writes per session and key that `read-your-writes` checks. The latest
-/// writes that are not yet replaced are kept.
+/// The `read-your-writes` check remembers at most this many writes for each session and key. It
+/// keeps the latest writes that are not replaced yet.
 const OWN_WRITES: usize = 16;
 
 /// How many read contexts the checker remembers for each client and key.
@@ -32,7 +32,7 @@ pub(super) struct Key {
     /// The linearizability search; `None` once it has found a violation or given up.
     order: Option<Order>,
     pub(super) sessions: BTreeMap<Name, Session>,
-    /// The open reads, by client.
+    /// The reads that have no answer yet, by client.
     reads: BTreeMap<Name, Begun>,
     /// True if the checker could not determine which values some write replaced. The checker then
     /// stops checking this key.
@@ -58,8 +58,8 @@ pub(super) struct Session {
     pub(super) own: Vec<Number>,
     /// The writes that the session's latest read returned.
     pub(super) seen: Vec<Number>,
-    /// The client's latest contexts, each with the writes that its read returned. Contexts are kept
-    /// when the session ends, because the client may still use them.
+    /// The client's latest contexts. Each is stored with the writes returned by the read that gave
+    /// the context. Contexts outlive the session, because the client may still use them.
     contexts: VecDeque<(Name, Vec<Number>)>,
 }
 
@@ -329,8 +329,8 @@ impl Key {
         }
     }
 
-    /// Ends a client's session, which drops its `read-your-writes` and `monotonic-reads`
-    /// obligations.
+    /// Ends a client's session. The `read-your-writes` and `monotonic-reads` checks then ignore the
+    /// client's earlier operations on this key.
     pub(super) fn end_session(&mut self, client: &Name) {
         if let Content::Set(set) = &mut self.content {
             set.end_session(client);
@@ -409,8 +409,8 @@ impl Key {
         }
     }
 
-    /// Finishes the linearizability search at the end of the history, treating pending operations
-    /// as unanswered.
+    /// Finishes the linearizability search at the end of the history. Operations that are still
+    /// pending count as unanswered.
     pub(super) fn finish(&mut self, findings: &mut Findings) {
         if let Some(order) = &mut self.order {
             let judged = order.advance(0);

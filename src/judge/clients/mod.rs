@@ -43,8 +43,8 @@ pub use crate::compat::What;
 
 /// The name of a key, a client, a context or a write.
 ///
-/// Two writes of one key may share a name only in a register. If values can repeat, use
-/// [`Name::unique`] to tell their writes apart.
+/// The writes of one key must have different names, unless the store is a register. If clients can
+/// write the same value twice, use [`Name::unique`] to tell these writes apart.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name(Arc<str>);
 
@@ -52,7 +52,7 @@ pub struct Name(Arc<str>);
 const BETWEEN: char = '\u{1f}';
 
 impl Name {
-    /// A name for the write of `value` that `id` makes unique. Messages show only the value.
+    /// Builds a unique name for a write of `value`, by appending `id`. Reports show only the value.
     pub fn unique(value: &str, id: &str) -> Name {
         Name(format!("{value}{BETWEEN}{id}").into())
     }
@@ -82,8 +82,8 @@ pub enum Store {
     /// A put replaces the versions that its client had read. Concurrent puts become siblings, and a
     /// get returns them all.
     ///
-    /// A history can also use a key as a set. Each write and delete then has its own name as its
-    /// context, and adds or removes the element with that name.
+    /// A history can also use a key as a set. A write then adds an element, and a delete removes
+    /// one. Such an operation uses the element as both its name and its context.
     Siblings,
     /// A put replaces the single value.
     Register,
@@ -123,22 +123,24 @@ pub enum EventKind {
 pub enum Operation {
     /// Reads the key's values.
     Read {
-        /// Whether the store was quiescent before the read: no faults, no writes, all replicas
-        /// equal. Only such a read can tell a lost write from a late one.
+        /// Whether this is a final read: faults and writes had ended before it, and all replicas
+        /// were equal. Other reads cannot distinguish a lost write from a delayed write.
         is_final: bool,
     },
     /// Writes a value.
     Write {
         /// The value, which also identifies the write.
         name: Name,
-        /// The context of the read whose values it replaces. A register ignores it.
+        /// The context that an earlier read returned. The write replaces the values of that read. A
+        /// register ignores the context.
         context: Option<Name>,
     },
     /// Deletes values.
     Delete {
         /// A name that identifies the delete.
         name: Name,
-        /// The context of the read whose values it deletes. A register ignores it.
+        /// The context that an earlier read returned. The delete removes the values of that read. A
+        /// register ignores the context.
         context: Option<Name>,
     },
     /// Compare-and-set: writes `to` if the register holds `from`.
@@ -268,8 +270,8 @@ impl Judge {
         self.operations
     }
 
-    /// Whether any read was answered. Without one, the history shows nothing of the store's
-    /// contents.
+    /// Whether any read was answered. A history needs at least one answered read to show what the
+    /// store contains.
     pub fn has_reads(&self) -> bool {
         self.has_reads
     }

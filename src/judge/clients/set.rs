@@ -1,8 +1,8 @@
 //! Checks the reads of a set, one element at a time.
 //!
-//! Each element is a register that is present or absent; adds and removes are its writes. A write
-//! is *replaced* by any write that is called after its acknowledgement. An unanswered write may
-//! take effect at any time, so nothing replaces it. Each element begins with a remove at time 0.
+//! Each element is a register that is present or absent; adds and removes are its writes. Write A
+//! is *replaced* by write B if B starts after A was acknowledged. An unanswered write may take
+//! effect at any time, so nothing replaces it. Each element begins with a remove at time 0.
 
 use super::Name;
 use crate::Property;
@@ -49,7 +49,7 @@ struct Writes {
     unanswered: BTreeSet<u64>,
 }
 
-/// What a session knows of an element.
+/// One session's latest write and latest observation of a set element.
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
     /// The session's latest acknowledged write, and whether that is an add.
@@ -67,14 +67,13 @@ impl Writes {
         self.oldest.push(write);
     }
 
-    /// Considers the writes that were acknowledged before `moment`, and returns the one that
-    /// started last.
+    /// Of the writes that were acknowledged before `moment`, returns the one that started last.
     fn latest_before(&self, moment: u64) -> Option<&Write> {
         self.youngest[..self.youngest.partition_point(|it| it.acknowledged < moment)].last()
     }
 
-    /// Returns the earliest call time among the writes that are unanswered, or were acknowledged at
-    /// `moment` or later. A write that is called at `moment` does not replace these writes.
+    /// Returns the earliest start time among the writes that a write starting at `moment` does not
+    /// replace. These are the unanswered writes, and the writes acknowledged at `moment` or later.
     fn surviving(&self, moment: u64) -> Option<u64> {
         let first = self.oldest.get(self.oldest.partition_point(|it| it.acknowledged < moment));
         first.map(|it| it.called).into_iter().chain(self.unanswered.first().copied()).min()
@@ -158,8 +157,9 @@ impl Set {
     }
 }
 
-/// Checks one element in a read of a set. An add must explain a present element, and a remove an
-/// absent one. That write must not have been replaced by a write that the read has to see.
+/// Checks one element in a read of a set. If the element is present, some add must explain that; if
+/// it is absent, some remove must. An add or remove is no explanation if the read had to see a
+/// later write that replaced it.
 fn check(
     name: &Name,
     element: &Element,

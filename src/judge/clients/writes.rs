@@ -1,9 +1,9 @@
 //! Tracks the writes of one key that an answer can still depend on.
 //!
 //! A write is eventually forgotten once an acknowledged write has replaced it, so memory does not
-//! grow with the history. Writes are numbered in call order, and forgotten oldest first. An unknown
-//! value therefore has two possible explanations: it was never written, or its write is no newer
-//! than the newest forgotten write.
+//! grow with the history. Writes are numbered in call order, and forgotten oldest first. If a read
+//! returns a value that the checker does not know, either that value was never written, or its
+//! write is at most as new as the newest forgotten write.
 
 use super::Name;
 use alloc::{collections::VecDeque, vec, vec::Vec};
@@ -14,7 +14,7 @@ pub(super) type Number = u32;
 /// The name of "no value" in a register.
 const NOTHING: &str = "nothing";
 
-/// A key keeps at least this many of its latest writes.
+/// The checker always remembers at least this many of a key's latest writes.
 const LATEST: usize = 8;
 
 /// A limit on the writes kept for one key. Above it, replaced writes are forgotten even if a
@@ -58,8 +58,8 @@ pub(super) struct Begun {
     pub(super) frontier: Vec<Number>,
 }
 
-/// The writes that a read returned. In a register, several writes may have the returned value. All
-/// of them are listed, and the read saw one of them.
+/// The writes whose values a read returned. In a register, several writes may have written the same
+/// value. Then all of them are listed, although the read saw only one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Returned {
     pub(super) known: Vec<Number>,
@@ -89,9 +89,9 @@ impl Writes {
         writes
     }
 
-    /// Records the call of a write, and returns the write's number. The write replaces `read`, the
-    /// writes that its client had read. In a register, it also replaces all writes that were
-    /// acknowledged before its call.
+    /// Records that a client starts a write, and returns the write's number. The new write replaces
+    /// the writes in `read`, which its client had read. In a register, it also replaces all writes
+    /// that are already acknowledged.
     pub(super) fn call(
         &mut self,
         name: Name,
@@ -131,8 +131,8 @@ impl Writes {
         self.end_delete(write);
     }
 
-    /// If `write` is a delete in a store with siblings, marks it as replaced. A delete leaves no
-    /// value, so later reads are not required to return it.
+    /// Marks `write` as replaced if it is a delete in a store with siblings. A delete has no value,
+    /// so later reads need not return it.
     pub(super) fn end_delete(&mut self, write: Number) {
         let (moment, is_register) = (self.moment, self.is_register);
         let delete = self.get_mut(write).filter(|past| past.is_delete && !is_register);
@@ -188,9 +188,9 @@ impl Writes {
         old.first().map(|(past, (_, newer))| (*past, newer))
     }
 
-    /// Decides whether a read may return a value that the checker does not know. Returns the reason
-    /// if it may not. Returns `None` if the value's write could have been replaced and forgotten
-    /// while the read was pending.
+    /// Checks a read that returned a value unknown to the checker, and returns the reason why that
+    /// is a violation. Returns `None` if the value may be legal: its write may have been replaced
+    /// and forgotten while the read was pending.
     pub(super) fn against_unknown(&self, begun: &Begun) -> Option<&'static str> {
         match self.forgotten {
             None => Some("which nobody had written"),
@@ -201,9 +201,9 @@ impl Writes {
         }
     }
 
-    /// Returns the first write in `wanted` that the read missed. A write is missed if the read
-    /// returned neither it nor a write that may have replaced it. Reads do not show deletes, so any
-    /// delete that would explain the absence is assumed to have taken effect.
+    /// Returns the first write in `wanted` that the read missed. The read must return each wanted
+    /// write, or a write that may have replaced it. Reads do not show deletes, so the check accepts
+    /// any delete that could explain a missing write.
     pub(super) fn missed(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let is_known = |write: &&Number| !returned.known.contains(write);
         let wanted: Vec<&Past> =
@@ -225,9 +225,9 @@ impl Writes {
             }
         };
         let missed: Vec<&Past> = wanted.into_iter().filter(is_missed).collect();
-        // If the read returned an unknown value, that value may come from a write that the checker
-        // has forgotten. Such a write can have replaced only older writes. So missing a write is
-        // then a certain violation only if that write is newer than all forgotten ones.
+        // An unknown value in the read may come from a write that the checker has forgotten. That
+        // forgotten write may have replaced any older write. In this case, a missing write is a
+        // certain violation only if it is newer than all forgotten writes.
         let is_sure = |past: &&&Past| {
             returned.unknown.is_none() || self.forgotten.is_none_or(|(old, _)| past.number > old)
         };
@@ -272,16 +272,16 @@ impl Writes {
         near.filter(|past| past.replaced.is_some()).map(|past| past.number)
     }
 
-    /// Returns the values that `write` removes from the key. These are the writes that it
-    /// overwrites, except those that an acknowledged write has already replaced.
+    /// Returns the values that `write` removes from the key: those of the writes that it
+    /// overwrites. Skips values that an acknowledged write has already replaced.
     pub(super) fn removed_by(&self, write: Number) -> Vec<Name> {
         let covers = self.get(write).map_or(&[][..], |past| &past.covers);
         let covered = covers.iter().filter_map(|older| self.get(*older));
         covered.filter(|past| past.replaced.is_none()).map(|past| past.name.clone()).collect()
     }
 
-    /// Forgets replaced writes once there are too many. It keeps the `pinned` writes, which later
-    /// checks need, and those that the `open` reads could return.
+    /// Forgets replaced writes when the key has too many writes. Keeps the `pinned` writes, because
+    /// later checks need them. Also keeps the writes that a pending read in `open` could return.
     pub(super) fn tidy<'a>(
         &mut self,
         pinned: impl Fn() -> Vec<Number>,

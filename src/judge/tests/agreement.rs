@@ -1,4 +1,5 @@
-//! Both implementations of the history give the same judgements on random histories of one key.
+//! Tests that the two history implementations, `small` and `long`, give the same verdicts on random
+//! histories of one key.
 
 use dynamo_judge::long::{Begun, History, Write};
 use dynamo_judge::small::{Ghost, MAX_PUTS, Puts};
@@ -116,7 +117,7 @@ proptest! {
 }
 
 proptest! {
-    /// Compares with a search through all subsets.
+    /// Checks `most_concurrent` against a brute-force search of all subsets.
     #[test]
     fn the_largest_set_of_concurrent_puts_is_found(reads in prop::collection::vec(any::<u32>(), 1..10)) {
         let mut ghost = Ghost::new(0, false);

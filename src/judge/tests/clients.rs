@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const CLIENTS: usize = 3;
 
-/// One step: which client moves, what it does, and how the store answers.
+/// One random step: the client that acts, its operation, and how the store answers.
 type Step = (usize, u8, u8);
 
-/// What a client is doing, and what it has seen.
+/// A test client's pending operation, and the writes that it has made and read.
 #[derive(Clone, Default)]
 struct Client {
     open: Option<Open>,
@@ -35,7 +35,7 @@ struct Open {
     states: usize,
 }
 
-/// A store of one key, its clients, and the definitions of all properties.
+/// A simulated store with one key, its clients, and reference checks for all properties.
 struct World {
     store: Store,
     events: Vec<Event>,
@@ -174,8 +174,8 @@ impl World {
         EventKind::Returned(returned.into_iter().map(name).collect(), context)
     }
 
-    /// Checks a read against the plain definitions of the properties. The read must return no
-    /// replaced write, and must cover the writes that came before it.
+    /// Checks a read against the plain definitions of the properties. The read must not return a
+    /// replaced write. For each earlier write, it must return that write or a newer one.
     fn judge(&mut self, client: usize, open: &Open, returned: &[Write]) {
         let covers = |write: Write| &self.covers[write as usize];
         let is_replaced = |old: &Write| {
@@ -186,8 +186,9 @@ impl World {
                 let all = self.history.covered_by(&[returned, &self.deletes].concat());
                 wanted.iter().any(|write| !all.contains(write))
             }
-            // An empty result misses a wanted write unless a delete explains it. The delete must be
-            // that write itself, or one that the write has not replaced.
+            // The read returned nothing. That is correct only if, for each wanted write, a delete
+            // may have removed it. Any delete qualifies, unless the wanted write has replaced that
+            // delete.
             (_, []) => wanted.iter().any(|write| {
                 !self.deletes.iter().any(|it| it == write || !covers(*write).contains(it))
             }),

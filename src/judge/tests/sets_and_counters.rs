@@ -1,5 +1,5 @@
-//! The checker of sets and counters agrees with plain definitions, which try every order and every
-//! choice of writes.
+//! Compares the checker for sets and counters with brute-force definitions, which try every order
+//! and every subset of the writes.
 
 use dynamo_judge::Property;
 use dynamo_judge::clients::{Event, EventKind, Judge, Name, Operation, Store, Verdict};
@@ -115,9 +115,9 @@ fn is_linearizable(
             })
 }
 
-/// Whether every read is regular: the writes plus that read alone must be linearizable. Each
-/// element of a set is checked separately. For a counter, a read may count any subset of the adds
-/// that overlap it.
+/// Whether every read is regular. A read is regular if the history of all writes and that one read
+/// is linearizable. Each element of a set is checked separately. A read of a counter may count any
+/// subset of the adds that overlap it.
 fn is_regular(store: Store, calls: &[Call]) -> bool {
     let explains = |read: &Call, value: i64, mask: i64| {
         let writes = calls.iter().filter_map(|call| match call.action {
@@ -144,8 +144,9 @@ fn compare(store: Store, steps: &[(usize, u8)]) -> Result<(), TestCaseError> {
     let mut judge = Judge::new(store);
     events.iter().try_for_each(|event| judge.take(event)).map_err(TestCaseError::fail)?;
     let linearizable = is_linearizable(&calls, 0, 0, &mut BTreeSet::new());
-    // A read may return the value of a write that is refused later. Only the `linearizable` check
-    // detects that, so `regular` may miss a violation if the history has a refusal.
+    // A read may return the value of a write that the store later refuses. The `linearizable` check
+    // detects this, but the `regular` check does not. So allow `regular` to miss a violation if the
+    // history has a refusal.
     let has_refusal = events.iter().any(|event| event.what == EventKind::Refused);
     for finding in judge.findings() {
         let is_refuted = finding.verdict == Verdict::Refuted;

@@ -54,7 +54,7 @@ pub struct LayoutHash(pub [u8; 16]);
 /// The stage of a layout change. A withdrawal skips `Reading`, and moves no data in `Moving`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Stage {
-    /// No data has moved, and another change may still replace this one.
+    /// No data has moved yet, and a competing proposal may still replace this change.
     Proposed,
     /// New owners fetch their keys. Puts write to both layouts, and gets read from the old layout.
     Moving,
@@ -69,9 +69,9 @@ pub struct Change {
     pub layout: Layout,
     /// The stage that the change has reached.
     pub stage: Stage,
-    /// For each member, how often an operator has declared it down or up. The two alternate, so an
-    /// odd number means down. A merge keeps the larger number, which is the later declaration. If
-    /// another change replaces this one, it inherits these numbers.
+    /// For each member, how often an operator has declared it down or up. Down and up alternate, so
+    /// an odd count means down. A merge keeps the higher count, which is the later declaration. The
+    /// counts carry over to any change that replaces this one.
     pub declared: BTreeMap<NodeId, u32>,
 }
 
@@ -103,7 +103,7 @@ struct Known {
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct View {
-    /// The number of changes and withdrawals that have ended since the cluster was founded.
+    /// The number of layout changes so far that have completed or were withdrawn.
     pub version: u64,
     /// Which layouts gets and puts use: the present one, the next one, or both.
     pub phase: Phase,
@@ -153,14 +153,14 @@ impl Change {
         let rank = |change: &Change| (leads_back(change), LayoutHash::of_layout(&change.layout));
         match (self.stage, other.stage) {
             (Stage::Proposed, Stage::Proposed) => rank(other) > rank(self),
-            // A change that moves data wins over a withdrawal. Otherwise the withdrawal would wait
-            // forever for the nodes that are moving the data.
+            // A change that already moves data wins over a withdrawal (a cancellation). Otherwise
+            // the withdrawal would wait forever for the nodes that move the data.
             (Stage::Moving, Stage::Moving) => leads_back(self),
             (mine, other) => other > mine,
         }
     }
 
-    /// Returns the winning change, with the declarations of both.
+    /// Returns the change that wins, with the down and up declarations of both changes merged.
     fn merge(&self, other: &Change, current: &Layout) -> Change {
         let mut merged = if self.gives_way_to(other, current) { other } else { self }.clone();
         for (node, times) in self.declared.iter().chain(&other.declared) {
@@ -172,9 +172,9 @@ impl Change {
 }
 
 impl Membership {
-    /// The membership of a new cluster. `settings` are those that must be the same on every node.
+    /// Creates the membership of a new cluster. `settings` must be equal on every node.
     pub fn founding<T: Serialize>(layout: Layout, settings: &T) -> Membership {
-        // Leave out addresses: they change, and a node that joins later knows only the new ones.
+        // Do not hash addresses: they change, and a node that joins later knows only the new ones.
         let members = layout.members().iter();
         let members: Vec<_> = members.map(|m| (m.id, &m.name, m.weight, &m.zone)).collect();
         // Hash the owners too: they depend on the order in which the members were listed.
@@ -184,13 +184,13 @@ impl Membership {
         Known { cluster, version: 0, current: layout, absent, change: None }.into()
     }
 
-    /// The identity of the cluster: a hash of its founding members, owners and shared settings,
-    /// without addresses.
+    /// Returns the cluster's identity: a hash of its initial members, partition owners and shared
+    /// settings. The hash does not include addresses.
     pub fn cluster(&self) -> LayoutHash {
         self.known.cluster
     }
 
-    /// The number of changes and withdrawals that have ended since the cluster was founded.
+    /// The number of layout changes so far that have completed or were withdrawn.
     pub fn version(&self) -> u64 {
         self.known.version
     }
@@ -215,7 +215,7 @@ impl Membership {
         self.digest
     }
 
-    /// The view (the layouts in use) of a node that has this membership.
+    /// Returns the view, which identifies the layouts that a node with this membership uses.
     pub fn view(&self) -> View {
         let change = self.known.change.as_ref().filter(|_| !self.is_withdrawal());
         let (phase, layout) = match change.map(|change| (change.stage, &change.layout)) {
@@ -267,8 +267,8 @@ impl Membership {
         self.known.change.as_ref().is_some_and(|change| change.layout == self.known.current)
     }
 
-    /// The members that the change under way does not wait for, because an operator has declared
-    /// them down. Empty during a withdrawal, which waits for every present member.
+    /// Returns the members that an operator has declared down, so that the layout change skips
+    /// them. The set is empty while a change is being withdrawn, because that needs every member.
     pub fn down(&self) -> BTreeSet<NodeId> {
         let change = self.known.change.as_ref().filter(|_| !self.is_withdrawal());
         change.map(Change::down).unwrap_or_default()
@@ -345,8 +345,8 @@ impl Membership {
         self.known.current.has(node) || next.is_some_and(|layout| layout.has(node))
     }
 
-    /// Returns the members that the change under way waits for, excluding those in `down`. The set
-    /// is empty if there is no change.
+    /// Returns the members that must confirm each stage of the layout change, except those in
+    /// `down`. The set is empty if no change is in progress.
     pub fn awaited(&self, down: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         if self.known.change.is_none() {
             return BTreeSet::new();
@@ -354,9 +354,9 @@ impl Membership {
         self.members().map(|member| member.id).filter(|id| !down.contains(id)).collect()
     }
 
-    /// Whether a majority of the current members is not declared down. This prevents two changes
-    /// from moving data at the same time. The exception is a partition in which each side declares
-    /// the other side's live nodes down, but then neither change can end.
+    /// Whether more than half of the current members are still counted as up. Requiring this keeps
+    /// two layout changes from moving data at once. In a partition, each side may still declare the
+    /// other side down and start its own change, but then neither change can finish.
     pub fn has_majority(&self) -> bool {
         let down = self.down();
         let is_down = |member: &&Member| down.contains(&member.id);

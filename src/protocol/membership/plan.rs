@@ -7,15 +7,14 @@ use crate::ring::{Layout, LayoutError, Member, Replication};
 use alloc::string::String;
 use serde::{Deserialize, Serialize};
 
-/// One step of an operator's plan to change the layout. With `Replace`, the old node leaves and the
-/// new node takes over all its ranges.
+/// One step of an operator's plan to change the cluster's layout: its members and their ranges.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Step {
     /// Adds a member.
     Join(Member),
     /// Removes a member.
     Leave(NodeId),
-    /// Puts a new member in place of an old one.
+    /// Replaces a member. The old member leaves, and the new member takes over its ranges.
     Replace {
         /// The member that leaves.
         old: NodeId,
@@ -50,18 +49,19 @@ pub enum Step {
 /// An operator's command to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Command {
-    /// Adds a step to the plan that is staged on this node.
+    /// Adds a step to the operator's uncommitted plan on this node.
     Stage(Step),
-    /// Drops the staged plan.
+    /// Discards the operator's uncommitted plan on this node.
     Clear,
-    /// Proposes the layout that the staged plan produces. The argument is the hash of the layout
-    /// that the operator has reviewed, and the command fails if the two differ.
+    /// Commits the operator's plan, and so proposes a new layout. The argument is the hash of the
+    /// layout that the operator has reviewed. The command fails if the plan produces a different
+    /// layout.
     Commit(LayoutHash),
-    /// Declares a member down, so that the change under way does not wait for it.
+    /// Declares a member down, so that the layout change in progress does not wait for it.
     Down(NodeId),
-    /// Declares the member up again: the change waits for it.
+    /// Declares a member up again, so that the layout change in progress waits for it.
     Up(NodeId),
-    /// Withdraws the proposed change.
+    /// Withdraws (cancels) the proposed layout change.
     Abort,
 }
 
@@ -72,24 +72,24 @@ pub enum CommandError {
     /// The plan leads to an invalid layout.
     #[error(transparent)]
     Layout(#[from] LayoutError),
-    /// Another change must end first.
+    /// Another layout change is still in progress.
     #[error("a change is under way; wait until it has come to its end")]
     ChangeUnderWay,
-    /// The command needs a change under way, and there is none.
+    /// The command applies to a layout change in progress, but there is none.
     #[error("no change is under way, so nobody waits for {0}")]
     NoChange(NodeId),
-    /// The change under way does not wait for this node.
+    /// The layout change in progress does not wait for this node.
     #[error("the change under way does not wait for {0}")]
     NotAwaited(NodeId),
-    /// A joining node cannot be declared down before data moves, because it might come back with
-    /// outdated copies.
+    /// A joining node cannot be declared down until data has begun to move. If the change skipped
+    /// the node earlier, the node could join with outdated copies.
     #[error("{0} is only to join, and no data moves yet; withdraw the change instead")]
     Newcomer(NodeId),
     /// This node was not declared down.
     #[error("{0} was not declared down")]
     NotDown(NodeId),
-    /// The node cannot be declared up: the change has reached its last stage without it, and the
-    /// node has not fetched its copies.
+    /// It is too late to declare the node up. The layout change has reached its last stage, and the
+    /// node has not fetched its data.
     #[error(
         "reads have moved already, without {0}; it takes part again when the change is at its end"
     )]
@@ -100,8 +100,8 @@ pub enum CommandError {
     /// The change cannot be withdrawn, because it already moves data.
     #[error("data moves already; let the change come to its end, then plan the way back")]
     TooLateToAbort,
-    /// The change is being withdrawn, and a withdrawal must wait for every present member. A node
-    /// that seems down may be the one that has started to move data.
+    /// The layout change is already being withdrawn (cancelled). No node can be declared down now,
+    /// because a node that seems down may already have started to move data.
     #[error("the change is being withdrawn; that waits for every present member")]
     Withdrawn,
     /// Too many nodes would be declared down. An acknowledged write could then be lost, or two
@@ -116,7 +116,8 @@ pub enum CommandError {
     /// The plan is empty.
     #[error("nothing is staged")]
     NothingStaged,
-    /// The plan, or the layout that it starts from, has changed since the operator looked at it.
+    /// The operator reviewed a different result: the plan or the current layout has changed since
+    /// then.
     #[error("the plan is not the one that was looked at; look at it again")]
     OtherPlan,
     /// The node that got the command is not a member of the cluster.

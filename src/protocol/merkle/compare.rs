@@ -1,4 +1,4 @@
-//! One step of an exchange: compares a peer's tree node with this node's own.
+//! One step of anti-entropy: compares a node of a peer's Merkle tree with the local tree.
 
 use super::tree::{leaf_after, node};
 use super::{Child, Hash, Path, TreeNode};
@@ -9,42 +9,46 @@ use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
-/// Most differing children that one comparison descends into. The limit keeps an exchange between
-/// very different trees from saturating the network.
+/// The maximum number of differing subtrees that one comparison examines further. The limit keeps
+/// anti-entropy between very different trees from saturating the network.
 pub const MAX_DESCEND: usize = 4;
 
-/// Most keys that one comparison sends. It asks for at most as many.
+/// After one comparison, a node sends at most this many objects and requests at most this many.
 pub const MAX_KEYS: usize = 64;
 
-/// What to send to the peer after a comparison. Each list is cut at its limit; the next exchange
-/// finds the rest.
+/// The result of comparing two Merkle tree nodes: the subtrees to compare next, and the objects to
+/// send and to request. Each list has a size limit. If more differences exist, a later round of
+/// anti-entropy finds them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// The paths of the subtrees to compare next. This node sends the peer its own tree node at
-    /// each path. At most [`MAX_DESCEND`].
+    /// The paths of the subtrees to compare next, at most [`MAX_DESCEND`]. For each path, the
+    /// caller sends its own tree node to the peer.
     pub descend: Vec<Path>,
-    /// Keys whose objects this node sends, because the peer lacks them or has a different version.
-    /// The peer merges each object, and sends its own copy back if that copy has more versions. The
-    /// list has at most [`MAX_KEYS`] keys, ordered by leaf and then by key.
+    /// The keys whose objects to send, because the peer lacks them or has a different version. The
+    /// peer merges each object, and replies with its own copy if that copy has more versions.
+    ///
+    /// The list has at most [`MAX_KEYS`] keys, ordered by leaf and then by key.
     pub mine: Vec<Key>,
-    /// Keys whose objects to ask for, because this node lacks them: at most [`MAX_KEYS`].
+    /// The keys whose objects to request from the peer, because the local replica lacks them. The
+    /// list has at most [`MAX_KEYS`] keys.
     pub theirs: Vec<Key>,
 }
 
-/// Compares the peer's tree node at `path` with this node's own (paper §4.7). The result may be
-/// truncated, but each complete exchange still reduces the number of differences.
+/// Compares `theirs`, the peer's Merkle tree node at `path`, with the local tree (paper §4.7). The
+/// result may list only some of the differences, but each complete round of anti-entropy repairs at
+/// least one.
 ///
-/// If the peer's node is a leaf, its keys are known, and the comparison ends here. If both nodes
-/// are branches, their differing children come next. If only the peer's node is a branch, this node
-/// sends its leaf, and the peer ends the comparison.
+/// If `theirs` is a leaf, the result lists the differing keys. If both tree nodes are branches, it
+/// lists the differing children. If `theirs` is a branch and the local tree node is a leaf, the
+/// caller sends that leaf, and the peer finds the differing keys.
 pub fn compare<S: Store + ?Sized>(
     store: &S,
     range: RangeId,
     path: &Path,
     theirs: &TreeNode,
 ) -> Comparison {
-    // Ignore a malformed tree node. Only a broken peer sends one, so it does not show which objects
-    // the peer has.
+    // Ignore a malformed tree node. It comes from a broken peer, and is no reliable description of
+    // that peer's objects.
     if !theirs.is_sound_with(store.leaf_keys(), path) {
         return Comparison::default();
     }
@@ -72,9 +76,12 @@ pub fn compare<S: Store + ?Sized>(
     }
 }
 
-/// Picks at most `most` of the `differences`. The choice depends on `hashes`, so it changes as new
-/// puts arrive. This is needed because puts in flight also look like differences. Under constant
-/// load, a fixed choice could pick only those and never reach the real differences.
+/// Picks at most `most` of the `differences`. The choice depends on `hashes`, so it varies as new
+/// puts arrive.
+///
+/// A fixed choice would be wrong, because a put that is still in flight also looks like a
+/// difference. Under constant load, such puts could be picked every time, and lasting differences
+/// would never be repaired.
 pub(crate) fn choose<T>(
     mut differences: Vec<T>,
     most: usize,

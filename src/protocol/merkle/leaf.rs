@@ -1,5 +1,5 @@
-//! A leaf of an in-memory Merkle tree, stored as the bytes that are hashed. A put then reads one
-//! contiguous buffer, and not one allocation for each key.
+//! A leaf of an in-memory Merkle tree. The leaf is stored in its encoded form, ready for hashing. A
+//! put therefore reads one contiguous buffer instead of one allocation for each key.
 
 use super::{Hash, Subject, TreeNode};
 use crate::encoding;
@@ -74,7 +74,8 @@ impl Leaf {
         self.0.drain(old);
     }
 
-    /// The hash of the [`TreeNode::Leaf`] with these entries, if there are any.
+    /// Returns the same hash as a [`TreeNode::Leaf`] with these entries. The leaf must not be
+    /// empty.
     pub(super) fn hash(&self) -> Hash {
         Hash::of_encoding(&self.0)
     }

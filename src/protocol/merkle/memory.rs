@@ -1,7 +1,7 @@
 //! In-memory Merkle trees, for stores that do not write trees to disk.
 //!
-//! Changing a key rehashes its leaf at once; hashing leaves lazily would stall the node at each
-//! exchange. The levels above the leaves are hashed lazily, when an exchange asks for them. These
+//! Changing a key rehashes its leaf at once, because postponing that work would stall the node in
+//! each round of anti-entropy. Branches are hashed lazily, when anti-entropy needs them. These
 //! trees have the same nodes as the stored trees that [`super::update`] builds.
 
 use super::leaf::Leaf;
@@ -13,7 +13,7 @@ use alloc::collections::BTreeMap;
 use core::cell::Cell;
 use core::mem;
 
-/// One tree for each range that has keys.
+/// The Merkle trees of a node: one for each ring range in which the node stores keys.
 #[derive(Clone, Debug, Default)]
 pub struct Trees(BTreeMap<RangeId, Subtree>);
 
@@ -28,7 +28,7 @@ struct Subtree {
 #[derive(Clone, Debug)]
 enum Content {
     Leaf(Leaf),
-    /// A child for each nibble, empty ones included.
+    /// The 16 children, including empty ones. The next nibble (4 bits) of a path selects one.
     Branch(Box<[Subtree; 16]>),
 }
 
@@ -42,7 +42,7 @@ impl Trees {
         }
     }
 
-    /// The node at exactly this path.
+    /// Returns the tree node that is stored at exactly this path, if there is one.
     pub fn get(&self, range: RangeId, path: &Path) -> Option<TreeNode> {
         let (mut at, mut tree) = (Path::ROOT, self.0.get(&range)?);
         while at != *path {
@@ -67,7 +67,7 @@ impl Trees {
         found.map(|(range, path, tree)| (range, path, tree.node()))
     }
 
-    /// Returns the root of the tree with the lowest range, which is the first node in that order.
+    /// Returns the first tree node of all: the root of the tree with the lowest range id.
     pub fn first(&self) -> Option<(RangeId, Path, TreeNode)> {
         self.0.first_key_value().map(|(range, tree)| (*range, Path::ROOT, tree.node()))
     }
@@ -107,8 +107,9 @@ impl Subtree {
                 let before = child.count;
                 child.set(below, target, key, hash);
                 self.count = self.count - before + child.count;
-                // Collapse a small branch into a leaf only after a removal. A leaf that is being
-                // split is briefly a small branch too, because its keys are re-inserted one by one.
+                // Collapse a small branch into a leaf after a removal, but never after an
+                // insertion. Splitting a leaf inserts its keys one by one into a new branch, which
+                // is small at first and must stay a branch.
                 if hash.is_none() && is_leaf(self.count, LEAF_MAX, &path) {
                     let mut all = Leaf::default();
                     self.copy_into(&mut all);
@@ -149,7 +150,7 @@ impl Subtree {
         Child { count: self.count, hash }
     }
 
-    /// The first node after `after` in the subtree at `path`.
+    /// Returns the first tree node whose path sorts after `after`. `path` is this subtree's path.
     fn next(&self, path: Path, after: &Path) -> Option<(Path, &Subtree)> {
         if path > *after {
             return Some((path, self));

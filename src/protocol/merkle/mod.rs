@@ -8,14 +8,14 @@
 //! record.
 //!
 //! The tree's nodes are records in the node's [`Store`](crate::store::Store). They are committed
-//! together with the object that they describe. If a tree missed a write, different replicas would
-//! look equal forever and never be repaired. A store may keep the trees in memory instead
-//! ([`Trees`]), but must then report after a restart that it has no trees.
+//! together with the object that they describe. If a tree missed a write, replicas with different
+//! data would look equal forever and never be repaired. A store may keep the trees in memory
+//! instead ([`Trees`]), but must then report after a restart that it has no trees.
 //!
-//! An exchange is a sequence of messages "this is my node at this path". The receiver calls
-//! [`compare`], which needs nothing but the message and the store. So neither side keeps state
-//! between messages, and a lost message only ends the exchange early. To find one differing key
-//! takes one message for each level of the tree.
+//! In an anti-entropy exchange, each message carries the sender's tree node at one path. The
+//! receiver calls [`compare`], which needs nothing but the message and the store. So neither side
+//! keeps state between messages, and a lost message only ends the exchange early. To find one
+//! differing key takes one message for each level of the tree.
 
 mod compare;
 mod leaf;
@@ -46,14 +46,14 @@ pub const LEAF_MAX: usize = 16;
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Hash(pub [u8; 16]);
 
-/// What is hashed. The variant is part of the encoding, so the hash of an object never equals that
-/// of a tree node.
+/// A value to hash. The encoding includes the variant, so the hash of an object never equals the
+/// hash of a tree node.
 #[derive(Serialize)]
 pub(crate) enum Subject<'a> {
     Object(&'a Key, &'a Object),
     Node(&'a TreeNode),
-    /// Museum bug G1: the hash also covers the copy as it was before the merge. Equal copies can
-    /// then have different hashes.
+    /// Used only for museum bug G1, in which the hash also depends on the copy before the merge.
+    /// Equal copies can then have different hashes.
     Arrival(&'a Key, Option<&'a Object>, &'a Object),
     /// Museum bug G5: hashes only the version stamps, and not the values.
     Clocks(&'a Key, crate::versions::Context),
@@ -63,8 +63,8 @@ impl Hash {
     /// The hash of a subtree without keys.
     pub const EMPTY: Hash = Hash([0; 16]);
 
-    /// The hash of a whole copy of `key`: values and version stamps. A hash of the stamps alone
-    /// would hide two different values under one stamp.
+    /// Hashes a copy of `key`, including its values and its version stamps. If only the stamps were
+    /// hashed, two different values with the same stamp would look equal.
     pub fn of_object(key: &Key, object: &Object) -> Hash {
         Hash::of(&Subject::Object(key, object))
     }
@@ -124,9 +124,9 @@ impl TreeNode {
         self.count() == 0
     }
 
-    /// Whether a well-formed tree can have this node at `path`. If not, the peer that sent the node
-    /// is broken. Does not check whether the keys belong to the tree's range, because only the
-    /// caller knows the ring.
+    /// Whether a well-formed Merkle tree can have this tree node at `path`. If not, the peer that
+    /// sent it is broken. The caller must check that the keys belong to the tree's range, because
+    /// that needs the ring.
     pub fn is_sound_at(&self, path: &Path) -> bool {
         self.is_sound_with(LEAF_MAX, path)
     }
@@ -150,8 +150,8 @@ impl TreeNode {
     }
 }
 
-/// Whether `count` keys at `path` form a leaf. At the maximal depth they always do, because no
-/// further nibble could tell them apart.
+/// Whether a subtree with `count` keys at `path` is a leaf. At the maximum depth it is always a
+/// leaf, because no path bits are left to split the keys by.
 fn is_leaf(count: u64, leaf_keys: usize, path: &Path) -> bool {
     count <= leaf_keys as u64 || path.depth() == MAX_DEPTH
 }

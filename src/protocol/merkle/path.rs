@@ -5,7 +5,7 @@ use alloc::format;
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// Nibbles in the path of a key: 128 bits.
+/// The length of a key's path in nibbles (4 bits each), which is 128 bits in total.
 pub const MAX_DEPTH: u8 = 32;
 
 const BITS: u32 = u128::BITS;
@@ -24,8 +24,8 @@ const NIBBLE_BITS: u32 = 4;
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "(u8, u128)", try_from = "(u8, u128)")]
 pub struct Path {
-    /// The nibbles from the top bit on, followed by zeros. This field must stay before `len`: the
-    /// derived order is lexicographic only because it compares the nibbles first.
+    /// The path's nibbles, starting at the highest bit and padded with zeros. Keep this field
+    /// before `len`, so that the derived `Ord` sorts paths lexicographically.
     bits: u128,
     len: u8,
 }
@@ -60,7 +60,8 @@ impl Path {
         self.len
     }
 
-    /// The path with one more nibble; `None` if the path is full or `nibble` is above 15.
+    /// Returns this path with `nibble` appended. Returns `None` if the path already has its maximum
+    /// length, or if `nibble` is above 15.
     pub fn child(&self, nibble: u8) -> Option<Path> {
         if self.len >= MAX_DEPTH || nibble > 0xf {
             return None;

@@ -22,8 +22,8 @@ struct Editor<'s, S: ?Sized> {
 /// Sets the entry of `key` to `hash`, or removes it. Writes nothing if nothing changes. An empty
 /// tree has no record.
 ///
-/// Reads and writes one record for each level, and up to 16 more where a leaf splits or leaves
-/// unite.
+/// The update reads and writes one record for each level of the tree. Splitting a leaf, or merging
+/// several leaves into one, touches up to 16 more records.
 pub fn update<S: Store + ?Sized>(
     store: &mut S,
     range: RangeId,
@@ -38,9 +38,9 @@ pub fn update<S: Store + ?Sized>(
     }
 }
 
-/// Returns the tree's node at `path`. If the tree ends in a leaf above `path`, returns a leaf with
-/// only the keys under `path`. If there are no such keys, the leaf is empty. Reads one record for
-/// each level.
+/// Returns the tree node at `path`. If `path` lies inside a stored leaf, returns a leaf with just
+/// the keys that are under `path`; that leaf may be empty. Reads one record for each level of the
+/// tree.
 pub fn node<S: Store + ?Sized>(store: &S, range: RangeId, path: &Path) -> TreeNode {
     if let Some(node) = read(store, range, *path) {
         return node;
@@ -71,10 +71,10 @@ pub fn roots<S: Store + ?Sized>(store: &S) -> impl Iterator<Item = (RangeId, Has
     trees.map(|(range, node)| (range, node.hash()))
 }
 
-/// Returns the keys of the first leaf after the path `after`. Also returns the path of the last
-/// key, which is the `after` for the next call. Starting from [`Path::ROOT`], repeated calls return
-/// each key exactly once, provided that it stays in the tree. Other keys may change between the
-/// calls.
+/// Returns the keys of the first leaf after the path `after`, and the path of the last key.
+///
+/// To iterate over a tree, start with [`Path::ROOT`] and pass each returned path to the next call.
+/// The tree may change between calls. Every key that stays in the tree is returned exactly once.
 pub fn leaf_after<S: Store + ?Sized>(
     store: &S,
     range: RangeId,
@@ -101,9 +101,9 @@ fn page(items: BTreeMap<Key, Hash>) -> Option<(Path, BTreeMap<Key, Hash>)> {
 }
 
 impl<S: Store + ?Sized> Editor<'_, S> {
-    /// Applies `change` to the subtree at `path`. Returns the subtree's new top node, or `None` if
-    /// nothing changes. Writes the records below that node, but not the node itself, because the
-    /// caller may merge it into a leaf.
+    /// Applies `change` to the subtree at `path`. Returns the subtree's new root, or `None` if
+    /// nothing changes. The records below the root are written, but the root is not, because the
+    /// caller may still merge it into a leaf.
     fn changed(&mut self, path: Path, change: &Change<'_>) -> Option<TreeNode> {
         let mut children = match read(self.store, self.range, path).unwrap_or(TreeNode::EMPTY) {
             TreeNode::Leaf(mut items) => {
@@ -129,7 +129,8 @@ impl<S: Store + ?Sized> Editor<'_, S> {
         Some(node)
     }
 
-    /// Builds the node of `items` at `path`, and writes the records below it.
+    /// Builds a subtree of `items` at `path`, and returns its root. Writes the records below the
+    /// root.
     fn planted(&mut self, path: Path, items: BTreeMap<Key, Hash>) -> TreeNode {
         if is_leaf(items.len() as u64, self.store.leaf_keys(), &path) {
             return TreeNode::Leaf(items);
@@ -184,7 +185,7 @@ fn deepest<S: Store + ?Sized>(store: &S, range: RangeId, path: &Path) -> Option<
 }
 
 fn root_after<S: Store + ?Sized>(store: &S, range: RangeId) -> Option<(RangeId, TreeNode)> {
-    // The root is the first record of a tree.
+    // A tree's root sorts first among its records, so this finds the root of the next tree.
     next(store, range, Path::LAST).map(|(range, _, node)| (range, node))
 }
 

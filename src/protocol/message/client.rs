@@ -26,7 +26,8 @@ pub struct Request {
 pub enum Operation {
     /// Read all siblings of the key.
     Get,
-    /// Write a version that replaces what the context covers. A delete is a put of `None`.
+    /// Writes a new version, which replaces the versions that the client has read (its `context`).
+    /// A delete is a put of `None`.
     Put {
         /// The context that a get returned; `None` for a blind put, which replaces nothing.
         context: Option<Context>,
@@ -35,8 +36,8 @@ pub enum Operation {
     },
 }
 
-/// The answer to a client. If a put's answer is neither `Stored` nor `Refused`, the put is *maybe
-/// applied*: it may still take effect at any later time (museum bug C2).
+/// The answer to a client. A put with any answer other than `Stored` or `Refused` has an unknown
+/// outcome. It may have taken effect, or may take effect at any later time (see museum bug C2).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Answer {
     /// At least W replicas hold the put.
@@ -44,7 +45,7 @@ pub enum Answer {
         /// The replicas that have answered.
         replicas: Replicas,
     },
-    /// The siblings that were read, and the context that covers them.
+    /// The result of a get that found at least one value.
     Found {
         /// The versions. At least one has a value; a tombstone among them is a concurrent delete.
         siblings: Vec<Written>,
@@ -74,13 +75,14 @@ pub enum Answer {
     /// The request was *not* applied and never will be. The client may repeat it under a new
     /// sequence number.
     Refused(Refusal),
-    /// The node does not serve this session. Either the node has forgotten the session and cannot
-    /// tell whether the put was applied, or the session's id is ahead of the node's clock. The
-    /// client must continue in a new session whose id follows `after`, even if the client's own
-    /// clock suggests a different id.
+    /// The node does not serve this client session, for one of two reasons. It has forgotten the
+    /// session, and cannot tell whether the put was already applied. Or the session's id, which is
+    /// based on time, is ahead of the node's clock.
+    ///
+    /// The client must start a new session with an id above `after`, whatever its own clock says.
     OtherSession {
-        /// The id that the client's next session must follow. It is the highest id that the node
-        /// has forgotten, or the highest id that the node's clock allows.
+        /// The client's next session must have an id above this one. This is the highest session id
+        /// that the node has forgotten, or the highest that the node's clock allows.
         after: ClientId,
     },
 }
@@ -90,7 +92,7 @@ pub enum Answer {
 pub struct Replicas {
     /// Owners of the key.
     pub primaries: Vec<NodeId>,
-    /// Fallbacks, each of which stands in for an owner.
+    /// Fallback nodes, each of which answered in place of an owner.
     pub fallbacks: Vec<NodeId>,
 }
 
@@ -102,7 +104,7 @@ pub enum Refusal {
     /// The node is overloaded.
     #[error("the node is busy; try again later or at another node")]
     Busy,
-    /// The context belongs to another versioning scheme, or names too many actors.
+    /// The put's context uses a different versioning scheme, or contains too many actors (writers).
     #[error("the context does not belong to this cluster; read again")]
     ForeignContext,
     /// The key is longer than [`MAX_KEY_BYTES`].
@@ -129,7 +131,7 @@ pub enum Refusal {
     #[error("the node's disk is full; make room on it, or add nodes")]
     DiskFull,
     /// The request's consistency level needs more owners than the key has, or more than are up. For
-    /// a local level, only owners in the node's zone count.
+    /// `LocalQuorum`, only the owners in this node's zone count.
     #[error(
         "the key has too few replicas for this level, or too few owners that are up; ask for fewer"
     )]

@@ -53,7 +53,7 @@ impl fmt::Display for Answer {
     }
 }
 
-/// Names the replicas only if there are fallbacks among them. Otherwise the text is empty.
+/// Prints the replicas if at least one of them is a fallback. Otherwise prints nothing.
 impl fmt::Display for Replicas {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.fallbacks.is_empty() {

@@ -1,8 +1,8 @@
 //! The messages between nodes; those between clients and nodes are in `client.rs`.
 //!
-//! To add a message between nodes, add a variant to [`SameLayout`] or [`AnyLayout`]. The compiler
-//! then asks for its `Subject`, its text in `display.rs`, and the mechanism in `node/mod.rs` that
-//! handles it.
+//! To add a message between nodes, add a variant to [`SameLayout`] or [`AnyLayout`]. Compiler
+//! errors then point to the three places to extend: the enum's `subject` method, the text in
+//! `display.rs`, and the dispatch in `node/mod.rs`.
 
 mod client;
 mod display;
@@ -23,9 +23,9 @@ use serde::{Deserialize, Serialize};
 /// sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// Handled only if the receiver uses the same layouts as the sender. Nodes with different
-    /// layouts disagree on who owns a key, so their answers could form a false quorum (museum bug
-    /// E6).
+    /// A message that the receiver handles only if it uses the same cluster layouts as the sender.
+    /// Nodes with different layouts disagree on who owns a key, so their answers could form a false
+    /// quorum (museum bug E6).
     SameLayout(SameLayout),
     /// Handled even if the two nodes use different layouts.
     AnyLayout(AnyLayout),
@@ -34,7 +34,8 @@ pub enum Message {
 /// A message that a node handles only if it uses the same layouts as the sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum SameLayout {
-    /// A put: merge this object into your copy, and answer when it is durable.
+    /// Asks a replica to merge the object of a put into its copy, and to answer once the write has
+    /// the requested durability.
     Replicate {
         /// The client's request.
         id: RequestId,
@@ -42,16 +43,18 @@ pub enum SameLayout {
         key: Key,
         /// The object to merge.
         object: Object,
-        /// The owner that the receiver stands in for, if the receiver is a fallback. It keeps the
-        /// object as a hint.
+        /// If the receiver is a fallback, this is the owner that it replaces. The receiver then
+        /// stores the object as a hint for that owner.
         home: Option<NodeId>,
         /// Whether the object must be on disk before the receiver answers.
         durability: Durability,
     },
     /// Blocking read repair: the receiver merges the object into its copy, and returns that copy
-    /// once it is durable. The coordinator accepts a returned copy as a confirmation only if it
-    /// includes the object. So a late answer to the get's earlier `Read` cannot confirm a repair
-    /// that has not happened.
+    /// once it is durable.
+    ///
+    /// The coordinator counts a returned copy as a confirmation only if the copy includes the
+    /// object. Otherwise a late answer to the get's earlier `Read` could be mistaken for a
+    /// confirmation.
     Confirm {
         /// The client's request.
         id: RequestId,
@@ -59,20 +62,20 @@ pub enum SameLayout {
         key: Key,
         /// The object to merge.
         object: Object,
-        /// The owner that the receiver stands in for, if it is a fallback.
+        /// If the receiver is a fallback, this is the owner that it replaces.
         home: Option<NodeId>,
     },
-    /// A get: send me your copy.
+    /// Asks a replica for its copy of a key, on behalf of a client's get.
     Read {
         /// The client's request.
         id: RequestId,
         /// The key.
         key: Key,
-        /// The owner that the receiver stands in for, if it is a fallback.
+        /// If the receiver is a fallback, this is the owner that it replaces.
         home: Option<NodeId>,
     },
-    /// Hinted handoff (paper §4.6): merge this hint, which I have kept for you, and answer when it
-    /// is durable.
+    /// Hinted handoff (paper §4.6): a fallback delivers a hint to its owner. The owner merges the
+    /// hint, and answers when the write is durable.
     Handoff {
         /// The key.
         key: Key,
@@ -83,14 +86,14 @@ pub enum SameLayout {
     /// nodes own. If a range between `from` and `to` is missing from `roots`, the sender has no
     /// keys in it.
     Roots {
-        /// The first range that this message covers.
+        /// The first ring range that this message describes.
         from: RangeId,
-        /// The last range that this message covers.
+        /// The last ring range that this message describes.
         to: RangeId,
-        /// The ranges that hold keys, ascending, with the roots of their trees.
+        /// The root hash of each range that contains keys, sorted by range.
         roots: Vec<(RangeId, Hash)>,
     },
-    /// Anti-entropy: my node of a Merkle tree at a path where our trees differ.
+    /// Anti-entropy: carries the sender's Merkle tree node at a path where the two trees differ.
     Subtree {
         /// The range of the tree.
         range: RangeId,
@@ -99,22 +102,23 @@ pub enum SameLayout {
         /// The sender's tree node.
         node: TreeNode,
     },
-    /// Anti-entropy: the receiver merges the sender's object, if there is one. It sends its own
-    /// copy back if the sender lacks part of it.
+    /// Anti-entropy: carries the sender's object, if it has one. The receiver merges the object,
+    /// and sends the result back if the sender lacks some of its versions.
     Swap {
         /// The key.
         key: Key,
         /// The object to merge.
         object: Option<Object>,
     },
-    /// A refill: send me the next page of your copies of the keys that both of us own.
+    /// Asks for the next page of objects whose keys both nodes own. The sender is refilling: it
+    /// fetches its data after a disk loss or a layout change.
     RefillAsk {
         /// Identifies the refill attempt, so that late pages of an earlier attempt can be dropped.
         refill: RefillId,
         /// The last key of the previous page; `None` for the first page.
         after: Option<Key>,
     },
-    /// The answer to a `RefillAsk`.
+    /// Answers a `RefillAsk` with one page of objects for a node that is fetching its data.
     RefillPage {
         /// Identifies the refill attempt, so that late pages of an earlier attempt can be dropped.
         refill: RefillId,
@@ -124,19 +128,21 @@ pub enum SameLayout {
         objects: Vec<(Key, Object)>,
         /// The last key that the sender looked at; `None` on the last page.
         next: Option<Key>,
-        /// The sender's incarnation, if the sender has lost its own disk and is refilling too.
+        /// Set to the sender's incarnation if the sender has lost its disk too, and is still
+        /// fetching its own data.
         lost: Option<Incarnation>,
     },
-    /// Asks the receiver to vote on removing these tombstones. The receiver votes yes for a
-    /// tombstone if it holds no other version of that key.
+    /// Asks the receiver to vote on removing these tombstones. The receiver votes yes if the
+    /// tombstone is the only version of the key that it stores.
     ReapAsk {
         /// The voting round: first, second or third.
         round: Round,
         /// Keys, and the hashes of their objects.
         tombstones: Vec<(Key, Hash)>,
     },
-    /// The yes votes in answer to a `ReapAsk`. The sender holds no other version of these keys, and
-    /// has seen none since the first round.
+    /// Answers a `ReapAsk` with the sender's votes for removing tombstones. For each listed key,
+    /// the sender stores no version except the tombstone, and has seen no other version since the
+    /// first voting round.
     ReapYes {
         /// The voting round that this message answers.
         round: Round,
@@ -144,8 +150,8 @@ pub enum SameLayout {
         /// no.
         tombstones: Vec<(Key, Hash)>,
     },
-    /// Tells the receiver to remove these tombstones, because every node has voted yes three times.
-    /// The receiver skips a key if it now holds another version of it.
+    /// Tells the receiver to remove these tombstones, because every node has voted for that in all
+    /// three rounds. The receiver skips a key if another version of that key has arrived since.
     Reap {
         /// Keys, and the hashes of their objects.
         tombstones: Vec<(Key, Hash)>,
@@ -155,7 +161,8 @@ pub enum SameLayout {
 /// A message that a node serves regardless of the sender's layouts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AnyLayout {
-    /// Coordinate this put, because I am not one of its replicas (paper §4.5, §6.4).
+    /// Asks the receiver to coordinate this put, because the sender is not a replica of the key
+    /// (paper §4.5, §6.4).
     Forward(Request),
     /// The result of a forwarded put.
     Forwarded {
@@ -169,7 +176,7 @@ pub enum AnyLayout {
         /// The client's request.
         id: RequestId,
     },
-    /// My copy of the key, if I have one.
+    /// Answers a get with the sender's copy of the key, if it has one.
     Copy {
         /// The client's request.
         id: RequestId,
@@ -182,13 +189,13 @@ pub enum AnyLayout {
         /// The client's request.
         id: RequestId,
     },
-    /// I keep no copy of this key.
+    /// Refuses a request, because the sender is not a replica of the key.
     NotAReplica {
         /// The client's request.
         id: RequestId,
     },
-    /// Read repair (paper §5), and the last step of a `Swap`: merge this object into your copy.
-    /// There is no answer.
+    /// Asks the receiver to merge this object into its copy, without answering. Read repair (paper
+    /// §5) sends this message, and so does anti-entropy in reply to a `Swap`.
     Repair {
         /// The key.
         key: Key,
@@ -199,9 +206,9 @@ pub enum AnyLayout {
     HandedOff {
         /// The key.
         key: Key,
-        /// The hash of the object that was merged. The fallback deletes its hint only if the hint
-        /// still has this hash. A different hash means that the hint holds a newer write, which the
-        /// owner does not have yet (museum bug D2).
+        /// The hash of the object that the owner merged. The fallback deletes its hint only if the
+        /// hint still has this hash. Otherwise the hint has since received a newer write, which the
+        /// owner lacks (museum bug D2).
         hash: Hash,
     },
     /// Gossip (paper §4.8): a hash of the sender's membership, which holds the cluster's layouts.
@@ -215,33 +222,37 @@ pub enum AnyLayout {
     },
     /// The sender's whole membership: its current layout and any change in progress.
     News(Arc<Membership>),
-    /// Asks a neighbour for the rollback counter ("mark") that it stores for the sender. After a
-    /// start, a node uses the answer to detect that its disk is a restored backup.
+    /// Asks a neighbour for the sender's rollback counter ("mark"). A node sends this after each
+    /// start. If the neighbour reports a higher counter than the node's disk has, the disk is an
+    /// old backup.
     AskMark {
         /// A random incarnation that identifies this check. The answer repeats it.
         life: Incarnation,
     },
-    /// The answer to an `AskMark`: the rollback counter that I hold for you; 0 if I hold none.
+    /// Answers an `AskMark` with the receiver's rollback counter, as the sender has stored it. The
+    /// counter is 0 if none is stored.
     KnownMark {
         /// The incarnation from the `AskMark` that this message answers.
         life: Incarnation,
         /// The rollback counter.
         mark: u64,
     },
-    /// I have raised my rollback counter to `mark`.
+    /// Announces the sender's new rollback counter. The receiver stores it, so that the sender can
+    /// later detect a restored backup of its disk.
     Marked {
         /// The rollback counter.
         mark: u64,
     },
 }
 
-/// Identifies one attempt to refill a node's data. If the node learns that another node has lost
-/// its disk too, it starts a new attempt and drops the pages of the earlier attempt.
+/// Identifies one attempt of a node to fetch its data from the other owners (a refill). If the node
+/// learns that a peer has lost its disk too, it starts a new attempt and ignores late pages of the
+/// old attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RefillId {
     /// The incarnation of the refilling node.
     pub life: Incarnation,
-    /// How many lost disks of other nodes the refilling node has heard of during this refill.
+    /// The number of disk losses on other nodes that the fetching node has learned of so far.
     pub losses: u32,
 }
 
@@ -249,12 +260,13 @@ pub struct RefillId {
 /// waits longer than any message can be delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Round {
-    /// Voters say that they hold no other version, and start to watch for other versions.
+    /// Each voter confirms that the tombstone is the only version of the key that it stores. It
+    /// then starts to watch for other versions.
     First,
     /// Voters confirm that they have seen no other version since the first round.
     Second,
-    /// Voters confirm a second time. This is needed because a duplicate of the first round's
-    /// message can make a voter forget the versions that it has seen.
+    /// Each voter confirms again that it has seen no other version. The second round alone is not
+    /// enough: a duplicate of the first round's message can make a voter forget what it has seen.
     Third,
 }
 
@@ -270,9 +282,9 @@ impl From<AnyLayout> for Message {
     }
 }
 
-/// The parts of a message that a node checks before dispatching it. The node checks whether a key
-/// is too long, whether the message would write to a full disk, and whether it carries a new
-/// version of a key whose tombstone is about to be removed.
+/// The parts of a message that a node inspects before it handles the message. The node uses them to
+/// detect overlong keys, writes to a full disk, and new versions of a key whose tombstone is about
+/// to be removed.
 #[derive(Clone, Copy, Default)]
 struct Subject<'a> {
     request: Option<RequestId>,
@@ -336,8 +348,8 @@ impl AnyLayout {
     fn subject(&self) -> Subject<'_> {
         let nothing = Subject::default();
         match self {
-            // Leave the key out: `requests/` checks its length itself, so that it can send a
-            // refusal.
+            // Omit the key, so that a put with an overlong key is not silently dropped. `requests/`
+            // checks the length itself and sends a refusal.
             AnyLayout::Forward(request) => Subject::of_request(request.id),
             AnyLayout::Forwarded { id, .. }
             | AnyLayout::Replicated { id }
@@ -387,7 +399,8 @@ impl Message {
         keys.into_iter().flatten().chain(many)
     }
 
-    /// All objects in the message, with their keys. A `Copy` does not name its key.
+    /// Returns all objects in the message, each with its key. The key is `None` for a `Copy`
+    /// message, which carries no key.
     pub fn objects(&self) -> impl Iterator<Item = (Option<&Key>, &Object)> + '_ {
         let Subject { keys, object, objects, .. } = self.subject();
         let one = object.map(|object| (keys[0], object));

@@ -17,7 +17,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
-/// Sends the roots of all ranges shared with `peer`, at most `MAX_ROOTS` in each message.
+/// Starts anti-entropy: sends `peer` the Merkle roots of all ranges that both nodes own. Each
+/// message has at most `MAX_ROOTS` roots.
 pub(super) fn begin(base: &mut Base, peer: NodeId) {
     let all = RangeId(0)..=RangeId(u32::MAX);
     let mut roots: Vec<(RangeId, Hash)> = shared_roots(base, peer, all).collect();
@@ -54,13 +55,13 @@ fn stores(base: &Base, node: NodeId, range: RangeId) -> bool {
     let owns = |ring: &Ring| {
         ring.preference_list_of(range).is_some_and(|list| list.contains_primary(node))
     };
-    // Under partitioning strategy 1 each layout has its own ranges. A range id applies to the next
-    // layout only if both layouts have the same ranges.
+    // A range id refers to the current layout. It is valid for the next layout only if both have
+    // the same range boundaries, which partitioning strategy 1 does not guarantee.
     owns(&base.rings.current) || (base.rings.cut_alike && owns(base.rings.target()))
 }
 
-/// Compares the peer's roots with this node's. Where they differ, sends the top of this node's
-/// tree.
+/// Compares the peer's Merkle root hashes with the local ones. For ranges that differ, sends the
+/// peer the root node of the local tree.
 pub(super) fn compare_roots(
     base: &mut Base,
     from: NodeId,
@@ -82,8 +83,8 @@ pub(super) fn compare_roots(
     }
 }
 
-/// Whether this node can compare trees. During an index rebuild it cannot: its trees lack most
-/// keys.
+/// Whether this node can run anti-entropy. It cannot during an index rebuild, because its Merkle
+/// trees then lack most keys.
 fn compares(base: &Base) -> bool {
     base.config.settings().anti_entropy && base.sweep.is_none()
 }
@@ -93,7 +94,8 @@ fn send_subtree(base: &mut Base, to: NodeId, range: RangeId, path: Path) {
     base.send(to, SameLayout::Subtree { range, path, node });
 }
 
-/// Compares a subtree with the peer's. Where they differ, descends or swaps objects.
+/// Compares a node of the peer's Merkle tree with the local tree. If they differ, sends the peer
+/// the differing subtrees or objects.
 pub(super) fn compare_subtree(
     base: &mut Base,
     from: NodeId,
@@ -122,7 +124,8 @@ pub(super) fn compare_subtree(
     }
 }
 
-/// Merges the peer's object. Sends the merged object back if the peer lacks part of it.
+/// Merges an object that anti-entropy has received from the peer. Sends the result back if the peer
+/// lacks some of its versions.
 pub(super) fn swap(base: &mut Base, from: NodeId, key: Key, object: Option<Object>) {
     if !base.owns(&key) || !base.rings.owns(from, &key) {
         return base.ignore(Ignored::NotAReplica);

@@ -31,7 +31,8 @@ pub(super) fn offer(base: &mut Base, home: NodeId) {
         return base.ignore(Ignored::Stale);
     }
     for (key, object) in batch {
-        // This museum bug deletes the hint on sending. Correct code deletes it in `merged`.
+        // Museum bug D1 deletes the hint as soon as it is sent. Correct code waits for the owner's
+        // acknowledgement, in `merged`.
         if base.policy().has(Wrong::HintReleasedOnSend) {
             release(base, home, &key);
         }
@@ -42,8 +43,8 @@ pub(super) fn offer(base: &mut Base, home: NodeId) {
 
 /// Merges a hint that a fallback has kept for this node, and acknowledges it.
 pub(super) fn take(base: &mut Base, from: NodeId, key: Key, object: &Object) {
-    // Refuse the hint if this node loses the key in the next layout: the new owners may already
-    // have copied from it, and would never get the hint.
+    // Refuse the hint if this node will not own the key in the next layout. The new owners may
+    // already have fetched this node's data, so they would never get the hint.
     if !base.rings.target().preference_list(&key).contains_primary(base.id) {
         return base.ignore(Ignored::NotAReplica);
     }
@@ -69,14 +70,14 @@ pub(super) fn merged(base: &mut Base, home: NodeId, key: &Key, hash: Hash) {
 
 /// Removes a hint. Removing the last hint for `home` cancels the handoff timer.
 fn release(base: &mut Base, home: NodeId, key: &Key) {
-    // If tombstones are reaped, remove the hint durably: this node may soon vote that it holds no
-    // old version of the key.
+    // If tombstones are garbage-collected, remove the hint durably. This node may soon report that
+    // it has no old version of the key, and a crash must not bring the hint back.
     let durability = match base.config.settings().reap {
         true => Durability::Durable,
         false => base.usual_durability(),
     };
-    // Keep the key's write counter, so that this node writes as the same actor during the owner's
-    // next outage. Otherwise each outage would add an actor to the key's version vector.
+    // Do not remove the key's write counter. This node reuses it if the owner goes down again.
+    // Otherwise each outage would add an entry to the key's version vector.
     base.store.remove(&RecordKey::Hint { home, key: key.clone() }, durability);
     base.note(Note::ReleasedHint(home));
     if base.config.settings().handoff && base.hints_of(home).next().is_none() {

@@ -28,8 +28,8 @@ impl Node {
         }
     }
 
-    /// Handles a peer's gossip: the hash of its membership, and whether it has done its part of a
-    /// change.
+    /// Handles a peer's gossip message. The message has the hash of the peer's membership, and says
+    /// whether the peer has finished the current stage of a layout change.
     pub(super) fn gossip(
         &mut self,
         (from, view): (NodeId, View),
@@ -63,8 +63,8 @@ impl Node {
         }
     }
 
-    /// Drops a message from a peer that uses different layouts than this node. Then starts an
-    /// exchange that gives the newer membership to the node that is behind.
+    /// Drops a message from a peer that uses different layouts than this node. Then contacts the
+    /// peer, so that the outdated node of the two gets the newer membership.
     pub(super) fn other_view(&mut self, from: NodeId, view: View) {
         self.base.ignore(Ignored::OtherView);
         if view.is_before(&self.base.rings.view) {
@@ -83,8 +83,8 @@ impl Node {
         if !is_sound {
             return base.ignore(Ignored::OtherCluster);
         }
-        // A node that is not a member yet adopts the peer's membership instead of merging. Its own
-        // membership could only add outdated addresses.
+        // If this node is not a member yet, it adopts the peer's membership without merging.
+        // Merging would add nothing except possibly outdated addresses.
         let is_outside = !mine.has(base.id);
         let merged = match mine.change() {
             None if is_outside && theirs.version() == mine.version() => (**theirs).clone(),
@@ -137,10 +137,11 @@ impl Node {
         if before.view != base.rings.view {
             return self.layout_changed(&before);
         }
-        // If a node was declared down, the refill may be complete without it.
+        // If a node was declared down, this node no longer needs to fetch data from it. So check
+        // whether fetching is now complete.
         refill::review(base);
-        // If a node was declared up again, restart the exchange timers. The timer for that node may
-        // have stopped while it was down.
+        // If a node was declared up again, restart the timers for anti-entropy and data fetching.
+        // The timer for that node may have stopped while the node was down.
         if !before.down.is_subset(&base.rings.down) {
             base.set_exchange_timers();
         }
@@ -160,7 +161,8 @@ impl Node {
         refiller.layout_changed(base, before);
         let has_indexes = base.config.settings().anti_entropy || base.config.settings().reap;
         if has_indexes && !base.rings.current.has_ranges_of(&before.current) {
-            // Under partitioning strategy 1 the ranges change, so rebuild all trees (paper §6.2).
+            // The new layout has different range boundaries (partitioning strategy 1, paper §6.2).
+            // Each range has its own Merkle tree, so rebuild all trees.
             base.rebuild_indexes();
         }
         reaper.layout_changed();

@@ -32,7 +32,8 @@ use crate::versions::Incarnation;
 use alloc::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
-/// A rollback check that still waits for answers from neighbours.
+/// The state of an unfinished rollback check, in which a node asks its neighbours whether its disk
+/// is an old backup.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Check {
     /// A random incarnation that identifies this check. The node switches to it if the disk is an
@@ -46,14 +47,14 @@ pub(super) struct Check {
     heard: BTreeSet<NodeId>,
     /// Whether the node still refuses requests because it waits for the answers.
     waits: bool,
-    /// Whether the node is in doubt: it serves requests although its disk may be an old backup.
+    /// Whether the node serves requests without knowing yet if its disk is an old backup.
     doubts: bool,
 }
 
 impl Check {
-    /// While the disk may be an old backup, its data may be outdated. So this function blocks each
-    /// message in `effects` that carries data to a neighbour that has not answered the rollback
-    /// check. It sends that neighbour another `AskMark` instead.
+    /// Keeps possibly outdated data from spreading while the disk may be an old backup. If a
+    /// message in `effects` carries data to a neighbour that has not answered the rollback check,
+    /// it is replaced by another query (`AskMark`).
     pub(super) fn hold_back(&self, effects: &mut Effects) {
         for effect in &mut effects.0 {
             if let Effect::Send { to, message, .. } = effect
@@ -78,8 +79,8 @@ impl Node {
         if silent.is_empty() {
             return;
         }
-        // If this start began a new incarnation, the disk is new and cannot be an old backup. So
-        // the node need not wait for the answers.
+        // If this start has created the incarnation `life`, there is no older state to roll back
+        // to. So the node can serve requests without waiting for its neighbours' answers.
         let waits = own != life;
         if !waits && self.base.refill().is_some() {
             expect_any(&mut self.base, &silent);
@@ -94,17 +95,17 @@ impl Node {
         self.check = Some(Check { life, latest, silent, heard, waits, doubts: false });
     }
 
-    /// Whether the node waits for its rollback check and serves no requests yet.
+    /// Whether the node refuses requests because it is still checking if its disk is an old backup.
     pub fn is_verifying(&self) -> bool {
         self.check.as_ref().is_some_and(|check| check.waits)
     }
 
-    /// Whether some neighbours have not answered the rollback check yet.
+    /// Whether the check for an old disk is still waiting for some neighbour's answer.
     pub fn is_checking(&self) -> bool {
         self.check.is_some()
     }
 
-    /// Handles an input while the node waits for its rollback check.
+    /// Handles an input while the node is still checking whether its disk is an old backup.
     pub(super) fn wait(&mut self, input: Input) {
         match input {
             Input::Client { request, .. } | Input::Overload(request) => {
@@ -119,8 +120,8 @@ impl Node {
         }
     }
 
-    /// Whether to drop this message because `from` has not answered the rollback check. The message
-    /// shows that `from` is up, so this function also sends the check's query again.
+    /// Whether to drop this message, because `from` has not yet answered this node's check for an
+    /// old disk. The message shows that `from` is up, so this function also repeats the query.
     pub(super) fn must_ask(&mut self, from: NodeId, message: &Message) -> bool {
         let Some(check) = self.check.as_mut().filter(|check| check.silent.contains(&from)) else {
             return false;
@@ -128,8 +129,8 @@ impl Node {
         if check.heard.insert(from) && check.doubts {
             self.base.set(Timer::Verify, Delay::Request);
         }
-        // Do not answer `News` with `AskMark`. A peer answers a non-member with `News`, so the two
-        // nodes would loop.
+        // Do not repeat the query in response to `News`. If this node is no longer a member, the
+        // peer answers every query with `News`, and the two nodes would loop forever.
         if !matches!(message, Message::AnyLayout(AnyLayout::KnownMark { .. } | AnyLayout::News(_)))
         {
             self.base.send(from, AnyLayout::AskMark { life: check.life });
@@ -137,7 +138,8 @@ impl Node {
         (check.waits || check.doubts) && !is_without_copies(message)
     }
 
-    /// Handles an answer to the rollback check: `from` holds the counter `known` for this node.
+    /// Handles a neighbour's answer to the check for an old disk. `known` is this node's rollback
+    /// counter as `from` has stored it.
     pub(super) fn known_mark(&mut self, from: NodeId, life: Incarnation, known: u64) {
         let check = self.check.as_mut().filter(|check| check.life == life);
         let Some(check) = check.filter(|check| check.silent.contains(&from)) else {
@@ -159,8 +161,8 @@ impl Node {
         }
     }
 
-    /// Restarts the timers that were ignored during the rollback check. Without its timer an index
-    /// rebuild would never finish, and the node would never compare trees again.
+    /// Restarts the timers that the node ignored while it checked for an old disk. Without this, an
+    /// index rebuild would never finish, and anti-entropy would never resume.
     fn set_timers_again(&mut self) {
         self.set_timers();
         if self.base.sweep.is_some() {
@@ -187,9 +189,11 @@ impl Node {
         }
     }
 
-    /// Handles the timeout of the rollback check: the node starts serving although some neighbours
-    /// have not answered. It stops asking a neighbour that sends other messages but has never sent
-    /// a rollback counter, because such a neighbour runs a release without the check.
+    /// Handles the timeout of the check for an old disk. The node starts to serve requests,
+    /// although some neighbours have not answered.
+    ///
+    /// A neighbour may run an older release that cannot answer. The node assumes so, and stops
+    /// asking, if the neighbour sends other messages but has never sent a rollback counter.
     pub(super) fn verify_timer(&mut self) {
         let Some(check) = self.check.as_mut().filter(|check| check.waits || check.doubts) else {
             return self.base.ignore(Ignored::Stale);
@@ -205,7 +209,8 @@ impl Node {
         self.check.take_if(|check| check.silent.is_empty());
     }
 
-    /// Raises the rollback counters, except for neighbours that have not answered the check yet.
+    /// Increases this node's rollback counters and sends them to its neighbours. Skips neighbours
+    /// that have not yet reported their stored counter since this node started.
     pub(super) fn raise_marks(&mut self) {
         let silent = self.check.as_ref().map(|check| &check.silent);
         for peer in witnesses(&self.base) {
@@ -216,8 +221,8 @@ impl Node {
     }
 }
 
-/// Stops waiting for nodes that are not neighbours in the new layout: they no longer keep this
-/// node's rollback counters.
+/// After a layout change, stops waiting for answers from nodes that are no longer neighbours. Only
+/// neighbours store this node's rollback counters.
 pub(super) fn layout_changed(check: &mut Option<Check>, base: &Base) {
     if let Some(Check { silent, .. }) = check {
         let witnesses = witnesses(base);
@@ -257,9 +262,11 @@ fn number(base: &Base, name: &RecordKey) -> u64 {
     }
 }
 
-/// A special rollback counter that a node stores on a new disk. It means "accept any counter that
-/// the neighbour reports", because the neighbour may still hold a high counter from the lost disk.
-/// It is stored on disk, because the neighbour may stay down until after this node restarts.
+/// A special value of a rollback counter, written on a new disk. It means "accept any counter that
+/// the neighbour reports". Without it, a high counter from the lost disk would make the new disk
+/// look like an old backup.
+///
+/// The value is stored on disk, because the neighbour may not answer before this node restarts.
 const ANY: u64 = u64::MAX;
 
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
@@ -280,7 +287,8 @@ fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     base.send(peer, AnyLayout::Marked { mark });
 }
 
-/// Answers the rollback check of `from` with the counter that this node holds for it.
+/// Sends `from` its own rollback counter, as this node has stored it. `from` uses the answer to
+/// detect that its disk is an old backup.
 pub(super) fn answer(base: &mut Base, from: NodeId, life: Incarnation) {
     let mark = number(base, &RecordKey::MarkOf(from));
     base.send(from, AnyLayout::KnownMark { life, mark });

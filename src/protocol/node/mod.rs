@@ -60,7 +60,7 @@ pub struct Node<S: ?Sized = dyn Store> {
     refiller: Refiller,
     reaper: Reaper,
     change: Change,
-    /// The unfinished rollback check; `None` if the disk is known to be up to date.
+    /// The running check of whether the disk is an old backup. `None` if no check is running.
     check: Option<Check>,
     base: Base<S>,
 }
@@ -100,7 +100,7 @@ impl<S: Store + ?Sized> Node<S> {
         &self.base.store
     }
 
-    /// The node's store, so that the shell can commit it.
+    /// Returns the node's store, so that the caller can commit the node's writes.
     pub fn store_mut(&mut self) -> &mut S {
         &mut self.base.store
     }
@@ -180,8 +180,8 @@ impl Node {
         }
     }
 
-    /// Fetches `peer`'s copies if this node is refilling. Otherwise starts anti-entropy with
-    /// `peer`.
+    /// Fetches the copies of `peer` if this node still needs them after a disk loss or a layout
+    /// change. Otherwise starts anti-entropy with `peer`.
     fn exchange_timer(&mut self, peer: NodeId) {
         let Node { base, refiller, .. } = self;
         if !base.exchanges_with(peer) {
@@ -242,12 +242,12 @@ impl Node {
         }
     }
 
-    /// Whether to handle a message. The node drops a message that requires the same layouts if the
-    /// sender's layouts differ. It also drops messages from non-members, with two exceptions:
+    /// Whether to handle a message. The node drops a `SameLayout` message if the sender uses
+    /// different layouts. It also drops messages from non-members, with two exceptions:
     ///
     /// - Answers, because the sender may have left since it was asked.
-    /// - News of a later layout. All members that this node knows may have been replaced while it
-    ///   was away, and a joining node learns of its membership this way.
+    /// - Announcements of a newer layout. All members that this node knows may have been replaced
+    ///   while it was down. A joining node also learns this way that it is a member.
     fn listens_to(&mut self, from: NodeId, view: View, message: &Message) -> bool {
         let base = &mut self.base;
         let is_known = base.rings.contains(from) || change::gossips_with(base, from);
@@ -287,8 +287,8 @@ impl Node {
             }
             SameLayout::Read { id, key, home } => replica::read(base, from, id, &key, home),
             SameLayout::Handoff { key, object } => hints::take(base, from, key, &object),
-            // Skip anti-entropy while this node refills from the peer. The refill will bring most
-            // of the differing objects anyway.
+            // Skip anti-entropy while this node is fetching all its data from the peer. That
+            // transfer brings most of the differing objects anyway.
             SameLayout::Roots { .. } if refiller.is_amid_pages_of(base, from) => {
                 base.ignore(Ignored::Stale);
             }

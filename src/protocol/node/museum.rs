@@ -42,9 +42,9 @@ pub(super) fn stand_in_for_silent(base: &mut Base, tally: &mut Tally, key: &Key,
     }
 }
 
-/// Returns the sets of owners for a put, which needs a quorum in each set. `owners` has one set for
-/// each layout in use, and correct code returns it unchanged. Museum bugs E1, E3 and E6 join the
-/// sets or drop the second set.
+/// Returns the sets of owners in which a put needs a quorum. Correct code returns `owners`
+/// unchanged, with one set for each layout in use. Museum bugs E1, E3 and E6 unite the sets or drop
+/// the second set.
 pub(super) fn put_quorums(
     policy: &Policy,
     owners: Vec<BTreeSet<NodeId>>,
@@ -59,8 +59,8 @@ pub(super) fn put_quorums(
     owners.into_iter().take(if only_present { 1 } else { 2 }).collect()
 }
 
-/// Museum bugs A14, D4 and H3: returns the wrong object that a node stores in place of the merge of
-/// `copy` and `object`. Returns `None` if the node merges correctly.
+/// Re-creates museum bugs A14, D4 and H3, which merge incorrectly. Returns the wrong result of
+/// merging `object` into `copy`, or `None` if these bugs are off.
 pub(super) fn stored_instead(
     policy: &Policy,
     copy: Option<&Object>,

@@ -1,5 +1,5 @@
-//! Exposes the in-memory state of a node's unfinished requests and refill. The refinement check
-//! (`models/proofs/refinement/`) compares this state with the abstract model.
+//! Exposes a node's in-memory progress in handling requests and in fetching its data. The
+//! refinement check (`models/proofs/refinement/`) compares this state with the abstract model.
 
 use super::Node;
 use crate::config::Quorum;
@@ -17,7 +17,7 @@ pub struct Progress {
     /// `None` until the node is started.
     pub incarnation: Option<Incarnation>,
     pub requests: Vec<(RequestId, OpenRequest)>,
-    /// For each peer that this node is still refilling from, the last key merged so far.
+    /// For each peer that this node is still fetching data from, the last key merged so far.
     pub merged_up_to: BTreeMap<NodeId, Key>,
 }
 
@@ -41,8 +41,8 @@ pub enum OpenRequest {
 }
 
 impl Node {
-    /// Returns a snapshot of the node's progress, including those of `requests` that are still
-    /// open. Does not read the store.
+    /// Returns a snapshot of the node's in-memory progress. The snapshot includes each of
+    /// `requests` that is still unfinished. Does not read the store.
     #[doc(hidden)]
     pub fn progress(&self, requests: impl IntoIterator<Item = RequestId>) -> Progress {
         let open = |id| Some((id, self.requests.progress(id)?));

@@ -20,8 +20,8 @@ impl Node {
         self.base.id
     }
 
-    /// False before [`Input::Start`](crate::door::Input::Start), and once the node has refused its
-    /// disk.
+    /// Whether the node is running. False before [`Input::Start`](crate::door::Input::Start), and
+    /// after the node has rejected its disk as unusable.
     #[doc(hidden)]
     pub fn is_started(&self) -> bool {
         self.base.incarnation.is_some()
@@ -43,7 +43,8 @@ impl Node {
         self.base.suspects.iter().copied()
     }
 
-    /// How many hints this node keeps. Reads them all: for operators and tests.
+    /// Returns the number of hints on this node. This reads every hint, so it is meant only for
+    /// operators and tests.
     pub fn hints(&self) -> usize {
         self.base.homes().map(|home| self.base.hints_of(home).count()).sum()
     }
@@ -59,8 +60,8 @@ impl Node {
         self.base.refill().is_some()
     }
 
-    /// Whether a refill would fetch only keys gained in the next layout. This is true if the node
-    /// is a member of the current layout and has not lost its disk.
+    /// Whether this node can lack only the keys that it gains in the next layout. This is true if
+    /// the node is a member of the current layout and has not lost its disk.
     #[doc(hidden)]
     pub fn only_gains(&self) -> bool {
         self.base.rings.current.contains(self.base.id) && !self.base.has_lost_its_disk()
@@ -97,7 +98,7 @@ impl Node {
         *hasher.finalize().as_bytes()
     }
 
-    // Layouts and their changes.
+    // Queries about the cluster's layout and layout changes.
 
     /// The cluster's layouts as this node knows them; `None` if the cluster was configured without
     /// a layout.
@@ -140,8 +141,8 @@ impl Node {
         change::staged(&self.base)
     }
 
-    /// Validates a command, and returns the membership after it; `None` if it only changes the
-    /// staged plan.
+    /// Validates an operator's command, and returns the membership that would result. Returns
+    /// `None` if the command changes only the operator's uncommitted plan.
     pub fn check_command(&self, command: &Command) -> Result<Option<Membership>, CommandError> {
         change::check(&self.base, command)
     }
@@ -156,13 +157,12 @@ impl<S: ?Sized> Node<S> {
     }
 }
 
-/// A prefix that shows that an encoded `Node::memory` begins with the list of removed tombstones.
-/// An encoding without that list never starts with these bytes, because they are not a valid
-/// varint.
+/// Marks an encoded `Node::memory` that starts with the list of removed tombstones. These bytes are
+/// an invalid varint, so no other encoding can start with them.
 pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
 
-/// The last part of a node's encoded memory: the unfinished rollback check. `None` is encoded as
-/// zero bytes, so that journals of earlier releases, which lack this part, still match.
+/// Encodes the last part of a node's memory snapshot: the running check for an old disk. `None`
+/// adds no bytes, so the encoding still matches the journals of releases without this check.
 #[derive(PartialEq, Eq, Hash)]
 struct Tail<'a>(&'a Option<Check>);
 

@@ -7,8 +7,8 @@
 //!
 //! - After the answers, the reaper waits longer than any message can be delayed. So every message
 //!   that a node sent before its first yes has arrived by the second question.
-//! - A node says yes again only if it has seen no other version of the key since its first yes. To
-//!   know that, it *watches* the key.
+//! - After its first yes, a node *watches* the key for other versions. If it sees one, it does not
+//!   say yes again.
 //! - A duplicate of the first question makes a node restart its watch and forget what it has seen.
 //!   All such duplicates have expired by the second question, so a third round closes this gap.
 //!
@@ -17,9 +17,9 @@
 //! tombstone, so the next put starts a new epoch. Even a late copy of the tombstone then cannot
 //! cover that put (museum bug B1).
 //!
-//! The owners do not remove a tombstone at the same moment. An exchange in between would bring it
-//! back, and that could happen after every round, for ever. So an owner remembers the tombstones
-//! that it has removed, and refuses them.
+//! The owners do not all remove a tombstone at the same moment. In between, anti-entropy could copy
+//! it back to an owner that has removed it, and this could repeat forever. So an owner remembers
+//! the tombstones that it has removed, and refuses them.
 
 use super::base::{Base, Place};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -42,12 +42,12 @@ pub(super) struct Reaper {
     asking: Option<Question>,
     /// The last key of the previous batch, if more tombstones follow it.
     asked_up_to: Option<Key>,
-    /// Tombstones that this node has voted yes on, with the hashes of their objects. The node has
-    /// seen no other version of their keys since.
+    /// The tombstones whose removal this node has voted for, with the hashes of their objects. An
+    /// entry is dropped when the node sees another version of its key.
     watched: BTreeMap<Key, Hash>,
-    /// The tombstones that this owner has removed and refuses to store again. The map outlives each
-    /// batch, because otherwise two tombstones could take turns coming back forever. Digests leave
-    /// the map out, so that traces from earlier releases still replay.
+    /// The tombstones that this owner has removed and refuses to store again. Entries are kept
+    /// across votes; otherwise two tombstones could alternately come back forever. State digests
+    /// omit this map, so that traces from earlier releases still replay.
     #[serde(skip)]
     pub(super) removed: BTreeMap<Key, Hash>,
 }
@@ -55,15 +55,16 @@ pub(super) struct Reaper {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Question {
     round: Round,
-    /// Each tombstone with the hash of its object, and the nodes that have said yes.
+    /// For each tombstone's key: the hash of its object, and the nodes that have voted to remove
+    /// it.
     tombstones: BTreeMap<Key, (Hash, BTreeSet<NodeId>)>,
 }
 
-/// Keys with the hashes of their objects, which hold only tombstones.
+/// A list of deleted keys, each with the hash of its object. Such an object contains only
+/// tombstones.
 type Tombstones = Vec<(Key, Hash)>;
 
-/// A view of the node for removing tombstones during one step. It borrows the reaper's state and
-/// the node's shared state (`Base`).
+/// Borrows the parts of a node that tombstone removal needs, while the node handles one input.
 pub(super) struct Reaping<'a> {
     pub(super) reaper: &'a mut Reaper,
     pub(super) base: &'a mut Base,
@@ -72,7 +73,8 @@ pub(super) struct Reaping<'a> {
 }
 
 impl Reaping<'_> {
-    /// Handles the reap timer: starts the next voting round, or the next batch of tombstones.
+    /// Handles the timer for tombstone removal. Starts the next voting round, or a vote on the next
+    /// batch of tombstones.
     pub(super) fn timer(&mut self) {
         if self.base.rings.view.phase != Phase::Settled {
             // Wait, because the set of voters is uncertain during a layout change (museum bug B12).
@@ -126,15 +128,17 @@ impl Reaping<'_> {
         }
     }
 
-    /// Returns the tombstones that this node votes yes on: it holds no other version of their keys,
-    /// and has seen none between the rounds.
+    /// Returns the tombstones whose removal this node votes for. The node votes yes if the
+    /// tombstone is its only version of the key, and no other version has appeared since the first
+    /// round.
     fn agree(&mut self, reaper: NodeId, round: Round, mut tombstones: Tombstones) -> Tombstones {
         if round == Round::First {
-            // A reaper (the node that leads the vote) handles one batch at a time. So its previous
-            // batch is finished, and this node can stop watching those keys.
+            // The node that leads the vote (`reaper`) runs one vote at a time. A new first round
+            // therefore means that its previous vote is over, so stop watching the keys of that
+            // vote.
             self.reaper.watched.retain(|key, _| self.base.reaper(key) != Some(reaper));
-            // This owner may already have removed some of these tombstones. Allow them to be stored
-            // again, because an owner must hold a tombstone to vote yes.
+            // This owner may already have removed some of these tombstones. It can vote yes only if
+            // it stores the tombstone, so allow it to store them again.
             tombstones.iter().for_each(|(key, _)| _ = self.reaper.removed.remove(key));
         }
         tombstones.retain(|(key, hash)| {
@@ -174,9 +178,9 @@ impl Reaping<'_> {
         }
     }
 
-    /// Whether to refuse a repair because it carries a tombstone that this node has already
-    /// removed. If this node is the key's reaper, it also repeats its `Reap` message to the sender,
-    /// which may have missed the first one.
+    /// Whether to refuse a repair because it would restore a tombstone that this node has removed.
+    /// The sender may have missed the order to remove it. So if this node led the removal, it sends
+    /// that order (`Reap`) again.
     pub(super) fn refuses(&mut self, from: NodeId, key: &Key, object: &Object) -> bool {
         let hash = Hash::of_object(key, object);
         let is_back = self.reaper.removed.get(key) == Some(&hash)
@@ -211,7 +215,7 @@ impl Reaper {
         Some((round, agreed.map(|(key, (hash, _))| (key, hash)).collect()))
     }
 
-    /// The next batch of tombstones to ask about.
+    /// Returns the next batch of tombstones whose removal the cluster should vote on.
     fn next_batch(&mut self, base: &Base) -> Tombstones {
         let after = self.asked_up_to.take();
         let keys: Vec<Key> = base
@@ -229,9 +233,9 @@ impl Reaper {
         keys.into_iter().filter_map(with_hash).collect()
     }
 
-    /// Records the yes votes of `from`, and restarts the delay before the next round. A duplicate
-    /// vote also restarts the delay, because every message that the voter sent before the vote must
-    /// expire before the next round.
+    /// Records the votes of `from` for removing tombstones, and restarts the delay before the next
+    /// round. The delay lets all messages that the voter sent before its vote expire. That is why
+    /// even a duplicate vote restarts it.
     pub(super) fn answered(
         &mut self,
         base: &mut Base,
@@ -257,7 +261,7 @@ impl Reaper {
     }
 
     /// Records that this node has seen `object` for `key`. If the node has voted to remove a
-    /// tombstone of the key and `object` is different, the node will not vote yes in later rounds.
+    /// different object of this key, it will refuse the removal in later rounds.
     pub(super) fn has_moved(&mut self, key: &Key, object: &Object) {
         if let Some(watched) = self.watched.get(key)
             && Hash::of_object(key, object) != *watched
@@ -266,8 +270,8 @@ impl Reaper {
         }
     }
 
-    /// Cancels all tombstone voting in progress, because a new layout has different voters and
-    /// reapers.
+    /// Cancels all votes on removing tombstones, because a new layout changes which nodes vote and
+    /// which node leads each vote.
     pub(super) fn layout_changed(&mut self) {
         self.asking = None;
         self.watched.clear();
@@ -300,11 +304,11 @@ fn tell_voters(
     }
 }
 
-/// Whether this node holds no version of the key except the tombstone with this hash. An owner must
-/// hold that tombstone.
+/// Whether the tombstone with this hash is the only version of the key that this node may have. An
+/// owner must store the tombstone. Any other node must store nothing for the key.
 fn holds_only(base: &Base, key: &Key, hash: Hash) -> bool {
-    // Look for hints kept for any node, not only for the key's owners, because a hint may be meant
-    // for a former owner. Do this even on an owner, which can keep hints too.
+    // Check the hints for all nodes, because a hint may be meant for a former owner of the key.
+    // Check them even if this node owns the key, because an owner can store hints too.
     if base.homes().any(|home| base.store.get(&Place::Hint(home).name(key)).is_some()) {
         return false;
     }
@@ -316,7 +320,8 @@ fn holds_only(base: &Base, key: &Key, hash: Hash) -> bool {
     }
 }
 
-/// Makes the key's state durable before a yes vote: a crash must not bring back an older version.
+/// Makes the key's state durable before this node votes to remove its tombstone. Otherwise a crash
+/// could bring back an older version.
 fn make_durable(base: &mut Base, key: &Key) {
     if !base.buffers() {
         return;

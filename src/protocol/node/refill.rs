@@ -26,19 +26,22 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The volatile progress of a refill. The durable part is the record [`Refill`].
+/// The in-memory progress of a refill, in which a node fetches its data from the other owners. The
+/// record [`Refill`] stores the durable progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Refiller {
     /// For each peer, the last key that was merged from it.
     pub(super) merged_up_to: BTreeMap<NodeId, Key>,
 }
 
-/// Starts a refill of all copies, because this node has a new disk in an existing cluster.
+/// Starts to fetch all of this node's data from the other owners, because its disk is new or
+/// outdated.
 pub(super) fn begin(base: &mut Base) {
     record(base, Refill::of(Missing::All), Durability::Durable);
 }
 
-/// Checks again whether the refill is complete, because fewer peers may be needed now.
+/// Checks again whether this node has fetched all its data. It may now need fewer peers, for
+/// example because one was declared down.
 pub(super) fn review(base: &mut Base) {
     if let Some(refill) = base.refill() {
         let durability = durability_of_pages(base);
@@ -46,7 +49,8 @@ pub(super) fn review(base: &mut Base) {
     }
 }
 
-/// Stores the progress of the refill. If the refill is complete, removes its record instead.
+/// Stores this node's progress in fetching its data. If no data is missing any more, removes the
+/// progress record instead.
 fn record(base: &mut Base, refill: Refill, durability: Durability) {
     let mine = |position: &Position| base.rings.owns_at(base.id, *position);
     let counts = |position| base.has_merged_enough(&refill, position);
@@ -68,7 +72,8 @@ impl Refiller {
         self.merged_up_to.clear();
     }
 
-    /// Whether a refill from `peer` is in progress: some pages are merged, and more will follow.
+    /// Whether this node is in the middle of fetching data from `peer`: it has merged some pages,
+    /// and expects more.
     pub(super) fn is_amid_pages_of(&self, base: &Base, peer: NodeId) -> bool {
         self.merged_up_to.contains_key(&peer) && base.must_fetch_from(peer)
     }
@@ -80,8 +85,9 @@ impl Refiller {
         }
     }
 
-    /// Merges a page if it is the expected one and makes progress. Then asks for the next page, or
-    /// restarts the refill if the page reports another lost disk.
+    /// Merges a page of fetched objects, unless the page is unexpected or does not advance. Then
+    /// asks for the next page. If the page says that its sender has lost its disk too, restarts the
+    /// fetching from all peers instead.
     pub(super) fn take_page(
         &mut self,
         base: &mut Base,
@@ -107,7 +113,8 @@ impl Refiller {
         }
         let Some(mut refill) = base.refill() else { return };
         match (lost.map(|life| (from, life)), next) {
-            // Restart: pages merged earlier may lack a put that the lost disk had acknowledged.
+            // The sender has lost its disk too, so fetch everything again. Earlier pages from other
+            // peers may lack a put that was stored on that disk.
             (Some(disk), _) if !refill.lost.contains(&disk) => {
                 self.merged_up_to.clear();
                 let lost = refill.lost.into_iter().chain([disk]).collect();
@@ -128,8 +135,8 @@ impl Refiller {
     }
 }
 
-/// The copies that this node lacks after the layouts changed from `before`; `None` if it lacks
-/// none.
+/// Returns which copies this node lacks after a layout change, or `None` if it lacks none. `before`
+/// has the previous layouts.
 fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
     let known = base.refill().map(|refill| refill.missing);
     let (after, then) = (base.rings.view, before.view);
@@ -172,9 +179,8 @@ fn id(base: &Base) -> Option<RefillId> {
     Some(RefillId { life: base.incarnation?, losses })
 }
 
-/// Returns the durability with which to store fetched pages. While a layout change moves data,
-/// pages must be durable, because the old owner removes its copy after the new owners confirm that
-/// they hold it.
+/// Returns the durability for objects fetched from other owners. While a layout change moves data,
+/// they must be durable, because the old owner later removes its own copy.
 fn durability_of_pages(base: &Base) -> Durability {
     match base.rings.view.phase {
         Phase::Settled => base.usual_durability(),
@@ -182,7 +188,8 @@ fn durability_of_pages(base: &Base) -> Durability {
     }
 }
 
-/// Sends a refilling node a page of the objects that both nodes own.
+/// Answers a node that is fetching its data: sends it one page of objects whose keys both nodes
+/// own.
 pub(super) fn serve(base: &mut Base, from: NodeId, refill: RefillId, after: Option<Key>) {
     let (objects, next) = page(base, from, after.as_ref());
     museum::give_up_sent_copies(base, &objects);

@@ -9,7 +9,8 @@ use crate::message::AnyLayout;
 use crate::store::Durability;
 use crate::versions::Object;
 
-/// Merges the object of a put or of a blocking get. Returns whether this node now holds it.
+/// Merges the object sent by a put or by blocking read repair. Returns whether this node accepted
+/// the object.
 pub(super) fn keeps(
     base: &mut Base,
     from: NodeId,
@@ -43,8 +44,8 @@ pub(super) fn repair(base: &mut Base, key: &Key, object: &Object) {
     base.merge_sent(Place::Own, key, object, base.usual_durability());
 }
 
-/// Merges an imported object. Unlike a repair the write is durable, because no other node may have
-/// the object.
+/// Merges an imported object. The write is always durable, because this node may have the only
+/// copy.
 pub(super) fn import(base: &mut Base, key: &Key, object: &Object) {
     if key.0.len() > MAX_KEY_BYTES {
         base.ignore(Ignored::KeyTooLong);

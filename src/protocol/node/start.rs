@@ -30,7 +30,8 @@ impl Node {
         self.set_timers();
     }
 
-    /// Sets the timers of background work, so that it resumes after a restart (museum bug D3).
+    /// Starts the timers for background work. Without them, work such as hinted handoff would not
+    /// resume after a restart (museum bug D3).
     pub(super) fn set_timers(&mut self) {
         let base = &mut self.base;
         self.change.begin_to_settle(base);
@@ -47,7 +48,7 @@ impl Node {
     }
 }
 
-/// Begins an incarnation on a disk that must be empty.
+/// Starts a new incarnation of the node. Returns `None` if the disk is not empty.
 fn begins(base: &mut Base, incarnation: Incarnation) -> Option<Incarnation> {
     if base.store.next(None).is_some() {
         return None;
@@ -56,7 +57,7 @@ fn begins(base: &mut Base, incarnation: Incarnation) -> Option<Incarnation> {
     Some(incarnation)
 }
 
-/// Continues the incarnation that is recorded on this node's own disk.
+/// Restarts the node on its own disk, with the incarnation that is recorded there.
 fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     let identity = base.store.get(&RecordKey::Identity);
     let Some(Record::Identity { incarnation, indexes, buffered, .. }) = identity else {
@@ -79,9 +80,9 @@ fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     Some(incarnation)
 }
 
-/// Begins a new incarnation on a disk that was restored from a backup. The node keeps the objects
-/// and hints, which is safe because a late message could deliver the same data. It resets
-/// everything else.
+/// Starts a new incarnation on a disk that was restored from a backup. The node keeps the objects
+/// and hints, and resets everything else. Keeping old data is safe, because a delayed message could
+/// deliver the same data.
 fn restored(base: &mut Base, incarnation: Incarnation, latest: ClientId) -> Option<Incarnation> {
     let has_identity = base.store.get(&RecordKey::Identity).is_some();
     if base.config.settings().reap || (has_identity && !is_own_disk(base)) {
@@ -120,9 +121,9 @@ fn is_own_disk(base: &Base) -> bool {
     }
 }
 
-/// Whether the disk belongs to a cluster whose founding layout or settings differ from the
-/// configured ones. With such a disk, the node would look for keys on the wrong nodes, or accept
-/// too few answers as a quorum.
+/// Whether the disk's cluster has a different initial layout or different settings than the
+/// configuration. With such a disk, the node would look for keys on the wrong nodes, or accept too
+/// few answers as a quorum.
 fn is_of_other_cluster(base: &Base) -> bool {
     let mine = base.config.founding().map(|founding| founding.cluster());
     let founded = match base.store.get(&RecordKey::Founding) {

@@ -1,14 +1,16 @@
-//! The errors of impossible layouts, and the limits of a layout.
+//! The size limits of a cluster layout, and the errors for invalid layouts.
 
 use super::Replication;
 use crate::ids::NodeId;
 use alloc::string::String;
 
-/// Most members of a layout. The paper's clusters have "a couple of hundred" nodes (§6.6). A layout
-/// with this many members fits into one frame, even with the longest names (`tests/codec.rs`).
+/// The maximum number of members in a layout. The paper's clusters have "a couple of hundred" nodes
+/// (§6.6). A layout of this size fits into one network frame, even with the longest names
+/// (`tests/codec.rs`).
 pub const MAX_MEMBERS: usize = 1024;
 
-/// Most tokens of one node under strategies 1 and 2. A node has T tokens for each unit of weight.
+/// The maximum number of tokens of one node under partitioning strategies 1 and 2. A node's token
+/// count is its weight times the setting `tokens`.
 pub const MAX_TOKENS_PER_NODE: u32 = 4096;
 
 /// The largest Q, which is the number of equal partitions under strategies 2 and 3.
@@ -17,13 +19,13 @@ pub const MAX_PARTITIONS: u32 = 65_536;
 /// The limit on a ring's size: its tokens (or partitions) multiplied by its members.
 ///
 /// This product is the total length of all preference lists, and the number of steps needed to
-/// compute a [`Ring`](super::Ring). A ring keeps twelve bytes for each of the first N places of
-/// each list: 768 MiB if every member stores every key. The limit allows 100 nodes of 4096 tokens
-/// each, 1000 nodes of 64, and any permitted number of partitions.
+/// compute a [`Ring`](super::Ring). A ring stores twelve bytes for each of the N owners in each
+/// list. At the limit, that is 768 MiB if every member stores every key. The limit allows 100 nodes
+/// of 4096 tokens each, 1000 nodes of 64, and any permitted number of partitions.
 pub const MAX_PREFERENCE_PLACES: u64 = 1 << 26;
 const _: () = assert!(MAX_MEMBERS as u64 * MAX_PARTITIONS as u64 <= MAX_PREFERENCE_PLACES);
 
-/// Most bytes in a member's name, zone or address.
+/// The maximum length of a member's name, zone or address, in bytes.
 pub const MAX_NAME_BYTES: usize = 255;
 
 /// Why a layout is invalid.

@@ -1,4 +1,5 @@
-//! A layout: the members and the partitioning strategy. Ownership depends on nothing else.
+//! A layout: the cluster's members and its partitioning strategy. The layout alone determines which
+//! nodes own a key.
 
 use super::Replication;
 use super::error::LayoutError;
@@ -17,8 +18,8 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "Unchecked")]
 pub struct Layout {
     strategy: Strategy,
-    /// The replication settings. A new layout holds only N. After an operator changes N, R or W, it
-    /// holds all three, in a longer encoding that earlier releases cannot decode.
+    /// The replication settings. A new layout stores only N. After an operator changes N, R or W,
+    /// the layout stores all three, in a longer encoding that earlier releases cannot decode.
     n: Extended<Replication>,
     members: Vec<Member>,
     owners: Vec<NodeId>,

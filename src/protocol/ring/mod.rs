@@ -32,13 +32,14 @@ use position::EqualPartitions;
 use preference::{Lists, Nodes};
 use serde::{Deserialize, Serialize};
 
-/// A range of the ring whose keys all have the same preference list. The number is valid within one
-/// layout only; under strategies 2 and 3 it is the partition's number.
+/// Identifies a range of the ring. All keys in a range have the same preference list. An id is
+/// valid only within one layout. Under partitioning strategies 2 and 3, it is the partition's
+/// number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RangeId(pub u32);
 
-/// The owners of every key, computed once for a layout. So every node can determine the preference
-/// list of any key (paper §4.3).
+/// The hash ring of a layout, with the owners of every range precomputed. Every node uses it to
+/// find the preference list of any key (paper §4.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     ranges: Ranges,
@@ -102,7 +103,8 @@ impl Ring {
         self.lists.nodes.n as u8
     }
 
-    /// N, R and W of this ring, in a cluster that was founded with `settings`.
+    /// Returns the N, R and W of this ring. They come from `settings`, unless an operator has
+    /// changed them.
     pub fn replication(&self, settings: &Settings) -> Replication {
         self.replication.unwrap_or(Replication::of(settings))
     }
@@ -230,7 +232,7 @@ fn first_token_after(tokens: &[Position], position: Position) -> usize {
     tokens.partition_point(|token| *token <= position) % tokens.len()
 }
 
-/// Strategy 1: the ranges between the tokens.
+/// Builds the ranges of partitioning strategy 1: one range between each two neighbouring tokens.
 fn between_tokens(tokens: Vec<(Position, u16)>, nodes: Nodes) -> (Ranges, Lists) {
     let (positions, owners): (Vec<Position>, Vec<u16>) = tokens.into_iter().unzip();
     (Ranges::Tokens(positions), Lists::of_walks(owners, nodes))

@@ -1,11 +1,11 @@
 //! Strategy 3: the table of each partition's first owner, and how it changes when members join,
 //! leave or get another weight (paper §6.2).
 //!
-//! Partitions are divided among the members by Webster's method of apportionment. A member of
-//! weight w that holds c partitions has the *claim* (c + 1/2) / w to one more. The Q lowest claims
-//! get a partition, except that every member gets its first partition before any gets a second.
-//! Such methods never need to move a partition between two members that stay (Balinski and Young,
-//! *Fair Representation*, 1982).
+//! Partitions are divided among the members by Webster's method of apportionment. A member with
+//! weight w and c partitions has the priority value, or *claim*, (c + 1/2) / w. Every member first
+//! gets one partition. Each further partition goes to the member with the lowest claim. Such
+//! methods never need to move a partition between two members that stay (Balinski and Young, *Fair
+//! Representation*, 1982).
 //!
 //! With equal weights, each of S members owns Q/S partitions, rounded up or down. With unequal
 //! weights, moving one partition never makes two members more equal. But a large member among many
@@ -44,7 +44,7 @@ struct Holding {
 }
 
 impl Holding {
-    /// The member's claim to one more partition.
+    /// Returns the member's priority for getting one more partition. The lowest value wins.
     fn next_claim(&self) -> Claim {
         self.claim_beyond(self.partitions)
     }
@@ -81,7 +81,8 @@ pub(super) fn join(owners: &[NodeId], members: &[Member], joiner: &Member) -> Ve
 }
 
 /// Gives partitions to `joiner` until it has its fair share. Each partition comes from the member
-/// that has the most for its weight. Returns the joiner's resulting `Holding`.
+/// with the most partitions per unit of weight. Returns the joiner's new partition count as a
+/// `Holding`.
 fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) -> Holding {
     let partitions = owners.iter().filter(|owner| **owner == joiner.id).count() as u64;
     let mut own = Holding { node: joiner.id, weight: joiner.weight, partitions };
@@ -107,8 +108,8 @@ fn take_share(owners: &mut [NodeId], holdings: &mut [Holding], joiner: &Member) 
     own
 }
 
-/// Returns the owner of each partition after `leaver` has left. Each of the leaver's partitions
-/// goes to the member that has the fewest for its weight. No other partition moves.
+/// Returns the owner of each partition after `leaver` has left. Each of its partitions goes to the
+/// member with the fewest partitions per unit of weight. No other partition moves.
 pub(super) fn leave(owners: &[NodeId], members: &[Member], leaver: &Member) -> Vec<NodeId> {
     let mut holdings = holdings(owners, members);
     let mut owners = owners.to_vec();

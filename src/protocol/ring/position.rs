@@ -31,8 +31,8 @@ impl fmt::Display for Position {
 /// The ring divided into Q equal partitions (paper §6.2, strategies 2 and 3).
 ///
 /// Partition `i` begins at `i * 2^128 / Q`, rounded up, and ends just before partition `i + 1`
-/// begins. So a position on a boundary belongs to the later partition, as a position on a token
-/// belongs to the next token.
+/// begins. So a position on a boundary belongs to the later partition. Ranges between tokens follow
+/// the same rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EqualPartitions(pub(super) u32);
 
@@ -53,7 +53,8 @@ impl EqualPartitions {
 
     /// The first position of `partition`, for `partition <= Q`.
     fn start(self, partition: u32) -> Position {
-        // With 2^128 = quotient * Q + rest, i * 2^128 / Q is i * quotient + i * rest / Q.
+        // 2^128 does not fit into a `u128`, so write it as quotient * Q + rest. Then i * 2^128 / Q
+        // equals i * quotient + i * rest / Q.
         let (q, i) = (u128::from(self.0), u128::from(partition));
         let quotient = u128::MAX / q;
         let rest = u128::MAX % q + 1;
@@ -101,7 +102,7 @@ mod tests {
 
     #[test]
     fn positions_are_md5_in_big_endian() {
-        // RFC 1321, appendix A.5.
+        // The expected value is an MD5 test vector from RFC 1321, appendix A.5.
         let position = Position::of(b"abc");
         assert_eq!(position, Position(0x9001_5098_3cd2_4fb0_d696_3f7d_28e1_7f72));
         assert_eq!(alloc::format!("{}", Position(0xab)), "000000000000000000000000000000ab");

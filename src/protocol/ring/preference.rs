@@ -71,9 +71,9 @@ impl<'ring> PreferenceList<'ring> {
         self.all().filter(|node| is_up(*node)).take(self.primaries().len()).collect()
     }
 
-    /// Pairs of a fallback and the unreachable owner that it keeps hints for (paper §4.6). The k-th
-    /// healthy fallback stands in for the k-th owner that is down. If there are too few fallbacks,
-    /// the last owners have none.
+    /// Returns pairs of a fallback and the unreachable owner that it replaces (paper §4.6). The
+    /// k-th healthy fallback replaces the k-th owner that is down. If there are too few fallbacks,
+    /// the last owners get none.
     pub fn stand_ins(self, is_up: impl Fn(NodeId) -> bool) -> Vec<(NodeId, NodeId)> {
         let down = self.primaries().iter().copied().filter(|node| !is_up(*node));
         let fallbacks = self.fallbacks().filter(|node| is_up(*node));
@@ -98,9 +98,11 @@ impl Nodes {
         0..self.ids.len() as u16
     }
 
-    /// Picks a key's N owners from `walk`, the nodes in ring order, using as many zones as possible
-    /// (paper §4.6). Each round picks the next node of every zone. With even placement the rounds
-    /// repeat. Otherwise there is one round, and the remaining owners follow in ring order.
+    /// Picks a key's N owners from `walk`, which lists the nodes in ring order. Uses as many zones
+    /// as possible (paper §4.6).
+    ///
+    /// Each round picks the next node of every zone. If `is_even` is set, the rounds repeat.
+    /// Otherwise there is one round, and the remaining owners are picked in ring order.
     fn first(&self, walk: &[u16]) -> impl Iterator<Item = NodeId> {
         let (mut first, mut taken) = (Vec::new(), IndexSet::default());
         for _ in 0..if self.is_even { self.n } else { 1 } {
@@ -120,22 +122,22 @@ impl Nodes {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lists {
     pub(super) nodes: Nodes,
-    /// The member at each place of the ring, in the order of the walk.
+    /// For each token or partition, in ring order, the index of its member.
     ring: Vec<u16>,
-    /// The N owners for each place on the ring, concatenated into one vector.
+    /// The N owners for each entry of `ring`, concatenated into one vector.
     primaries: Vec<NodeId>,
     /// For each range, the index in `ring` at which its preference list begins.
     pub(super) begins: Vec<u32>,
 }
 
 impl Lists {
-    /// Computes the preference list that begins at each place on the ring. `ring` gives the member
-    /// at each place.
+    /// Computes the preference list that starts at each token or partition. `ring` lists the
+    /// members of the tokens or partitions, in ring order.
     pub(super) fn of_walks(ring: Vec<u16>, nodes: Nodes) -> Lists {
-        // `walk` lists the nodes in ring order from some place. Moving the previous place's node to
-        // the front gives the walk from that previous place, so both loops go backwards. The first
-        // loop puts all nodes in order, and the second produces the walks. A node without a place
-        // on the ring stays at the end.
+        // `walk` lists the nodes in ring order, starting at one entry of `ring`. To get the walk
+        // that starts one entry earlier, move that entry's node to the front. This is why both
+        // loops go backwards. The first loop initialises the order, and the second produces each
+        // walk. A node that is not in `ring` stays at the end.
         let mut walk: Vec<u16> = nodes.indexes().collect();
         ring.iter().rev().for_each(|node| move_to_front(&mut walk, *node));
         let mut primaries = alloc::vec![NodeId(0); ring.len() * nodes.n];

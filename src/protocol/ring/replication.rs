@@ -5,8 +5,9 @@
 //!
 //! - Each layout has its own quorums. A put needs the old W of the old owners and the new W of the
 //!   new owners. A get needs the R of the layout that it reads.
-//! - Every owner in the next layout fetches its keys, even those that it owned before. An old put
-//!   may be on only W old owners, and the new R may miss them all (`node/refill.rs`).
+//! - Every owner in the next layout fetches its keys, even those that it owned before. An earlier
+//!   put may be stored on only W old owners, and a get with the new R could miss all of them
+//!   (`node/refill.rs`).
 //! - A get that restarts under a new layout ignores copies served under the earlier layout. The
 //!   owner may have sent such a copy before it fetched its keys (`node/mod.rs`).
 //! - Fewer than R owners of a key may be declared down. These owners keep using the old layout,

@@ -15,32 +15,31 @@ use serde::{Deserialize, Serialize};
 /// How the ring is divided into ranges, and which members own them (paper §6.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Strategy {
-    /// Strategy 1: random tokens with a range between each two of them. A token owns the range that
-    /// it ends: `[previous token, token)`.
+    /// Strategy 1: nodes have random tokens, and neighbouring tokens delimit a range. Each token
+    /// owns the range before it: `[previous token, token)`.
     RandomTokens {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
     },
     /// Strategy 2: the ring is cut into equal partitions, and nodes have random tokens as in
-    /// strategy 1. A partition's owners are the nodes with the first tokens at or after the
-    /// partition's end. These are the owners that strategy 1 gives to the partition's last
-    /// position.
+    /// strategy 1. To find a partition's owners, walk the tokens clockwise from the partition's
+    /// end.
     RandomTokensEqualPartitions {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
         /// Q: the number of partitions. It should be much larger than the total number of tokens.
         partitions: u32,
     },
-    /// Strategy 3: equal partitions, each with an explicit first owner. With equal weights, all
-    /// nodes are the first owner of about the same number of partitions. The further owners of a
-    /// partition are the first owners of the partitions after it.
+    /// Strategy 3: the ring is cut into equal partitions, and a table gives each partition's first
+    /// owner. With equal weights, every node has about the same number of partitions. A partition's
+    /// other replicas are on the first owners of the following partitions.
     EqualPartitions {
         /// Q: the number of partitions. It should be much larger than the number of nodes.
         partitions: u32,
     },
     /// Strategy 3 with `placement = "even"`, which spreads a key's replicas evenly over the zones.
-    /// A zone gets another replica only if every other zone has at least as many, or has no unused
-    /// node.
+    /// Each replica goes to a zone with the fewest replicas so far, among the zones that still have
+    /// an unused node.
     EvenZones {
         /// Q: the number of partitions.
         partitions: u32,
@@ -75,18 +74,18 @@ impl Strategy {
 /// A member of a layout: one machine (paper §4.2).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Member {
-    /// The node's id, which stays when its address changes.
+    /// The node's id. It does not change when the node's address changes.
     pub id: NodeId,
     /// The member's name. Its tokens are hashes of the name, so a different name gives it different
     /// ranges.
     pub name: String,
-    /// The capacity in units of the operator's choice, at least 1.
+    /// The member's relative share of the ring, at least 1. A member of weight 2 owns about twice
+    /// as much as a member of weight 1.
     pub weight: u32,
     /// The part of the infrastructure that fails as a whole: a rack or a data centre (paper §4.6).
     /// A member without a zone counts as a zone of its own.
     pub zone: Option<String>,
-    /// The address at which the shell reaches the node; may be empty. Ownership does not depend on
-    /// it.
+    /// The node's network address; may be empty. It does not affect which keys the node owns.
     pub address: String,
 }
 

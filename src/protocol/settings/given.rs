@@ -1,4 +1,4 @@
-//! The values that files and command lines give to settings, and the errors for wrong ones.
+//! Setting values as they come from files and command lines, and the errors for invalid values.
 
 use crate::level::Count;
 use crate::names::{Problem, unknown};
@@ -63,8 +63,8 @@ impl Choice<'_> {
         }
     }
 
-    /// Reads a number of replicas, which must be at most `most`. `of` and `why` are for the error
-    /// message: `of` names the setting that sets the limit, and `why` explains the limit.
+    /// Parses a number of replicas, which must be at most `most`. The error message uses `of`, the
+    /// name of the limiting setting, and `why`, the reason for the limit.
     pub(super) fn replicas(&self, most: u32, of: &str, why: &str) -> Result<u8, Problem> {
         let key = self.key;
         match self.value {
@@ -125,7 +125,8 @@ impl From<u32> for Given {
     }
 }
 
-/// Reads a value as on a command line: as a number if it is one.
+/// Parses a command-line value. The result is a number if the text is an integer, and text
+/// otherwise.
 impl From<&str> for Given {
     fn from(text: &str) -> Given {
         text.parse().map_or_else(|_| Given::Text(text.to_string()), Given::Number)

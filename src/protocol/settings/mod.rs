@@ -65,17 +65,18 @@ pub struct Settings {
     pub r: u8,
     /// W: replicas that a put waits for (paper §4.5).
     pub w: u8,
-    /// Whose answers count towards R and W, unless a request chooses.
+    /// Whether fallbacks count towards R and W (sloppy) or not (strict). A request can override
+    /// this.
     pub quorum: Quorum,
     /// How the versions of a key are ordered (paper §4.4).
     pub versioning: Versioning,
     /// Whether and when a get repairs stale replicas.
     pub read_repair: ReadRepair,
-    /// Whether fallbacks give their hints back (paper §4.6).
+    /// Whether fallbacks deliver their hints to the owners (hinted handoff, paper §4.6).
     pub handoff: bool,
-    /// Whether replicas compare Merkle trees and exchange what differs (paper §4.7).
+    /// Whether replicas compare Merkle trees and exchange the objects that differ (paper §4.7).
     pub anti_entropy: bool,
-    /// Which writes are on disk before they are answered.
+    /// Which writes must reach the disk before they are acknowledged.
     pub durability: DurabilityMode,
     /// Whether tombstones are removed once all nodes agree.
     pub reap: bool,
@@ -98,7 +99,7 @@ impl Versioning {
         matches!(self, Versioning::LastWriterWins | Versioning::VectorClock { limit: Some(_) })
     }
 
-    /// The number of pairs that a vector clock keeps; `None` if there is no limit.
+    /// The maximum number of entries in a vector clock; `None` if there is no limit.
     pub const fn clock_limit(self) -> Option<u8> {
         match self {
             Versioning::VectorClock { limit } => limit,

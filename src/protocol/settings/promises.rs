@@ -1,5 +1,5 @@
-//! What a cluster guarantees with given settings, in sentences for users. `reports/theorems.md` has
-//! the evidence, and a test compares the sentences with it.
+//! Describes for users what a cluster guarantees with given settings. `reports/theorems.md` has the
+//! evidence, and a test compares these descriptions with that report.
 
 use super::{DurabilityMode, Quorum, ReadRepair, Settings};
 use crate::versions::Versioning;
@@ -7,8 +7,8 @@ use alloc::format;
 use alloc::string::String;
 
 impl Settings {
-    /// What a cluster of `nodes` nodes guarantees with these settings, and what it does not: one or
-    /// two sentences about writes, and one about reads.
+    /// Describes the guarantees of a cluster with these settings and `nodes` nodes, and their
+    /// limits. The text has one or two sentences about writes, and one about reads.
     pub fn promises(&self, nodes: u32) -> String {
         let lost = match self.versioning {
             Versioning::Dotted => "",
@@ -18,8 +18,9 @@ impl Settings {
         };
         let replaced = match self.versioning {
             Versioning::Dotted => "",
-            // With more than N nodes, a put may be forwarded. The owner stamps the put only when it
-            // arrives, so a delayed put can look newer than a later write.
+            // With more than N nodes, a put may be forwarded to an owner. The put gets its
+            // timestamp only when it arrives there, so a delayed put can look newer than a later
+            // write.
             _ if nodes > self.n.into() => {
                 "A put that has timed out can arrive later and replace a newer write. "
             }

@@ -1,4 +1,5 @@
-//! The table of all settings: for each its key, help text, values, and how to read and print it.
+//! The table of all settings. Each entry has the setting's key, help text and values, and functions
+//! to parse and print it.
 
 use super::given::{Choice, Given, switch};
 use super::{DEFAULT_PARTITIONS, DEFAULT_TOKENS, DurabilityMode, Quorum, ReadRepair, Settings};
@@ -148,9 +149,10 @@ pub const SETTINGS: &[Setting] = &[
         get: |it| Some(switch(it.reap)),
         set: |it, to| {
             it.reap = to.is_on()?;
-            // After a tombstone is reaped, a late copy of it must not override a new put. Dotted
-            // versions prevent that with a new epoch, and last-writer-wins with a later timestamp.
-            // A vector clock would restart at 1, so the tombstone would win (museum bug B1).
+            // After a tombstone is removed, a delayed copy of it must not override a new put.
+            // Dotted versions give the put a new epoch, and last-writer-wins gives it a later
+            // timestamp. But a vector clock would restart at 1, so the tombstone would win (museum
+            // bug B1).
             if it.reap && !matches!(it.versioning, Versioning::Dotted | Versioning::LastWriterWins)
             {
                 let name = it.versioning.name();
@@ -217,7 +219,8 @@ pub const SETTINGS: &[Setting] = &[
         key: "placement",
         about: "Where the replicas go that remain after each zone has one; under strategy 3.",
         names: PLACEMENTS,
-        // The default is not printed, so that earlier versions can read the file.
+        // Omit the default value when printing, so that releases without this setting can still
+        // read the file.
         get: |it| matches!(it.strategy, Strategy::EvenZones { .. }).then(|| "even".into()),
         set: |it, to| {
             let (None, Some(partitions)) = it.strategy.sizes() else {
@@ -237,9 +240,9 @@ const PLACEMENTS: &[(&str, &str)] = &[
     ("even", "They are spread evenly over the zones."),
 ];
 
-/// The keys of the table `[cluster]`: `nodes`, the settings, then `weights`, `zones` and the
-/// cluster's `name`. `nodes`, `weights` and `zones` describe the members; a single node's
-/// configuration file uses `[[nodes]]` for that.
+/// All keys of the table `[cluster]`: `nodes`, the settings, `weights`, `zones` and `name`. The
+/// keys `nodes`, `weights` and `zones` describe the members. A node's own configuration file lists
+/// the members in `[[nodes]]` instead.
 pub const CLUSTER_KEYS: &[&str] = &{
     let mut keys = ["nodes"; SETTINGS.len() + 4];
     let mut index = 0;
@@ -260,7 +263,8 @@ pub(super) const VERSIONINGS: &[(&str, &str)] = &[
 ];
 
 impl Setting {
-    /// Returns the help text of `value`. A number has none, so it gets the setting's help text.
+    /// Returns the help text of `value`. If `value` is a number, returns the setting's own help
+    /// text.
     pub fn about(&self, value: &Given) -> &'static str {
         let is_it = |(name, _): &&(&str, &str)| matches!(value, Given::Text(text) if text == name);
         self.names.iter().find(is_it).map_or(self.about, |(_, about)| about)

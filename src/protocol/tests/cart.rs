@@ -1,4 +1,4 @@
-//! The laws of a cart's merge, and its stored form.
+//! Tests the algebraic laws of merging shopping carts, and the encoding of a cart.
 
 use dynamo_protocol::cart::{Contents, Merge, NotACart, Tag};
 use dynamo_protocol::ids::{ClientId, RequestId, Value};

@@ -1,5 +1,4 @@
-//! Memberships: how a change of the layout goes through its stages, and how two nodes merge what
-//! they know.
+//! Tests how a layout change goes through its stages, and how two nodes merge their memberships.
 
 use crate::ring_support::{layouts, layouts_of, member, members, shares, webster_is_fair};
 use dynamo_protocol::ids::NodeId;
@@ -22,9 +21,9 @@ fn plans(current: &Layout) -> Vec<Layout> {
     (0..3).map(|i| current.join(member(10 * next + i, 1, None)).unwrap()).collect()
 }
 
-/// A recipe for a membership that a node can have during a run. `version` layout changes have
-/// already ended. The proposal with the largest hash won each of them, so all nodes agree on these
-/// earlier layouts.
+/// Describes how to build a membership that a node could have during a run. `version` is the number
+/// of finished layout changes. The proposal with the largest hash won each of these changes, so all
+/// nodes agree on the earlier layouts.
 #[derive(Clone, Debug)]
 struct Way {
     version: usize,
@@ -243,8 +242,8 @@ fn a_change_waits_for_all_members_of_both_layouts_but_those_declared_down() {
     assert!(one.declare_down(NodeId(3)).has_majority(), "it has no say yet");
 }
 
-/// A member that was declared down during a change may come back without the copies that it should
-/// hold. The membership therefore records it as absent, unless the change removed it.
+/// A member that was declared down during a layout change may lack some of its copies when it
+/// returns. So the membership records it as absent, unless the change removed that member.
 #[test]
 fn absent_is_who_was_declared_down_and_stays() {
     let next = layout(3).leave(NodeId(0)).unwrap();
@@ -271,9 +270,9 @@ fn of_two_proposals_the_larger_hash_stays_and_the_farther_stage_wins_over_it() {
     assert_eq!(moving.merge(&large), moving);
 }
 
-/// In a merge, a withdrawal wins over any change that is only proposed, but loses to a change that
-/// is moving data. A node that moves data has not agreed to the withdrawal, so all other nodes must
-/// follow that node.
+/// A withdrawal cancels a proposed layout change. In a merge it wins over any proposal, but loses
+/// to a change that already moves data. A node that moves data has not agreed to cancel, so all
+/// other nodes must continue the change too.
 #[test]
 fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
     let founding = Membership::founding(layout(3), &());
@@ -287,8 +286,8 @@ fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
         assert_eq!(moving.merge(&withdrawn), moving);
         assert_eq!(withdrawn.merge(&moving), moving);
     }
-    // The change that is moving data also wins over a withdrawal in its second stage. A node that
-    // moves data cannot have confirmed both rounds of the withdrawal.
+    // A change that moves data wins even if the withdrawal (its cancellation) is in its second
+    // round. The node that moves data cannot have confirmed both rounds.
     let sealed = withdrawn.advance();
     assert_eq!(sealed.view(), founding.view());
     let moving = founding.propose(plans(founding.current())[0].clone()).advance();
@@ -319,8 +318,9 @@ fn whoever_is_declared_down_anywhere_is_down_everywhere() {
     assert_eq!(b.merge(&a.advance()), both);
 }
 
-/// A declaration that n0 is down must survive a withdrawal. Here a node learns of the declaration,
-/// then of a withdrawal, and then that other nodes have begun to move data.
+/// An operator's declaration that n0 is down must survive the withdrawal of a layout change. Here a
+/// node learns of the declaration, then of the withdrawal, and finally that other nodes have
+/// already begun to move data.
 #[test]
 fn what_was_declared_outlives_the_change_that_it_was_declared_in() {
     let founding = Membership::founding(layout(3), &());

@@ -31,7 +31,8 @@ struct Twin {
 }
 
 impl Twin {
-    /// The first answer of a node, which is the one that counts.
+    /// Returns whether the node's first answer was yes, or `None` if it has not answered. Later
+    /// answers do not count.
     fn first_word(&self, node: u64) -> Option<bool> {
         self.said.iter().find_map(|say| match say {
             Say::Yes(from) if *from == node => Some(true),

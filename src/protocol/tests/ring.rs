@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 /// relative standard deviation of a node's share is 1/16, or 6 %.
 const TOKENS: u32 = 256;
 
-/// The deviation that the statistical laws allow: more than five standard deviations, so that a
-/// correct ring never fails.
+/// The deviation that the statistical tests allow. It is more than five standard deviations, so a
+/// correct ring practically never fails.
 const TOLERANCE: f64 = 0.4;
 
 fn random_strategies() -> [Partitioning; 2] {
@@ -176,8 +176,8 @@ proptest! {
             }
         }
         let moved = layout.owners().iter().zip(joined.owners()).filter(|(a, b)| a != b).count();
-        // The joining node gets its share, rounded down. Taking one more partition would not
-        // improve the balance, because the joiner and the giving member would only swap sizes.
+        // The joining node gets its share of the partitions, rounded down. One more partition would
+        // not improve the balance: the joiner would then be as much too large as the giver is now.
         prop_assert_eq!(moved, partitions as usize / joined.members().len());
     }
 
@@ -185,9 +185,9 @@ proptest! {
     fn a_large_and_small_members_stay_within_one_of_their_shares(
         weights in prop::collection::vec(1u32..100, 1..=3), partitions in 3u32..500,
     ) {
-        // With at most three members, Webster's method gives the exact shares, rounded up or down.
-        // The exception is a share below one partition, which is rounded up at the cost of the
-        // others.
+        // With at most three members, each member gets its exact share of the partitions, rounded
+        // up or down (Webster's method). Skip cases in which a share is below one partition: that
+        // member still gets one, at the cost of the others.
         let total: u32 = weights.iter().sum();
         prop_assume!(weights.iter().all(|weight| partitions * weight >= total));
         let members: Vec<Member> = (0..).zip(&weights).map(|(id, w)| member(id, *w, None)).collect();

@@ -94,8 +94,8 @@ fn a_key_that_hashes_to_a_token_belongs_to_the_next_token() {
 
 #[test]
 fn a_partition_is_placed_from_its_end() {
-    // With two partitions, the lower half of the ring ends at 2^127. Its owner is the node whose
-    // token comes first from there on.
+    // With two partitions, the first partition ends at 2^127. It belongs to the node with the first
+    // token at or after that position.
     let strategy = Strategy::RandomTokensEqualPartitions { tokens: 1, partitions: 2 };
     let ring = Ring::new(&Layout::new(strategy, 1, members(2)).unwrap());
     let half = 1 << 127;
@@ -163,8 +163,8 @@ fn even_the_lightest_member_owns_a_partition() {
     assert_eq!(owners, [A, B, C]);
 }
 
-/// The load balancing efficiency (paper §6.2): the mean load divided by the highest, for uniform
-/// keys.
+/// Returns the load balancing efficiency (paper §6.2) for uniformly distributed keys: the mean load
+/// of the nodes divided by the highest load.
 fn efficiency(layout: &Layout) -> f64 {
     let loads: Vec<f64> = Ring::new(layout).load().into_values().map(|load| load as f64).collect();
     let highest = loads.iter().copied().fold(0.0, f64::max);
@@ -173,8 +173,9 @@ fn efficiency(layout: &Layout) -> f64 {
 
 #[test]
 fn strategy_3_balances_load_best_as_in_figure_8() {
-    // Values from Figure 8 for S = 30, N = 3 and T = 8, 64: strategy 1 has 0.69 and 0.87, strategy
-    // 3 has 0.90 and 0.96. They are means, so a single ring may deviate.
+    // The expected efficiencies come from Figure 8 of the paper, for 30 nodes and N=3. Each tuple
+    // has the tokens per node, the value for strategy 1, and the value for strategy 3. The paper's
+    // values are means, so a single ring may deviate.
     for (t, random, even) in [(8, 0.69, 0.90), (64, 0.87, 0.96)] {
         let [first, third] = [tokens(t), equal(30 * t)]
             .map(|strategy| efficiency(&Layout::new(strategy, 3, members(30)).unwrap()));

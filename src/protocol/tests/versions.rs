@@ -19,8 +19,8 @@ const NODES: usize = 3;
 enum Step {
     /// A client reads the copy of this node.
     Read(usize),
-    /// A client puts through `node`, with the context of one of the reads so far. The first read is
-    /// the empty one, which makes the put blind.
+    /// A client puts through `node`, with the context of the earlier read that `over` selects. Read
+    /// 0 has an empty context, so a put with it replaces nothing.
     Put { node: usize, over: Index, clock: u64 },
     /// `to` merges the copy of `from`.
     Merge { from: usize, to: usize },
@@ -30,7 +30,8 @@ enum Step {
 /// sets, without version vectors.
 type Puts = BTreeSet<u64>;
 
-/// Copies of one key, and for each of them the puts that it must reflect, tracked without clocks.
+/// The copies of one key, with the puts that each copy should contain. The expected puts are
+/// tracked as plain sets, independently of the versioning scheme.
 struct History {
     versioning: Versioning,
     /// Whether different nodes issue the same dots, as in museum bug A5.
@@ -200,7 +201,8 @@ proptest! {
         versioning in scheme(),
         steps in vec(step(), 1..24),
     ) {
-        // A truncated clock drops nodes, so its context may not cover all siblings.
+        // Skip truncated vector clocks. They drop entries, so their context may not include all
+        // siblings.
         prop_assume!(!matches!(versioning, Versioning::VectorClock { limit: Some(_) }));
         let history = History::run(versioning, false, &steps);
         for copy in &history.copies {
@@ -212,7 +214,8 @@ proptest! {
 
     #[test]
     fn descent_of_version_vectors_is_a_partial_order_with_merge_as_its_join(
-        // Few different counters, including 0, so that equal and comparable vectors are common.
+        // Use only a few counter values, including 0, so that equal and comparable vectors are
+        // common.
         vectors in uniform3(vec((0..3_u64, 0..3_u64), 0..4)),
     ) {
         let [a, b, c] = vectors.map(|dots| -> VersionVector {
@@ -326,7 +329,8 @@ fn figure_3_of_the_paper_comes_out_as_printed() {
 }
 
 /// A vector clock has reached its limit of ten entries. An eleventh node then coordinates a put
-/// that has read this version. The new clock is truncated, so the two versions look concurrent.
+/// that should replace this version. Truncation drops an entry from the new clock, so the two
+/// versions look concurrent.
 #[test]
 fn a_truncated_clock_is_taken_for_a_rival_of_its_own_ancestor() {
     let descendant = |limit| {
@@ -424,7 +428,7 @@ fn a_put_at_the_end_of_a_counter_or_of_time_does_not_overflow() {
     assert_eq!(stamps(&after), [format!("{{t{} n1}}", u64::MAX)]);
 }
 
-/// A clock with arbitrary pairs.
+/// Builds a vector clock from arbitrary entries: (node, (counter, time)).
 fn forged(pairs: &[(u64, (u64, u64))]) -> VectorClock {
     let map: BTreeMap<_, _> = pairs.iter().copied().collect();
     forge(&map)

@@ -1,26 +1,28 @@
-//! Dotted version vectors. Each version has a dot, the name of the write that made it, and the
-//! object has one vector of all dots ever seen. A version was replaced exactly if its dot is in the
-//! vector and the version is not among the siblings. So a put removes what its context covers, and
-//! nothing else. Source: Preguiça, Baquero, Almeida, Fonte, Gonçalves, "Dotted Version Vectors"
-//! (2010).
+//! Dotted version vectors. Each version has a *dot*, the unique id of the write that created it.
+//! Each object has one vector of all dots that it has seen. If a dot is in the vector but not among
+//! the siblings, its version was replaced. This lets a put remove exactly the versions that its
+//! client has read.
+//!
+//! Source: Preguiça, Baquero, Almeida, Fonte, Gonçalves, "Dotted Version Vectors" (2010).
 
 use super::{Dot, VersionVector, Written};
 use crate::policy::{Policy, Wrong};
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-/// The siblings of a key, and all dots that this copy knows.
+/// A copy of a key: its siblings, and the ids (dots) of all writes that it has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dotted {
-    /// Sorted by dot. Usually there is one sibling, for which a map would allocate a kilobyte.
+    /// The siblings, sorted by dot. This is a vector because there is usually only one sibling, and
+    /// a map would allocate a kilobyte for it.
     pub(super) siblings: Vec<(Dot, Written)>,
     pub(crate) seen: VersionVector,
 }
 
 impl Dotted {
     /// Whether the object is well-formed: the siblings are sorted, and `seen` contains each
-    /// sibling's dot. If `seen` lacked a sibling's dot, no context would cover that sibling, and no
-    /// put could ever replace it.
+    /// sibling's dot. Contexts are copies of `seen`, so no put could ever replace a sibling that is
+    /// missing there.
     pub(super) fn is_sound(&self) -> bool {
         let mut dots = self.siblings.iter().map(|(dot, _)| dot);
         dots.clone().is_sorted_by(|one, next| one < next)
@@ -57,8 +59,8 @@ impl Dotted {
         for (mine, theirs) in [(self, other), (other, self)] {
             for sibling @ &(dot, ref written) in &mine.siblings {
                 match theirs.sibling(dot) {
-                    // Two values with the same dot violate the property `unique-dots`. If it
-                    // happens anyway, every replica must keep the same value, or they never
+                    // Two different values should never have the same dot (write id). If they do,
+                    // keep the greater value, so that all replicas choose the same one and still
                     // converge.
                     Some(rival) if rival > written => {}
                     None if theirs.seen.contains(dot) => {}

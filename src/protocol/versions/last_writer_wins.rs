@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 /// higher node id wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WriteStamp {
-    /// The time on the coordinator's clock. If the coordinator or the client has seen a stamp that
-    /// is at least as high, it is that stamp plus one.
+    /// The time on the coordinator's clock. If the coordinator or the client has already seen an
+    /// equal or later timestamp, this is that timestamp plus one.
     pub stamp: Stamp,
     /// The coordinator of the write.
     pub node: NodeId,

@@ -40,8 +40,8 @@ pub enum Versioning {
     Dotted,
     /// The paper's vector clocks (§4.4): one counter for each node.
     VectorClock {
-        /// The number of pairs that a clock keeps; the oldest pair is dropped first. `None` keeps
-        /// all.
+        /// The maximum number of entries in a clock. The oldest entry is dropped first. `None`
+        /// means no limit.
         limit: Option<u8>,
     },
     /// Only the version with the latest stamp is kept.
@@ -73,7 +73,7 @@ pub enum Object {
 /// client has read, and nothing else (paper §4.1, §4.4).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Context {
-    /// All dots that the copy knew.
+    /// The ids (dots) of all writes that the read has seen, including replaced ones.
     Dotted(VersionVector),
     /// The smallest clock that descends from the clocks of all versions read.
     Clock(VectorClock),
@@ -81,8 +81,8 @@ pub enum Context {
     Stamp(Option<WriteStamp>),
 }
 
-/// The stamps that a coordinator gives to a new version. The versioning scheme decides which of
-/// them is used.
+/// The write id (dot) and the timestamp that a coordinator gives to a new version. The versioning
+/// scheme decides which of the two is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NewVersion {
     /// The dot of the version, under [`Versioning::Dotted`].
@@ -136,8 +136,9 @@ impl Versioning {
         }
     }
 
-    /// Applies a put to `copy`, and returns the new copy. The put replaces the versions that
-    /// `context` covers. `copy` and `context` must use this versioning scheme.
+    /// Applies a put to `copy`, and returns the new copy. The put replaces the versions that its
+    /// client has read, which `context` identifies. `copy` and `context` must use this versioning
+    /// scheme.
     pub fn put(
         self,
         copy: &Object,
@@ -194,9 +195,10 @@ impl Object {
         }
     }
 
-    /// Whether this copy holds the version with `dot`, or a version that has replaced it.
-    /// Versioning schemes without dots can only look for a sibling written by the request `by`, so
-    /// they return false if that version was replaced.
+    /// Whether this copy contains the version with the id `dot`, or a version that has replaced it.
+    ///
+    /// Versioning schemes without dots look for a sibling written by the request `by` instead. They
+    /// return false if that version was replaced.
     pub fn holds(&self, dot: Dot, by: RequestId) -> bool {
         match self {
             Object::Dotted(object) => object.seen.contains(dot),
@@ -263,8 +265,8 @@ impl Object {
 }
 
 impl Context {
-    /// The number of entries in the context. Each actor has one entry, plus one for each gap in its
-    /// counters.
+    /// Returns the number of entries in the context. Each writer (actor) has one entry, plus one
+    /// for each gap in its sequence of counters.
     pub fn actors(&self) -> usize {
         match self {
             Context::Dotted(read) => read.len(),
@@ -284,7 +286,7 @@ impl Context {
 }
 
 impl Context {
-    /// Whether this context covers everything that `other` covers.
+    /// Whether this context includes all writes that `other` includes.
     pub fn descends(&self, other: &Context) -> bool {
         match (self, other) {
             (Context::Dotted(seen), Context::Dotted(other)) => seen.descends(other),

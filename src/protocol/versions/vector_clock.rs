@@ -12,8 +12,8 @@ use alloc::{collections::BTreeMap, format, vec::Vec};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// A counter for each node, with the time of the node's last update. The time is zero unless clocks
-/// are truncated.
+/// A vector clock: for each node, a counter and the time of its last update. The time is needed
+/// only to truncate clocks, and is zero if clocks have no size limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VectorClock(BTreeMap<NodeId, (u64, Stamp)>);
 
@@ -22,7 +22,7 @@ pub struct VectorClock(BTreeMap<NodeId, (u64, Stamp)>);
 pub struct Clocked(pub(super) Vec<(VectorClock, Written)>);
 
 impl VectorClock {
-    /// The counter of `node`; 0 if the clock does not name it.
+    /// Returns the counter of `node`, or 0 if the clock has no entry for it.
     pub fn counter(&self, node: NodeId) -> u64 {
         self.0.get(&node).map_or(0, |&(counter, _)| counter)
     }
@@ -37,7 +37,7 @@ impl VectorClock {
         self.0.iter().filter(|&(&node, &(counter, _))| counter > other.counter(node)).count()
     }
 
-    /// The number of nodes that the clock names.
+    /// Returns the number of nodes that have an entry in the clock.
     pub fn len(&self) -> usize {
         self.0.len()
     }
@@ -49,9 +49,10 @@ impl VectorClock {
         }
     }
 
-    /// Drops the oldest entries until `limit` are left. If times are equal, the smaller node id is
-    /// dropped first, so that all replicas drop the same entry (museum bug A12). The entry of the
-    /// coordinator `newest` is dropped last, even if its time is older. Without that entry, the new
+    /// Drops the oldest entries until `limit` are left. Ties go by node id, smallest first, so that
+    /// all replicas drop the same entry (museum bug A12).
+    ///
+    /// The entry of the coordinator, `newest`, is always dropped last. Without that entry, the new
     /// version would look like an old one.
     fn truncate(&mut self, limit: usize, newest: NodeId, policy: Policy) {
         while self.0.len() > limit {
@@ -114,8 +115,8 @@ impl Clocked {
     }
 }
 
-/// Whether a merge drops `b` because of `a`: the clock of `a` descends from that of `b`. Of two
-/// versions with equal clocks, every replica drops the same one.
+/// Whether a merge drops version `b` because the clock of `a` descends from the clock of `b`. If
+/// the clocks are equal, a fixed tie-break makes every replica drop the same version.
 fn supersedes(a: &(VectorClock, Written), b: &(VectorClock, Written)) -> bool {
     let (down, up) = (a.0.descends(&b.0), b.0.descends(&a.0));
     down && (!up || (&a.1, &a.0) > (&b.1, &b.0))

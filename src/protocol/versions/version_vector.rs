@@ -1,28 +1,29 @@
-//! Actors, dots, and version vectors, which are sets of dots.
+//! Version vectors and their parts. An *actor* is the identity of a writer, a *dot* is the id of
+//! one write, and a version vector is a set of dots.
 
 use crate::ids::NodeId;
 use alloc::{format, vec::Vec};
 use core::fmt;
 use serde::{Deserialize, Serialize};
 
-/// Identifies one lifetime of a node's disk. The shell picks a new random incarnation when the node
-/// starts with `Bootstrap`, `Amnesia` or `Restored`.
+/// Identifies one lifetime of a node's disk. A node gets a new random incarnation whenever it
+/// starts on an empty or a restored disk.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Incarnation(pub u64);
 
-/// The part of an actor's identity that lets a node restart its counter for a key. When the node
-/// may have forgotten the counter, it begins a new epoch and counts from 1. The shell supplies the
-/// epochs, and never supplies the same one twice.
+/// The part of a writer's identity that lets a node restart its write counter for a key. If the
+/// node may have forgotten the counter, it starts a new epoch and counts from 1. The caller of the
+/// core supplies the epochs, and never repeats one.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 pub struct Epoch(pub u64);
 
-/// The identity that issues dots: a node, its incarnation and an epoch. An actor's counter for a
-/// key starts at 1 and never repeats. Otherwise one dot would name two writes (museum bugs A2 to
-/// A6).
+/// The identity of a writer in a version vector: a node, its incarnation and an epoch. An actor's
+/// counter for a key starts at 1 and never repeats. Otherwise two writes would get the same id
+/// (museum bugs A2 to A6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Actor {
     /// The coordinator.
@@ -33,7 +34,7 @@ pub struct Actor {
     pub epoch: Epoch,
 }
 
-/// A dot, the name of one write: the `counter`-th event of `actor`.
+/// The unique id of one write to a key: the writer (`actor`) and the number of its write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Dot {
     /// The actor that made the write.
@@ -46,14 +47,15 @@ pub struct Dot {
 /// Version Vectors in WinFS", 2005).
 ///
 /// An actor usually has one range of counters that starts at 1, as in a plain version vector. A gap
-/// arises when a node creates a version without holding its earlier ones, for example a fallback
-/// that has handed off its hint. The new vector must not include the earlier dots. Replicas would
-/// otherwise treat those values as replaced, and drop them (museum bug A16). The gap closes when a
-/// copy with the missing dots is merged.
+/// arises when a node creates a version but no longer stores its earlier versions. This happens on
+/// a fallback that has delivered its hint. The new vector must not include the earlier dots.
+/// Replicas would otherwise treat those values as replaced, and drop them (museum bug A16). The gap
+/// closes when a copy with the missing dots is merged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionVector(
-    /// Sorted ranges of dots, each as its first dot and its last counter. Ranges of one actor
-    /// neither overlap nor touch, so equal sets have equal encodings.
+    /// The dots, as sorted ranges. Each range is stored as its first dot and its last counter.
+    /// Overlapping or adjacent ranges of one actor are always joined, so equal sets have equal
+    /// encodings.
     Vec<(Dot, u64)>,
 );
 
@@ -65,7 +67,7 @@ impl VersionVector {
         }
     }
 
-    /// Adds a dot and all earlier ones of its actor.
+    /// Adds `dot`, and all dots of the same actor with a lower counter.
     pub(crate) fn add_up_to(&mut self, dot: Dot) {
         self.add_ranges(&[(dot.at(1), dot.counter)]);
     }
@@ -75,7 +77,7 @@ impl VersionVector {
         self.add_ranges(&other.0);
     }
 
-    /// Adds ranges, and joins those that touch.
+    /// Adds ranges of dots, and joins ranges that overlap or are adjacent.
     fn add_ranges(&mut self, ranges: &[(Dot, u64)]) {
         self.0.extend_from_slice(ranges);
         self.0.sort_unstable();
@@ -125,8 +127,8 @@ impl VersionVector {
         self.0.iter().filter(|&&(first, last)| !other.contains_range(first, last)).count()
     }
 
-    /// Whether the ranges are sorted, non-empty and separated by gaps, as [`Self::add`] and
-    /// [`Self::merge`] leave them. Ranges from a broken peer may overlap, or be out of order.
+    /// Whether the ranges are sorted, non-empty and separated by gaps. [`Self::add`] and
+    /// [`Self::merge`] guarantee this, but a vector from a broken peer may violate it.
     pub(super) fn is_canonical(&self) -> bool {
         let is_range = |(first, last): &(Dot, u64)| 0 < first.counter && first.counter <= *last;
         let is_apart = |((first, last), (next, _)): (&(Dot, u64), &(Dot, u64))| {
@@ -149,7 +151,7 @@ impl VersionVector {
 }
 
 impl Dot {
-    /// The dot of the same actor with this number.
+    /// Returns the dot with the same actor and the given `counter`.
     fn at(self, counter: u64) -> Dot {
         Dot { counter, ..self }
     }
@@ -179,7 +181,8 @@ impl fmt::Display for Dot {
     }
 }
 
-/// Writes `{n0:3 n1:5-6}` for the events 1 to 3 of n0, 5 and 6 of n1.
+/// Prints the vector. For example, `{n0:3 n1:5-6}` means writes 1 to 3 of n0, and writes 5 and 6 of
+/// n1.
 impl fmt::Display for VersionVector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let range = |(first, last): &(Dot, u64)| match first.counter {

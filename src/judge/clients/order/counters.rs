@@ -4,8 +4,9 @@ use super::super::counter::number;
 use super::{Action, Order};
 
 impl Order {
-    /// Whether the counter is already greater than the answer of a pending read. If no add is
-    /// negative, the counter cannot decrease, so the current order cannot succeed.
+    /// Whether the counter is already greater than the value that a pending read returns. If no add
+    /// is negative, the counter never decreases. The order of operations being tried can then never
+    /// explain that read.
     pub(super) fn has_passed_a_read(&self) -> bool {
         if !self.adds_numbers || self.subtracts {
             return false;

@@ -25,12 +25,12 @@ use alloc::{
 
 pub(super) type Id = u64;
 
-/// The maximum number of steps queued behind one pending operation. Beyond it, the operation counts
-/// as unanswered.
+/// If more steps than this queue behind a pending operation, the search stops waiting and treats
+/// that operation as unanswered.
 const MOST_WAITING: usize = 4096;
 
-/// The maximum number of configurations to try since the last read that overlapped no write. If the
-/// search needs more, the verdict for this key is inconclusive.
+/// The most search states to try. The count restarts at each read that overlaps no write. If the
+/// search needs more states, the verdict for this key is inconclusive.
 const MOST_TRIED: usize = 2_000_000;
 
 /// A placeholder for all values that no read returns, so that the search treats them as one.
@@ -55,8 +55,8 @@ pub(super) enum Outcome {
 
 #[derive(Debug)]
 pub(super) enum End {
-    /// No order of operations explains one operation. The fields are that operation's line, its
-    /// action, and some of the values that the key could have had.
+    /// The history is not linearizable: no order explains one operation. The fields are its line,
+    /// its action, and some of the values that the key could have had at that point.
     NoOrder(u64, Action, Vec<Vec<Name>>),
     TooMany,
     /// An answer came after its operation was counted as unanswered (see [`MOST_WAITING`]).
@@ -72,7 +72,7 @@ struct Operation {
 }
 
 impl Operation {
-    /// The values that the key must hold when this operation takes effect.
+    /// The values that the key must have just before this operation takes effect.
     fn wants(&self) -> &[Name] {
         match &self.action {
             Some(Action::Read(values)) => values,
@@ -92,11 +92,11 @@ enum Step {
 struct Configuration {
     /// The values of the key, in ascending order.
     values: Vec<Name>,
-    /// The open operations that have taken effect, in ascending order.
+    /// The pending operations that have already taken effect, in ascending order.
     done: Vec<Id>,
 }
 
-/// A backtracking point: a return at which several writes could take effect next.
+/// A backtracking point: an operation returns, and several writes could take effect next.
 #[derive(Debug)]
 struct Choice {
     place: usize,
@@ -112,7 +112,7 @@ pub(super) struct Order {
     next: Id,
     /// The calls and returns since the last read that overlapped no write.
     taken: Vec<Step>,
-    /// How many steps of `taken` the current order has processed.
+    /// The search's current position, as an index into `taken`.
     place: usize,
     configuration: Configuration,
     choices: Vec<Choice>,
@@ -124,7 +124,7 @@ pub(super) struct Order {
     reads: BTreeSet<Id>,
     /// The pending writes that will be acknowledged.
     writes: BTreeSet<Id>,
-    /// The unanswered writes, which may or may not take effect, by the value that they add.
+    /// The unanswered writes, grouped by the value that they add. Each may or may not take effect.
     maybes: BTreeMap<Option<Name>, BTreeSet<Id>>,
     /// The pending reads that have overlapped no write so far.
     alone: BTreeSet<Id>,
@@ -231,8 +231,8 @@ impl Order {
         Ok(())
     }
 
-    /// Applies one pending write so that operation `id` may be able to return. Backtracks if no
-    /// write is left to try.
+    /// Applies one pending write, as a step towards explaining the answer of operation `id`.
+    /// Backtracks if no write is left to try.
     fn let_return(&mut self, id: Id) -> Result<(), End> {
         if self.place >= self.furthest.0 {
             if self.place > self.furthest.0 {
@@ -316,7 +316,7 @@ impl Order {
         });
     }
 
-    /// Linearizes each pending read that matches the current values. This rules out no valid order.
+    /// Linearizes each pending read that matches the current values. Doing so early is always safe.
     fn read(&mut self) {
         let configuration = &mut self.configuration;
         for id in &self.reads {
@@ -423,15 +423,15 @@ impl Order {
         }
     }
 
-    /// Drops the processed history when backtracking into it can no longer help. That is the case
-    /// when a read returns, and neither this read nor any pending read has overlapped a write.
-    /// Every valid order then leads to the current configuration.
+    /// Drops the processed history when a read returns, provided that no write has overlapped this
+    /// read or any pending read. Every valid order then leads to the current search state, so
+    /// backtracking into the dropped history could not help.
     fn forget(&mut self, step: Step) {
         let has_writes = !self.writes.is_empty() || !self.maybes.is_empty();
         match step {
             Step::Call(_) if has_writes => self.alone.clear(),
             Step::Call(id) if self.reads.contains(&id) => _ = self.alone.insert(id),
-            // Any pending read that is not in `alone` could still force backtracking.
+            // Keep the history if a pending read has overlapped a write: it may force backtracking.
             Step::Return(id) if self.alone.remove(&id) && self.alone.len() == self.reads.len() => {
                 for step in core::mem::take(&mut self.taken) {
                     let (Step::Call(id) | Step::Return(id)) = step;

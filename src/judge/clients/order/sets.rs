@@ -5,12 +5,12 @@ use super::{Action, Effect, Id, Name, Order};
 use alloc::vec::Vec;
 
 impl Order {
-    /// The writes that may take effect next, so that operation `id` can return. The most promising
+    /// Returns the writes to try next, so that operation `id` can return. The most promising write
     /// comes last.
     ///
-    /// The candidates are the writes to the element that `id` itself writes. Each pending read adds
-    /// the writes to one more element: the first on which the read's answer differs from the
-    /// current set. All other writes can be applied later.
+    /// Only the writes to a few elements are candidates; all other writes can be applied later. One
+    /// such element is the element that `id` writes. Each pending read contributes one more: the
+    /// first element on which its answer differs from the current set.
     pub(super) fn candidates_of_set(&self, id: Id) -> Vec<Id> {
         let is_open = |id: &&Id| self.configuration.done.binary_search(id).is_err();
         let acknowledged = |element: &Name| -> Vec<Id> {

@@ -28,8 +28,8 @@ impl Place {
 }
 
 impl Base {
-    /// Where to store a copy of `key` that was sent for the owner `home`; `None` if this node must
-    /// refuse it.
+    /// Returns where to store a received copy of `key`, or `None` if this node must refuse the
+    /// copy. If this node acts as a fallback, `home` is the owner that it replaces.
     pub(crate) fn place(&self, key: &Key, home: Option<NodeId>) -> Option<Place> {
         if self.owns(key) {
             return Some(Place::Own);
@@ -54,8 +54,8 @@ impl Base {
         Some(object)
     }
 
-    /// Merges `object` into the copy of `key` at `place`. A peer can ask for more durability than
-    /// this node is configured for, but not for less.
+    /// Merges `object` into the copy of `key` at `place`. The write uses the safer of `durability`
+    /// and this node's configured durability.
     pub(crate) fn merge(
         &mut self,
         place: Place,
@@ -69,8 +69,8 @@ impl Base {
             return self.save(place, key, wrong, durability);
         }
         let merged = match copy {
-            // The copy already includes the object, but it may exist only in the write buffer. The
-            // sender asks for durability, so write the copy again.
+            // The copy already includes the object, but the copy may not have reached the disk yet.
+            // The sender needs a durable write, so write the copy again.
             Some(copy) if copy.includes(object) && durability < self.usual_durability() => copy,
             Some(copy) if copy.includes(object) => return,
             Some(copy) => copy.merge(object),
@@ -117,7 +117,8 @@ impl Base {
         self.store.remove(&place.name(key), durability);
     }
 
-    /// Call before writing a hint for `home`. The first hint starts the handoff timer.
+    /// Prepares to store a hint for the owner `home`. Starts the handoff timer if this is the first
+    /// hint for that owner. Call this before writing the hint.
     fn keep_hint(&mut self, home: NodeId) {
         self.note(Note::KeptHint(home));
         if self.config.settings().handoff && self.hints_of(home).next().is_none() {
@@ -125,7 +126,7 @@ impl Base {
         }
     }
 
-    /// The hints kept for `home`, in the order of their keys.
+    /// Returns the hints that this node stores for the owner `home`, sorted by key.
     pub(crate) fn hints_of(&self, home: NodeId) -> impl Iterator<Item = (Key, Object)> + '_ {
         let first = RecordKey::Hint { home, key: Key::default() };
         records_from(&self.store, first).map_while(move |record| match record {

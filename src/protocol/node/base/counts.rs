@@ -1,6 +1,6 @@
-//! Decides which of this node's copies count towards a read quorum. After a lost disk or a layout
-//! change, a node refills: it fetches its data from other nodes. Until then some copies do not
-//! count, because an answer from them could hide an acknowledged put.
+//! Decides which of this node's copies count towards a read quorum. After a disk loss or a layout
+//! change, a node refills: it fetches its data from other nodes. Until the refill is complete, some
+//! copies do not count, because they may lack an acknowledged put.
 
 use super::Base;
 use crate::door::{Delay, Timer};
@@ -10,18 +10,19 @@ use crate::ring::Position;
 use crate::store::{Missing, Record, RecordKey, Refill};
 
 impl Base {
-    /// The progress of this node's refill; `None` if all of its copies count towards read quorums.
+    /// Returns the node's progress in fetching its data from other owners. Returns `None` if the
+    /// node lacks no data, so that all its copies count towards read quorums.
     pub(crate) fn refill(&self) -> Option<Refill> {
         let Some(Record::Refill(refill)) = self.store.get(&RecordKey::Refill) else { return None };
         Some(refill)
     }
 
-    /// Whether this node's copy of `key` counts towards a read quorum. If this node is only a
-    /// fallback for `key`, the result is always true, and its hints count as a fallback's answer.
+    /// Whether this node's copy of `key` counts towards a read quorum. Always true if this node
+    /// does not own `key`: it then answers as a fallback, from its hints.
     pub(crate) fn copy_counts(&self, key: &Key) -> bool {
         let Some(refill) = self.refill() else { return true };
-        // While gets still use the old layout, they also use the old R. So an old owner's copy
-        // still counts, even if the change alters N, R or W.
+        // Suppose that a layout change alters N, R or W. Gets that still read the old layout also
+        // use the old R, so an old owner's copy still counts for these gets.
         let is_of_old_layout = || {
             let list = self.rings.current.preference_list(key);
             !self.rings.reads_next && list.contains_primary(self.id)
@@ -32,12 +33,14 @@ impl Base {
             || self.has_merged_enough(&refill, Position::of(&key.0))
     }
 
-    /// Whether the refill is complete for the keys at `position`, which this node owns.
+    /// Whether this node has fetched all the data that it needs for its keys at `position`.
     ///
-    /// The refill is complete when the node has merged the copies of all other owners. Keys that
-    /// the node already owns in the current layout need no refill, unless the node is refilling
-    /// everything. They do need one if N, R or W change and the node also owns them in the next
-    /// layout.
+    /// Normally the node must have merged the copies of all other owners. But it need not fetch
+    /// keys that it owned before the layout change, with two exceptions:
+    ///
+    /// 1. The node is fetching everything, as after a disk loss.
+    ///
+    /// 2. N, R or W change, and the node also owns the keys in the next layout.
     pub(crate) fn has_merged_enough(&self, refill: &Refill, position: Position) -> bool {
         let current = self.rings.current.preference_list_at(position);
         let fetches_again = self.rings.resizes
@@ -56,20 +59,22 @@ impl Base {
         lists.all(|list| list.primaries().iter().all(has_it))
     }
 
-    /// Whether this node is refilling and still has to merge `peer`'s copies.
+    /// Whether this node is fetching its data from other owners and still needs the copies of
+    /// `peer`.
     pub(crate) fn must_fetch_from(&self, peer: NodeId) -> bool {
         !self.rings.down.contains(&peer)
             && self.refill().is_some_and(|refill| !refill.merged.contains(&peer))
     }
 
-    /// Whether this node is refilling all of its copies, as after a lost disk. Its layout may be
-    /// out of date too.
+    /// Whether this node must fetch all its data from other owners, as after a disk loss. Such a
+    /// node may also have an outdated layout.
     pub(crate) fn has_lost_its_disk(&self) -> bool {
         self.refill().is_some_and(|refill| refill.missing == Missing::All)
     }
 
-    /// Whether this node starts exchanges with `peer`. For anti-entropy, the node with the lower id
-    /// starts. A node that must refill from `peer` starts regardless of the ids.
+    /// Whether this node initiates anti-entropy or data fetching with `peer`. In anti-entropy, the
+    /// node with the lower id initiates. A node that must fetch its data from `peer` always
+    /// initiates.
     pub(crate) fn exchanges_with(&self, peer: NodeId) -> bool {
         let begins = self.config.settings().anti_entropy && self.id < peer;
         self.rings.contains(peer) && (begins || self.must_fetch_from(peer))

@@ -1,5 +1,5 @@
-//! The indexes of a node: Merkle trees (paper §4.7) and the list of tombstones that it is to
-//! remove. Every write of an object updates both, in the same atomic step.
+//! The indexes of a node: Merkle trees (paper §4.7) and the list of tombstones that the node must
+//! garbage-collect. Every write of an object updates both, in the same atomic step.
 //!
 //! A *sweep* rebuilds the indexes. It runs when the configuration or the ranges of the ring have
 //! changed, and after a crash that may have lost buffered writes. Each step handles one batch of
@@ -23,11 +23,11 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Sweep {
-    /// The next record that the sweep visits. The sweep first removes write counters, then removes
-    /// index entries, and finally indexes the objects.
+    /// The next record that the index rebuild visits. The rebuild first removes the write counters,
+    /// then removes the old index entries, and finally indexes the objects.
     next: RecordKey,
-    /// Keys that were written before the sweep reached them. The put has already replaced the key's
-    /// old write counter, so the sweep must keep the new counter.
+    /// The keys that got a put before the scan reached their write counters. That put has already
+    /// replaced the old counter, so the scan must not remove the new one.
     renewed: BTreeSet<Key>,
 }
 
@@ -65,8 +65,8 @@ impl Base {
         }
     }
 
-    /// Adds the key to the tombstone index if its object has only tombstones and this node is the
-    /// key's reaper (its first owner). Otherwise removes the key from that index.
+    /// Updates the index of tombstones to remove. A key belongs in the index if its object has only
+    /// tombstones and this node is the key's first owner.
     pub(crate) fn index_tombstone(
         &mut self,
         key: &Key,
@@ -85,12 +85,13 @@ impl Base {
         }
     }
 
-    /// The node that removes the key's tombstones: its first owner.
+    /// Returns the node that is responsible for removing the key's tombstones: the key's first
+    /// owner.
     pub(crate) fn reaper(&self, key: &Key) -> Option<NodeId> {
         self.rings.current.preference_list(key).primaries().first().copied()
     }
 
-    /// The keys in the tombstone index that follow a given key.
+    /// Returns the keys in the tombstone index that sort after `after`.
     pub(crate) fn tombstones_after<'a>(
         &'a self,
         after: Option<&'a Key>,
@@ -103,22 +104,24 @@ impl Base {
         keys.filter(move |key| Some(key) != after)
     }
 
-    /// Rebuilds the indexes that the configuration needs, and removes any other index (museum bug
-    /// G2).
+    /// Rebuilds the indexes that the configuration needs. Also removes all other indexes, which
+    /// would otherwise become outdated (museum bug G2).
     pub(crate) fn rebuild_indexes(&mut self) {
         self.sweep_from(first_index());
     }
 
-    /// Removes the keys' write counters and rebuilds the indexes, after a crash that may have lost
-    /// buffered writes. Neither can be trusted: an index entry may describe a lost object, and a
-    /// counter may be lower than dots that the node has already sent. A put to a key without a
-    /// counter starts a new epoch, so no dot is reused (museum bug A2).
+    /// Removes the per-key write counters and rebuilds the indexes, after a crash that may have
+    /// lost buffered writes.
+    ///
+    /// An index entry may describe an object that was lost. A counter may have gone back, and would
+    /// then reuse a write id (a dot; museum bug A2). Without a counter, the next put starts a new
+    /// epoch, which gives it unused ids.
     pub(crate) fn forget_counters_and_indexes(&mut self) {
         self.sweep_from(RecordKey::Counter(Key::default()));
     }
 
     fn sweep_from(&mut self, next: RecordKey) {
-        // If an unfinished sweep was still removing counters, continue that work.
+        // If an earlier rebuild was still removing write counters, continue from where it stopped.
         let (next, renewed) = match self.sweep.take() {
             Some(Sweep { next: counter @ RecordKey::Counter(_), renewed }) => (counter, renewed),
             _ => (next, BTreeSet::new()),
@@ -146,7 +149,8 @@ impl Base {
         }
     }
 
-    /// Sweeps one batch. Returns whether the sweep is finished.
+    /// Processes one batch of records of the index rebuild. Returns whether the rebuild is
+    /// finished.
     fn sweep_batch(&mut self) -> bool {
         let Some(mut sweep) = self.sweep.take() else { return true };
         for _ in 0..self.config.batch(limits::SWEEP_BATCH) {
@@ -159,7 +163,8 @@ impl Base {
         false
     }
 
-    /// Sweeps the first record at or after `at`. Returns where to continue, or `None` at the end.
+    /// Does the index rebuild's work for the first record at or after `at`. Returns where to
+    /// continue, or `None` at the end.
     fn sweep_one(&mut self, at: &RecordKey, renewed: &BTreeSet<Key>) -> Option<RecordKey> {
         let found = first_from(&self.store, at.clone());
         match (at, found) {
@@ -184,24 +189,24 @@ impl Base {
         }
     }
 
-    /// Removes the key's counter if the sweep has not reached it yet, so that a put cannot continue
-    /// a stale counter.
+    /// Removes the key's write counter now, if the background scan after a crash has not removed it
+    /// yet. Otherwise a put could continue from an outdated counter.
     pub(crate) fn distrust_counter(&mut self, key: &Key) {
         let Some(sweep) = &mut self.sweep else { return };
         let is_left = matches!(&sweep.next, RecordKey::Counter(next) if next <= key);
         if !is_left || sweep.renewed.contains(key) {
             return;
         }
-        // The set `renewed` has a size limit. If the key does not fit, each put to the key starts a
-        // new epoch until the sweep reaches the key.
+        // Remember the key, so that its new counter is kept. If the set is full, every put to the
+        // key removes the counter again, until the background scan has passed the key.
         if sweep.renewed.len() < limits::MAX_RENEWED {
             sweep.renewed.insert(key.clone());
         }
         self.store.remove(&RecordKey::Counter(key.clone()), Durability::Durable);
     }
 
-    /// Whether the sweep is still removing index entries. Writes then skip indexing, because the
-    /// sweep indexes all objects afterwards.
+    /// Whether an index rebuild is still removing old entries. If so, writes need not update the
+    /// indexes, because the rebuild indexes all objects afterwards.
     fn removes_indexes(&self) -> bool {
         self.sweep.as_ref().is_some_and(|sweep| !matches!(sweep.next, RecordKey::Object(_)))
     }

@@ -1,4 +1,5 @@
-//! Decides whether a request has its quorum: the cluster's R or W, or the request's own level.
+//! Decides whether a request has reached its quorum. The quorum is the cluster's R or W, unless the
+//! request has its own consistency level.
 
 use super::Base;
 use crate::ids::{Key, NodeId};
@@ -6,19 +7,19 @@ use crate::level::{Demand, Level, Quorum};
 use crate::quorum::{Score, Standing, Tally};
 use alloc::vec::Vec;
 
-/// Whether a request reads or writes. This decides in which layouts the request's consistency level
-/// must be met.
+/// Whether a request reads or writes. While the layout changes, a write needs a quorum in the old
+/// and the new layout, but a read needs a quorum in only one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// A get must meet its level only in the layout that reads currently use.
+    /// The request needs a quorum in one layout: the one that gets currently read from.
     Read,
-    /// The level must be met in every layout in use: the old and the new one during a change.
+    /// The request needs a quorum in every layout in use. While data moves, there are two.
     Write,
 }
 
 impl Base {
-    /// Returns how close a request is to its quorum. A consistency level can set several
-    /// conditions; the result is the score of the condition that is furthest from being met.
+    /// Returns how close a request is to its quorum. If its consistency level has several
+    /// conditions, the result describes the condition that is furthest from being met.
     pub(crate) fn score(&self, tally: &Tally, key: &Key, quorum: Quorum, access: Access) -> Score {
         let Some(level) = quorum.level() else { return tally.score() };
         let usual = level.replicas.is_none().then(|| tally.score());
@@ -29,9 +30,9 @@ impl Base {
         scores.max_by_key(distance).unwrap_or(tally.score())
     }
 
-    /// Whether the request's consistency level can be met if all asked nodes answer. It cannot be
-    /// met in two cases: the key has too few owners, or the level counts only owners and too many
-    /// of them were replaced by fallbacks.
+    /// Whether the request would meet its consistency level if all asked nodes answered. This is
+    /// false if the key has too few owners. It is also false if the level needs answers from
+    /// owners, and fallbacks have replaced too many owners.
     pub(crate) fn can_meet(&self, key: &Key, quorum: Quorum, access: Access) -> bool {
         let Some(level) = quorum.level() else { return true };
         let asked = match access {

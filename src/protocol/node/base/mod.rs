@@ -1,6 +1,6 @@
-//! The state and helpers that all parts of a node share: the node's identity, its layouts, its
-//! disk, and the effects of the current step. Requests, hints, anti-entropy, refill, tombstone
-//! removal and layout changes all call this layer, but never call each other.
+//! The state and helpers that all parts of a node share: its identity, layouts and disk, and the
+//! effects of the current input. The other modules of the node (requests, hints, anti-entropy and
+//! so on) call this module, but never call each other.
 
 mod copies;
 mod counts;
@@ -25,8 +25,8 @@ use alloc::sync::Arc;
 use indexes::Sweep;
 use serde::Serialize;
 
-/// An owned copy of this layer's in-memory state. It has the same fields as the borrowed form that
-/// [`Base::volatile`] returns.
+/// The in-memory fields of `Base` as owned values, for decoding. [`Base::volatile`] returns the
+/// same fields as references.
 pub(crate) type Volatile = (NodeId, Option<Incarnation>, BTreeSet<NodeId>, Option<Sweep>);
 
 /// The state that all mechanisms of a node share.
@@ -36,12 +36,13 @@ pub(crate) struct Base<S: ?Sized = dyn Store> {
     pub(crate) id: NodeId,
     /// The incarnation of this node; `None` until the node is started.
     pub(crate) incarnation: Option<Incarnation>,
-    /// Suspected peers: they missed a timeout and have been silent since (paper §4.8.3).
+    /// The peers that seem to be down: they missed a timeout and have sent nothing since (paper
+    /// §4.8.3).
     pub(crate) suspects: BTreeSet<NodeId>,
     pub(crate) sweep: Option<Sweep>,
     /// The layouts that this node uses. They are computed from `config` and `store`.
     pub(crate) rings: Rings,
-    /// The effects of the current step so far; empty between steps.
+    /// The effects that the current input has produced so far. Empty between inputs.
     effects: Effects,
     pub(crate) store: S,
 }
@@ -57,7 +58,7 @@ impl<S: Store> Base<S> {
         Base { config, id, incarnation, suspects, sweep, rings, effects, store }
     }
 
-    /// Restores the layer from its volatile state and its store.
+    /// Rebuilds a `Base` from a snapshot of its in-memory state and from its store.
     pub(crate) fn recall(config: Arc<Config>, store: S, volatile: Volatile) -> Base<S> {
         let (id, incarnation, suspects, sweep) = volatile;
         Base { incarnation, suspects, sweep, ..Base::new(config, id, store) }
@@ -85,7 +86,7 @@ impl Base {
         self.rings.membership.as_ref()
     }
 
-    /// Whether a crash may lose writes of clients' data.
+    /// Whether the node buffers writes of client data, so that a crash may lose them.
     pub(crate) fn buffers(&self) -> bool {
         self.config.settings().durability != DurabilityMode::Durable
     }
@@ -122,11 +123,11 @@ impl Base {
     }
 }
 
-/// The effects of the current step. [`Base::finish`] returns them.
+/// Methods that collect the effects of the current input. [`Base::finish`] returns these effects.
 impl<S: ?Sized> Base<S> {
     pub(crate) fn send(&mut self, to: NodeId, message: impl Into<Message>) {
-        // `finish` fills in the message's view later, because this step may still change the
-        // layout.
+        // Use a placeholder for the view, which identifies the sender's layouts. The current input
+        // may still change the layouts, so `finish` fills in the real view.
         let (view, message) = (View::default(), message.into());
         self.effects.0.push(Effect::Send { to, view, message });
     }
@@ -151,8 +152,8 @@ impl<S: ?Sized> Base<S> {
         self.note(Note::Ignored(why));
     }
 
-    /// Ends the step and returns its effects. Sets the view of every outgoing message to the
-    /// layouts that the node uses after the step.
+    /// Finishes handling the current input, and returns its effects. Labels each outgoing message
+    /// with the layouts that the node uses now.
     pub(crate) fn finish(&mut self) -> Effects {
         let mut effects = core::mem::take(&mut self.effects);
         for effect in &mut effects.0 {

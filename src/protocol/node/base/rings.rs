@@ -10,14 +10,14 @@ use crate::ring::{Layout, Position, PreferenceList, Replication, Ring};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
-/// The rings of the live layouts, and facts derived from them.
+/// The hash rings of the layouts in use, and values computed from them.
 #[derive(Clone, Debug)]
 pub(crate) struct Rings {
     /// The cluster's layouts as this node knows them; `None` if the cluster was configured without
     /// a layout.
     pub(crate) membership: Option<Arc<Membership>>,
     pub(crate) view: View,
-    /// The present layout; the old one while data moves.
+    /// The ring of the current layout. While data moves, this is the old layout.
     pub(crate) current: Arc<Ring>,
     next: Option<Arc<Ring>>,
     /// Whether the current and the next ring have the same range boundaries. Cached, because the
@@ -27,13 +27,12 @@ pub(crate) struct Rings {
     pub(crate) resizes: bool,
     /// Whether gets read from the owners in the next layout.
     pub(crate) reads_next: bool,
-    /// Nodes that the change under way does not wait for.
+    /// The nodes that an operator has declared down. The layout change does not wait for them.
     pub(crate) down: BTreeSet<NodeId>,
-    /// Nodes that the change under way waits for; empty if there is no change.
+    /// The nodes that must confirm each stage of the layout change. Empty if there is no change.
     pub(crate) awaited: BTreeSet<NodeId>,
-    /// The nodes that share a key with this node, in the current or the next layout. Cached,
-    /// because computing the set walks the whole ring, and the node needs it whenever it raises its
-    /// rollback counters.
+    /// The nodes that share a key with this node, in the current or the next layout. The set is
+    /// cached, because it is needed often and computing it walks the whole ring.
     pub(crate) neighbours: Arc<BTreeSet<NodeId>>,
 }
 
@@ -86,9 +85,9 @@ impl Rings {
         if self.reads_next { self.target() } else { &self.current }
     }
 
-    /// Whether a get may count a copy that a replica sent while it used the layouts `view`. If N, R
-    /// or W have ever changed, `view` must equal this node's view, because a copy from a different
-    /// view may be too old for the current R.
+    /// Whether a get may count a replica's answer that was sent under the layouts `view`. Any view
+    /// is accepted if N, R and W have never changed. Otherwise `view` must equal this node's view,
+    /// because an answer from another view may be too old for the current R.
     pub(crate) fn counts_copies_of(&self, view: View) -> bool {
         view == self.view || self.target().replication.is_none()
     }
@@ -129,8 +128,8 @@ impl Rings {
         self.live().any(|ring| ring.contains(node))
     }
 
-    /// Whether the layout is the same as in `before`, but has a higher version. This happens when a
-    /// proposed change is withdrawn.
+    /// Whether a proposed layout change was withdrawn since `before`. In that case the layout is
+    /// unchanged, but its version is higher.
     pub(crate) fn is_of_the_layout_of(&self, before: &Rings) -> bool {
         let (Some(mine), Some(other)) = (&self.membership, &before.membership) else {
             return false;
@@ -138,8 +137,8 @@ impl Rings {
         mine.version() > other.version() && mine.current() == other.current()
     }
 
-    /// Whether the cluster has more than N nodes, so that keys have fallbacks. Without fallbacks, a
-    /// request has no other node to go to when an owner is suspected.
+    /// Whether the cluster has more than N nodes. Only then are there fallbacks, which can replace
+    /// an owner that seems to be down.
     pub(crate) fn have_fallbacks(&self) -> bool {
         self.live().any(|ring| ring.members() > usize::from(ring.n()))
     }
@@ -160,9 +159,10 @@ fn resizes(config: &Config, membership: &Membership) -> bool {
     membership.change().is_some_and(|change| of(&change.layout) != of(membership.current()))
 }
 
-/// Returns the nodes that operators have declared down, so that the layout change does not wait for
-/// them. If too many are declared down, returns the empty set, and the change waits for every
-/// member. This can happen when two operators each declare the maximum number.
+/// Returns the nodes that the layout change skips, because operators have declared them down.
+///
+/// Two operators on different nodes can together declare more nodes down than is safe. The result
+/// is then empty, and the change waits for every member.
 fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> BTreeSet<NodeId> {
     let waits_for_all = config.policy().has(Wrong::DeclaredDownAwaited);
     match !waits_for_all && suffice(config, membership, current) {
@@ -174,8 +174,8 @@ fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> B
 /// Whether a layout change can finish without the nodes that were declared down. For each key:
 ///
 /// - Fewer than W current owners may be down, so that every acknowledged put can be handed over.
-/// - Fewer than W next owners may be down. A node that owns the key in both layouts does not fetch
-///   it, and N-W such nodes may lack a put.
+/// - Fewer than W next owners may be down, so that some running owner has each put. Up to N-W next
+///   owners may lack the put, because a node that already owns the key does not fetch it.
 /// - If N, R or W change, both numbers must also be below R, because the down nodes keep using the
 ///   old quorums.
 pub(crate) fn suffice(config: &Config, membership: &Membership, current: &Ring) -> bool {

@@ -53,15 +53,15 @@ impl Base {
         targets
     }
 
-    /// Returns the key's owners, as one set for each layout in use. A put needs W nodes of each
-    /// set.
+    /// Returns the key's owners, as one set for each layout in use. A put needs W acknowledgements
+    /// from each set.
     pub(crate) fn quorums(&self, key: &Key) -> Vec<BTreeSet<NodeId>> {
         let owners = self.rings.lists(key).map(|list| list.primaries().iter().copied().collect());
         put_quorums(self.policy(), owners.collect(), &self.suspects)
     }
 
-    /// Returns the key's owners in each layout, but only while two layouts are in use. With one
-    /// layout, returns an empty list, which tells the tally to count every node that was asked.
+    /// Returns the key's owners in the old and in the new layout while data moves. Otherwise
+    /// returns an empty list, which means that all answers count towards a single quorum.
     pub(crate) fn several_quorums(&self, key: &Key) -> Vec<BTreeSet<NodeId>> {
         if self.rings.live().count() > 1 { self.quorums(key) } else { Vec::new() }
     }
@@ -82,8 +82,8 @@ impl Base {
         let mut stand_ins = list.stand_ins(is_up);
         // A leaving node does not serve as a fallback.
         stand_ins.retain(|(node, _)| self.rings.target().contains(*node));
-        // An owner and its fallback count as one replica, so ask a suspected owner only if no
-        // fallback replaces it.
+        // Ask a suspected owner only if no fallback replaces it. Asking both would not help,
+        // because an owner and its fallback count as one replica.
         let has_none =
             |&&node: &&NodeId| !is_up(node) && stand_ins.iter().all(|(_, home)| *home != node);
         let down: Vec<Target> = list.primaries().iter().filter(has_none).map(primary).collect();
@@ -92,9 +92,11 @@ impl Base {
         up.chain(stand_ins).chain(down).take(n).collect()
     }
 
-    /// Marks the nodes in `tally` that have not answered as suspects. If `key` is given, the quorum
-    /// is sloppy, and the function also picks a healthy fallback for each missing owner. It adds
-    /// these fallbacks to the tally and returns them, so that the caller can ask them.
+    /// Handles a request's timeout: suspects the nodes in `tally` that have not answered.
+    ///
+    /// For a sloppy quorum the caller passes `key`. The function then picks a healthy fallback for
+    /// each missing owner, and adds it to the tally. It returns these fallbacks for the caller to
+    /// ask.
     pub(crate) fn turn_to_others(&mut self, tally: &mut Tally, key: Option<&Key>) -> Vec<Target> {
         let silent: Vec<NodeId> = tally.silent().collect();
         self.suspect(silent.iter().copied());
@@ -115,7 +117,8 @@ impl Base {
             !tally.was_asked(*node) && !self.suspects.contains(node) && !primaries.contains(node)
         };
         let fallbacks = self.rings.target().preference_list(key).all();
-        // `zip` stops after the last missing owner, so the lazy walk for fallbacks stops there too.
+        // Fallbacks are found lazily by walking the ring. `zip` ends that walk as soon as every
+        // missing owner has one.
         let others = homes.zip(fallbacks.filter(free));
         let others: Vec<Target> =
             others.map(|(&home, node)| Target { node, home: Some(home) }).collect();
@@ -123,7 +126,7 @@ impl Base {
         others
     }
 
-    /// Remembers that `nodes` did not answer in time (paper §4.8.3).
+    /// Suspects `nodes` to be down, because they did not answer in time (paper §4.8.3).
     pub(crate) fn suspect(&mut self, nodes: impl IntoIterator<Item = NodeId>) {
         for node in nodes {
             if node == self.id || self.suspects.contains(&node) {
@@ -137,8 +140,8 @@ impl Base {
         }
     }
 
-    /// Records that the failure detector suspects `node`. A request timeout creates suspects only
-    /// in a cluster with fallbacks. This function always does, so that an operator can see which
+    /// Marks `node` as suspected, because the failure detector has reported it. Unlike a request
+    /// timeout, this also applies in a cluster without fallbacks, so that an operator can see which
     /// nodes are unreachable.
     pub(crate) fn detected(&mut self, node: NodeId) {
         if node == self.id || !self.rings.contains(node) || !self.suspects.insert(node) {
@@ -155,8 +158,8 @@ impl Base {
         }
     }
 
-    /// Ends the suspicion after the retry delay: `node` counts as healthy until it misses another
-    /// timeout.
+    /// Stops suspecting `node` when the retry delay has passed. The node then counts as healthy
+    /// until it misses another timeout.
     pub(crate) fn retry(&mut self, node: NodeId) {
         if !self.clear_suspicion(node) {
             self.ignore(Ignored::Stale);

@@ -1,5 +1,5 @@
-//! The commands of operators. An operator stages a plan on one node, step by step, and commits it
-//! there.
+//! Handles operators' commands. An operator builds a plan for a layout change on one node, step by
+//! step, and then commits the plan on that node.
 
 use crate::door::Ignored;
 use crate::ids::NodeId;
@@ -17,8 +17,8 @@ pub(crate) fn staged(base: &Base) -> Vec<Step> {
     }
 }
 
-/// Validates a command, and returns the membership after it; `None` if it only changes the staged
-/// plan.
+/// Validates an operator's command, and returns the membership that would result. Returns `None` if
+/// the command changes only the operator's uncommitted plan.
 pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>, CommandError> {
     let membership = base.membership().ok_or(CommandError::NoLayout)?;
     if !membership.current().has(base.id) {
@@ -57,8 +57,8 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
     }
 }
 
-/// Returns the membership in which the staged `steps` are proposed as the next layout. Fails unless
-/// that layout has the `hash` that the operator has reviewed.
+/// Applies the plan's `steps` to the current layout, and returns a membership that proposes the
+/// result. Fails unless the result has the `hash` that the operator has reviewed.
 fn commit(
     membership: &Membership,
     steps: &[Step],
@@ -91,8 +91,8 @@ fn declare_down(
     if !membership.has(node) || base.rings.down.contains(&node) {
         return Err(CommandError::NotAwaited(node));
     }
-    // Do not skip a joining node at this stage. It may have an old disk, with copies that the
-    // cluster has removed since.
+    // A joining node cannot be declared down before data moves. It could otherwise join with an old
+    // disk, which may contain values that the cluster has since deleted.
     if base.rings.view.phase == Phase::Settled && !membership.current().has(node) {
         return Err(CommandError::Newcomer(node));
     }
@@ -118,9 +118,8 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
     None
 }
 
-/// Removes the staged plan when the cluster has chosen the plan's layout and can no longer withdraw
-/// it. If the cluster chose a different plan, the staged plan stays, so that the operator can
-/// review it.
+/// Removes the operator's stored plan once the cluster has irrevocably chosen its layout. If the
+/// cluster chose a competing plan, this plan is kept for the operator to review.
 pub(crate) fn forget_decided_plan(base: &mut Base) {
     let staged = staged(base);
     let Some(membership) = base.membership().filter(|_| !staged.is_empty()) else { return };

@@ -1,10 +1,10 @@
 //! Cleanup after a layout change: copies of keys that this node no longer owns, and hints for nodes
 //! that no longer own the key. The node scans its records in batches.
 //!
-//! When a change has ended, the new owners hold all their keys, so an old owner removes its copy.
-//! It keeps the copy as a hint for owners that were declared down. A hint whose home no longer owns
-//! the key goes to all of the key's owners. A leaving node hands off its hints before the change
-//! continues.
+//! When a change has ended, the new owners have all their keys, so an old owner removes its copy.
+//! If a new owner was declared down, the old owner first stores the copy as a hint for it. A hint
+//! for a node that no longer owns the key goes to all of the key's owners instead. A leaving node
+//! hands off its hints before the change continues.
 
 use super::Change;
 use crate::door::{Delay, Note, Timer};
@@ -48,9 +48,9 @@ impl Change {
         true
     }
 
-    /// Runs the rest of the cleanup immediately. A node that was declared down may learn of the
-    /// next layout before its cleanup is done. That layout may give the node an old key back, so
-    /// the node must remove its outdated copy first.
+    /// Finishes the cleanup of the previous layout change immediately. This is needed on a node
+    /// that was declared down, because the next change does not wait for its cleanup. If that
+    /// change gives an old key back to the node, the outdated copy must already be gone.
     pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
         while let Some(first) = self.settling.take() {
             for key in self.settle_batch(base, &first, &is_being_put) {
@@ -87,8 +87,8 @@ impl Change {
     }
 }
 
-/// Returns the record at which the cleanup scan starts. After a layout change has ended, it starts
-/// at the objects. On a leaving node, while data moves, it starts at the hints.
+/// Returns the first record that the cleanup must scan. After a layout change, this is the first
+/// object. On a leaving node while data moves, it is the first hint.
 fn begins_at(base: &Base) -> Option<RecordKey> {
     match base.rings.view.phase {
         Phase::Settled if base.rings.view.version > 0 => Some(RecordKey::Object(Key::default())),
@@ -110,8 +110,8 @@ fn first_hint() -> RecordKey {
 
 fn is_leftover(base: &Base, name: &RecordKey) -> bool {
     match name {
-        // If tombstones are reaped, check owned keys too: the node that reaps them may have
-        // changed.
+        // If tombstones are garbage-collected, also check the keys that this node still owns. The
+        // node responsible for their tombstones may have changed.
         RecordKey::Object(key) => !base.owns(key) || base.config.settings().reap,
         RecordKey::Hint { home, key } => !owners_to_be(base, key).contains(home),
         _ => false,
@@ -151,9 +151,9 @@ fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
     base.note(Note::Rehomed(home));
 }
 
-/// Returns the nodes that should get this node's hints for `key`: the key's owners in the target
-/// layout. While data moves, owners that are declared down are left out, so that a leaving node
-/// does not wait for them.
+/// Returns the nodes that should get this node's hints for `key`: the key's owners in the newest
+/// layout in use. While data moves, owners that are declared down are omitted, so that a leaving
+/// node does not wait for them.
 fn owners_to_be(base: &Base, key: &Key) -> BTreeSet<NodeId> {
     // A node that is no longer a member cannot hand hints to any owner, because peers drop its
     // messages.

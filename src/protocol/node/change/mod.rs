@@ -23,15 +23,15 @@ use serde::{Deserialize, Serialize};
 /// A node's progress in a layout change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Change {
-    /// The nodes that have done their part of the present stage.
+    /// The nodes that have finished their work for the current stage of the layout change.
     pub(super) confirmed: BTreeSet<NodeId>,
     /// The record at which the cleanup after the last change continues; `None` if it is finished.
     pub(super) settling: Option<RecordKey>,
 }
 
 impl Change {
-    /// Records that `node` has finished its part of the current stage, if `done` is true. The
-    /// caller has checked that `node` knows the same layouts as this node.
+    /// If `done` is true, records that `node` has finished the current stage of the layout change.
+    /// The caller must first check that `node` has the same membership as this node.
     pub(super) fn confirm(&mut self, base: &Base, node: NodeId, done: bool) {
         if done && base.rings.awaited.contains(&node) {
             self.confirmed.insert(node);
@@ -43,13 +43,13 @@ impl Change {
     pub(super) fn has_done(&self, base: &Base, serves: bool) -> bool {
         let is_refilling = base.refill().is_some();
         match base.rings.view.phase {
-            // The previous change's cleanup must finish before this node can regain a key.
-            // Otherwise an old copy could bring back a value whose tombstone is already reaped
-            // (museum bug B12).
+            // Finish the cleanup of the previous layout change first, because the new change may
+            // give an old key back to this node. A leftover copy of that key could then resurrect a
+            // deleted value (museum bug B12).
             Phase::Settled => self.settling.is_none(),
-            // The change must not end while this node still fetches data, for example after a lost
-            // disk. A leaving node must also answer its open requests first, because replicas drop
-            // its messages after it has left.
+            // The layout change must wait while this node fetches data, for example after a disk
+            // loss. A leaving node must also finish its requests first, because peers drop its
+            // messages once it has left.
             Phase::Reading => !(is_refilling || serves && base.is_leaving()),
             // A leaving node is done only when it has handed off all its hints.
             Phase::Moving => !is_refilling && (!base.is_leaving() || base.homes().next().is_none()),

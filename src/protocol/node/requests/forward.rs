@@ -11,7 +11,7 @@ use crate::policy::Wrong;
 use alloc::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
-/// A put that another node coordinates.
+/// A put that this node has forwarded to another node, which coordinates it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Forward {
     pub(super) request: Request,

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 pub(super) struct Get {
     pub(super) key: Key,
     tally: Tally,
-    /// The kind of quorum. A sloppy get asks fallbacks in place of silent replicas.
+    /// The kind of quorum. A sloppy get asks fallbacks when replicas do not answer.
     pub(super) quorum: Quorum,
     copies: BTreeMap<NodeId, Option<Object>>,
     pub(super) stage: Stage,
@@ -32,8 +32,8 @@ pub(super) struct Get {
 pub(super) enum Stage {
     /// Fewer than R copies have arrived.
     Reading,
-    /// Blocking read repair is in progress. The get returns `result` when enough replicas hold it,
-    /// and `holders` counts these replicas.
+    /// Blocking read repair is in progress. The get returns `result` once enough replicas have
+    /// stored it. `holders` counts these replicas.
     Confirming { result: Object, holders: Tally },
     /// The client has its answer. The get stays open to collect the remaining copies for read
     /// repair.
@@ -72,9 +72,8 @@ impl Coordinator<'_> {
         self.advance_get(id, get);
     }
 
-    /// Handles a replica's answer that it has no copy that counts towards the read quorum. `stores`
-    /// is true if the replica still accepts writes, so that it can take part in blocking read
-    /// repair.
+    /// Handles a replica's refusal to serve a get. `stores` is true if the replica still accepts
+    /// writes, and can therefore take part in blocking read repair.
     pub(super) fn get_refused(&mut self, id: RequestId, mut get: Get, from: NodeId, stores: bool) {
         get.tally.refuse(from);
         if let Stage::Confirming { holders, .. } = &mut get.stage
@@ -119,7 +118,7 @@ impl Coordinator<'_> {
         self.requests.keep(id, Pending::Get(get));
     }
 
-    /// Handles the timeout of a get. A sloppy get asks further fallbacks while there are any.
+    /// Handles the timeout of a get. A sloppy get tries more fallbacks, if any are left.
     pub(super) fn get_timed_out(&mut self, id: RequestId, mut get: Get) {
         let tally = match &get.stage {
             Stage::Reading if get.quorum.is_sloppy() => {
@@ -161,7 +160,7 @@ impl Get {
         OpenRequest::Get { key, quorum, copies, result }
     }
 
-    /// Counts this node's own copy, if the node was asked.
+    /// Counts the coordinator's own copy, if the coordinator is one of the replicas to read.
     fn ask_myself(&mut self, base: &Base) {
         match self.tally.was_asked(base.id) {
             true if base.copy_counts(&self.key) => self.accept(base.id, base.copy(&self.key)),
@@ -194,7 +193,7 @@ impl Get {
         base.reply(id, found(&object, replicas));
     }
 
-    /// Starts blocking read repair: sends the result to every replica not known to hold it.
+    /// Starts blocking read repair: sends the get's result to every replica that may lack it.
     fn confirm(&mut self, base: &mut Base, id: RequestId) {
         let nothing = base.config.versioning().empty_object();
         let result = self.merged().unwrap_or_else(|| nothing.clone());
@@ -204,7 +203,7 @@ impl Get {
             let is_new = |target: &Target| !self.tally.was_asked(target.node);
             asked.extend(base.write_targets(&self.key, self.quorum).into_iter().filter(is_new));
         }
-        // Wait for N-R+1 replicas, because that many overlap with the R replicas of any later get.
+        // Wait for N-R+1 replicas, so that any later get of R replicas reads at least one of them.
         let need = base.need(|Replication { n, r, .. }| n - r + 1);
         let holders = Tally::new(need, asked.iter().copied());
         let mut holders = holders.in_each(quorums);

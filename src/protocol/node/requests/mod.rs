@@ -23,11 +23,12 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Requests {
     open: BTreeMap<RequestId, Pending>,
-    /// Bytes of values in `open`. Cached, because each new request checks the limit.
+    /// The total size of the values in `open`, in bytes. Cached, because each new request checks it
+    /// against a limit.
     #[serde(skip)]
     bytes: usize,
-    /// Nodes that an open request waits for, but that still use an older layout. This node repeats
-    /// its messages to them once they have caught up.
+    /// The nodes that have not answered a request and still use an older layout. They drop this
+    /// node's messages, so the messages are sent again once they have the new layout.
     behind: BTreeSet<NodeId>,
 }
 
@@ -75,8 +76,7 @@ impl Pending {
     }
 }
 
-/// A view of the node for handling requests during one step. It borrows the open requests and the
-/// node's shared state (`Base`).
+/// Borrows the parts of a node that request handling needs, while the node handles one input.
 pub(crate) struct Coordinator<'a> {
     pub(crate) requests: &'a mut Requests,
     pub(crate) base: &'a mut Base,
@@ -113,7 +113,8 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Whether a client's request is new and not a duplicate. Records a new put in its session.
+    /// Whether a client's request is new, and not a duplicate. If it is a new put, also records it
+    /// in the client's session.
     fn is_new(&mut self, request: &Request) -> bool {
         if self.requests.open.contains_key(&request.id) {
             self.base.ignore(Ignored::Duplicate);
@@ -179,9 +180,9 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Handles the answer that `from` has no copy that counts towards the read quorum. `stores` is
-    /// true if `from` is only refilling its data. Such a node still accepts writes, including those
-    /// of blocking read repair.
+    /// Handles the answer that `from` cannot serve a request. `stores` is true if the reason is
+    /// that `from` is still fetching its data. Such a node accepts writes, including those of
+    /// blocking read repair.
     pub(crate) fn has_no_copy(&mut self, from: NodeId, id: RequestId, stores: bool) {
         match self.requests.take(id) {
             Some(Pending::Put(put)) => self.put_answered(id, put, from, false),
@@ -190,8 +191,8 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Ignores an answer that no request waits for. If the caller took an open request with that id
-    /// (`found`), puts it back unchanged.
+    /// Ignores an answer that no request is waiting for. `found` is the request with that id, if
+    /// the caller has removed one from the table; it is put back unchanged.
     fn stale(&mut self, id: RequestId, found: Option<Pending>) {
         if let Some(pending) = found {
             self.requests.keep(id, pending);
@@ -222,8 +223,8 @@ impl Coordinator<'_> {
 
     // Changes of the layout.
 
-    /// Repeats the open requests' messages to `node`. That node dropped them because it used an
-    /// older layout, and has now caught up.
+    /// Sends `node` the messages of unfinished requests again. It dropped them while it used an
+    /// older layout, and it now has the current one.
     pub(crate) fn ask_again(&mut self, node: NodeId) {
         if !self.requests.behind.remove(&node) {
             return;
@@ -272,8 +273,8 @@ impl Requests {
         Some(pending)
     }
 
-    /// Records that `node` uses an older layout. If a request waits for `node`, its message is
-    /// repeated once `node` has caught up.
+    /// Records that `node` uses an older layout. If a request is waiting for `node`, the request's
+    /// message is sent again once `node` has the current layout.
     pub(crate) fn ask_later(&mut self, node: NodeId) {
         if self.waits_for(node) {
             self.behind.insert(node);
@@ -314,9 +315,10 @@ impl Requests {
     }
 }
 
-/// Queries about open requests, for shells and for the checker's partial-order reduction.
+/// Queries about unfinished requests. The server uses them, and so does the model checker's
+/// partial-order reduction.
 impl Node {
-    /// The requests that are not finished here.
+    /// Returns the ids of the requests that this node has not finished yet.
     pub fn pending(&self) -> impl Iterator<Item = RequestId> + '_ {
         self.requests.open.keys().copied()
     }
@@ -326,7 +328,8 @@ impl Node {
         self.requests.open.contains_key(&id)
     }
 
-    /// Whether the request is not finished, and another node was asked to coordinate it.
+    /// Whether this node has forwarded the request to a coordinator and is still waiting for the
+    /// answer.
     pub fn is_forwarded(&self, id: RequestId) -> bool {
         matches!(self.requests.open.get(&id), Some(Pending::Forward(_)))
     }
@@ -343,9 +346,9 @@ impl Node {
         self.requests.open.get(&id).is_some_and(Pending::is_answered)
     }
 
-    /// Whether the outcome of the get `id` is independent of the order in which the remaining
-    /// copies arrive. This is true if the get needs all of them. It is also true if the get already
-    /// knows its answer and ignores later copies.
+    /// Whether the get `id` has the same outcome in whatever order the remaining copies arrive.
+    /// This is true if the get needs all remaining copies. It is also true if the get already has
+    /// its result and ignores later copies.
     pub fn takes_copies_in_any_order(&self, id: RequestId) -> bool {
         let repair = self.base.config.settings().read_repair;
         match self.requests.open.get(&id) {
@@ -354,8 +357,9 @@ impl Node {
         }
     }
 
-    /// Whether a get has received a non-empty copy, and the missing copies can affect only the read
-    /// repair after the answer.
+    /// Whether the request is a get whose missing copies can affect only the read repair after the
+    /// answer. This requires asynchronous read repair, and that some replica has already returned
+    /// an object.
     pub fn only_repairs_are_open(&self, id: RequestId) -> bool {
         match self.requests.open.get(&id) {
             Some(Pending::Get(get)) if get.has_met_an_object() => {
@@ -370,7 +374,8 @@ impl Node {
         self.requests.waits_for(node)
     }
 
-    /// Whether `node` uses an older layout, so that this node will repeat its messages to it later.
+    /// Whether `node` still uses an older layout. If so, this node sends its messages again after
+    /// `node` has the current layout.
     pub fn is_behind(&self, node: NodeId) -> bool {
         self.requests.behind.contains(&node)
     }

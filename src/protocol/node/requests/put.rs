@@ -24,9 +24,9 @@ pub(super) struct Put {
     origin: Origin,
     pub(super) tally: Tally,
     pub(super) key: Key,
-    /// The dot of the new version.
+    /// The dot (unique write id) of the new version.
     dot: Dot,
-    /// The kind of quorum. A sloppy put asks fallbacks in place of silent replicas.
+    /// The kind of quorum. A sloppy put asks fallbacks when replicas do not answer.
     quorum: Quorum,
     /// Whether the put has been answered, and now only waits for the remaining replicas.
     pub(super) is_answered: bool,
@@ -53,19 +53,19 @@ impl Coordinator<'_> {
             false => (self.base.write_targets(&key, quorum), self.base.several_quorums(&key)),
         };
         let mine = targets.iter().find(|target| target.node == self.base.id).copied();
-        // Whether this node may end up with the only copy. That is the case if there is only one
-        // target. It is also the case if this node is not a target, because it then got the put
-        // only since all targets seemed to be down.
+        // This node may end up with the only copy in two cases. Either the put has a single target,
+        // or this node is not a target and got the put because all targets seemed to be down.
         let is_alone = targets.len() == 1 || mine.is_none();
         let mine = mine.unwrap_or_else(|| {
-            // The forwarder found all preferred nodes down, so act as the first owner's fallback.
+            // The forwarding node could reach none of the key's replicas. So store the put as a
+            // hint for the key's first owner.
             let home = self.base.rings.target().preference_list(&key).primaries().first().copied();
             targets.push(Target { node: self.base.id, home });
             Target { node: self.base.id, home }
         });
         let durability = match self.base.config.settings().durability {
-            // In this mode another replica normally does the durable write (paper §6.1). This node
-            // may have the only copy, so it must write durably itself.
+            // In `OneDurable` mode, another replica normally does the one durable write (paper
+            // §6.1). Here this node may have the only copy, so it must write durably itself.
             DurabilityMode::OneDurable if is_alone => Durability::Durable,
             _ => self.base.usual_durability(),
         };
@@ -80,7 +80,8 @@ impl Coordinator<'_> {
         self.advance_put(id, put);
     }
 
-    /// Restarts a put under the new layouts. Replicas that already hold it still count.
+    /// Restarts a put after a layout change. Replicas that have already acknowledged it still
+    /// count.
     pub(super) fn renew_put(&mut self, id: RequestId, mut put: Put) {
         let targets = self.base.write_targets(&put.key, put.quorum);
         put.tally.renew(self.base.quorums(&put.key), targets);
@@ -138,7 +139,7 @@ impl Coordinator<'_> {
         self.requests.keep(id, Pending::Put(put));
     }
 
-    /// Handles the timeout of a put. A sloppy put asks further fallbacks while there are any.
+    /// Handles the timeout of a put. A sloppy put tries more fallbacks, if any are left.
     pub(super) fn put_timed_out(&mut self, id: RequestId, mut put: Put) {
         match (put.turn_to_others(self.base, id), put.is_answered) {
             (true, false) => self.wait(id, Pending::Put(put)),
@@ -170,9 +171,9 @@ impl Put {
         }
     }
 
-    /// Returns this node's copy of the key, if that copy still contains the put's version. On a
-    /// fallback the version can be missing: its hint may have been handed off, and the current hint
-    /// may come from a different put.
+    /// Returns this node's copy of the key, if that copy still contains the put's version. A
+    /// fallback may no longer have the version, because it may have delivered its hint to the
+    /// owner. Its current hint may then come from a different put.
     fn held_by(&self, base: &Base, id: RequestId) -> Option<Object> {
         // After a layout change, the node may still store the object of a key that it no longer
         // owns.
@@ -202,7 +203,7 @@ impl Put {
     }
 }
 
-/// Writes the new object and its dot in one atomic step.
+/// Writes the new object and the key's write counter in one atomic step.
 fn write(
     base: &mut Base,
     mine: Target,
@@ -251,8 +252,8 @@ fn send_replicas(
     }
 }
 
-/// Returns the reason to refuse a put if its new object exceeds a limit or its context is invalid.
-/// An object is never trimmed to fit, because replicas could then not converge.
+/// Returns the reason to refuse a put: its new object exceeds a limit, or its context is invalid.
+/// Trimming the object instead would keep the replicas from converging.
 fn too_much(
     base: &Base,
     key: &Key,
@@ -261,9 +262,9 @@ fn too_much(
     id: RequestId,
 ) -> Option<Refusal> {
     if object.context().actors() > limits::MAX_CONTEXT_ACTORS {
-        // Limit new actors, because clients can invent them and they stay for ever. Actors that
-        // this node's copy already knows are always accepted, so a client that has read the owners'
-        // copy can always put and delete the key.
+        // The version vector is too large. Refuse the put only if its context adds entries that
+        // this node's copy lacks: clients can invent entries, and none is ever removed. A client
+        // that has read this copy can therefore always put and delete the key.
         let copy = base.copy(key).unwrap_or_else(|| base.config.versioning().empty_object());
         if context.unknown_to(&copy) > 0 {
             return Some(Refusal::ForeignContext);
@@ -275,8 +276,8 @@ fn too_much(
     if object.value_bytes() > limits::MAX_OBJECT_BYTES {
         return Some(Refusal::ObjectTooLarge);
     }
-    // Refuse a context that covers writes which have not happened yet. Such a context makes the new
-    // version look already replaced.
+    // Refuse the put if the new version is missing from the result. That happens if the context
+    // claims to have seen future writes, so that the new version looks already replaced.
     let is_held = object.siblings().any(|written| written.by == id);
     (!is_held).then_some(Refusal::ForeignContext)
 }

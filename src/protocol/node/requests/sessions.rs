@@ -2,9 +2,9 @@
 //! A9 and A10).
 //!
 //! The node records the highest sequence number of each session's puts. It *forgets* a session when
-//! that record is lost with the disk or its write buffer, or is evicted to make room. Session ids
-//! grow with their start time, so one bound describes all forgotten sessions: every id up to the
-//! bound is forgotten. The node answers puts of these sessions with `OtherSession`.
+//! that record is lost with the disk or its write buffer, or is evicted to make room. Later
+//! sessions have higher ids. So the node stores only the highest forgotten id, and treats all lower
+//! ids as forgotten too. The node answers puts of these sessions with `OtherSession`.
 
 use super::{Origin, answer};
 use crate::door::Ignored;
@@ -14,13 +14,14 @@ use crate::message::Answer;
 use crate::node::base::Base;
 use crate::store::{Durability, Record, RecordKey};
 
-/// Records a put in its session, and returns whether the put is new. Call this before any other
-/// work on the put, even before refusing it. A refusal guarantees "not applied", so the node must
-/// never apply a later duplicate. Likewise, the node must never refuse or forward a duplicate of an
-/// applied put, even after a restart.
+/// Records a put in its client's session, and returns whether the put is new.
+///
+/// Call this first, even for a put that will be refused. A refusal tells the client "not applied",
+/// so a later duplicate must not be applied. Likewise, a duplicate of an applied put must not be
+/// refused or forwarded, even after a restart.
 pub(super) fn admit(base: &mut Base, origin: Origin, id: RequestId) -> bool {
-    // Check first whether the session is forgotten. A forgotten session may still have a record,
-    // but that record can be out of date.
+    // First check whether the node has forgotten this session. The disk may still have a record of
+    // a forgotten session, but that record can be out of date.
     if let Some(after) = known(base).1.filter(|forgotten| id.client <= *forgotten) {
         // The put may have been applied before its session was forgotten.
         answer(base, origin, id, Answer::OtherSession { after });
@@ -57,10 +58,10 @@ fn remember(base: &mut Base, id: RequestId, is_new: bool) {
     base.store.put(RecordKey::Sessions, Record::Sessions { count, forgotten }, durability);
 }
 
-/// Forgets all sessions up to `latest`. Their records were lost with the disk or its buffer, and
-/// duplicates of their puts may still be in flight.
+/// Marks all client sessions up to `latest` as forgotten, so that their puts are refused. The node
+/// has lost disk writes, so it can no longer recognise duplicates of these puts.
 ///
-/// Removes one batch of their records now; new sessions evict the others.
+/// Removes one batch of the old session records now. New sessions evict the rest later.
 pub(crate) fn forget(base: &mut Base, latest: ClientId) {
     let (mut count, forgotten) = known(base);
     let forgotten = forgotten.max(Some(latest));
@@ -77,10 +78,9 @@ pub(crate) fn forget(base: &mut Base, latest: ClientId) {
     base.store.put(RecordKey::Sessions, record, Durability::Durable);
 }
 
-/// Corrects the highest forgotten session id after the clock ran ahead. `latest` is the highest id
-/// that an existing session can have, and a higher stored id is lowered to `latest`. This is safe,
-/// because any session that the node really forgot has already started, so its id is at most
-/// `latest`.
+/// Lowers the highest forgotten session id to `latest`, after the clock ran ahead and was
+/// corrected. `latest` is the highest id that an existing session can have. No session with a
+/// higher id has started yet, so none of them can really have been forgotten.
 pub(crate) fn clock_shows(base: &mut Base, latest: ClientId) {
     let (count, forgotten) = known(base);
     if forgotten <= Some(latest) {
@@ -90,7 +90,7 @@ pub(crate) fn clock_shows(base: &mut Base, latest: ClientId) {
     base.store.put(RecordKey::Sessions, record, Durability::Durable);
 }
 
-/// The number of session records, and the latest forgotten session.
+/// Returns the number of stored client sessions, and the highest id of a forgotten session.
 pub(crate) fn known(base: &Base) -> (u64, Option<ClientId>) {
     match base.store.get(&RecordKey::Sessions) {
         Some(Record::Sessions { count, forgotten }) => (count, forgotten),
@@ -98,7 +98,7 @@ pub(crate) fn known(base: &Base) -> (u64, Option<ClientId>) {
     }
 }
 
-/// The oldest session of which there is a record, forgotten or not.
+/// Returns the oldest client session that has a record, even if it counts as forgotten.
 fn oldest(base: &Base) -> Option<ClientId> {
     match base.store.next(Some(&RecordKey::Sessions)) {
         Some((RecordKey::Session(client), _)) => Some(client),

@@ -1,5 +1,5 @@
-//! Creates the new version for a put: decides which versions it replaces, and gives it a dot or a
-//! timestamp.
+//! Creates the new version for a put. Decides which versions it replaces, and gives it a dot (a
+//! unique write id) or a timestamp.
 
 use crate::door::Ambient;
 use crate::ids::{Key, NodeId, RequestId};
@@ -29,9 +29,12 @@ pub(super) fn new_version(
     (versioning.put(&copy, replaced, base.id, new, written), dot)
 }
 
-/// Returns this node's next dot for `key`: normally the stored counter plus one. If the copy or the
-/// context already has a later dot of the same actor, the stored counter is out of date. The put
-/// then starts a new epoch at counter 1, so that no dot is reused (museum bugs A2 to A4).
+/// Returns the dot (unique write id) for this node's next put to `key`. Normally the dot has the
+/// stored counter plus one.
+///
+/// The stored counter is out of date if the copy or the context has a higher counter of the same
+/// actor. The put then starts a new epoch and counts from 1, so that no dot is reused (museum bugs
+/// A2 to A4).
 fn next_dot(
     base: &Base,
     key: &Key,
@@ -61,8 +64,8 @@ fn next_dot(
     last.map_or(fresh, |last| Dot { counter: last.counter + 1, ..last })
 }
 
-/// Returns the version-vector actor for the put `by`: this node, its incarnation and `epoch`.
-/// Museum bugs A5 to A7 choose a different actor.
+/// Returns the actor, the writer's identity in a version vector, for the put `by`. It consists of
+/// this node's id, its incarnation and `epoch`. Museum bugs A5 to A7 choose a different actor.
 fn actor(base: &Base, epoch: Epoch, by: RequestId) -> Actor {
     let (node, incarnation) = (base.id, base.incarnation.unwrap_or(Incarnation(0)));
     let of_all_time = |node| Actor { node, incarnation: Incarnation(0), epoch: Epoch(0) };

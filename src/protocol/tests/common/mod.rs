@@ -102,7 +102,7 @@ pub(crate) struct Setup {
     pub(crate) settings: Settings,
 }
 
-/// Strict quorums, and no background work except handoff.
+/// Test settings with strict quorums. All background work is off, except hinted handoff.
 pub(crate) const PLAIN: Settings = Settings {
     quorum: Quorum::Strict,
     read_repair: ReadRepair::Off,
@@ -160,7 +160,7 @@ impl Setup {
     }
 }
 
-/// A node with a minimal shell, which supplies a fresh epoch with each input.
+/// A node under test, with a wrapper that supplies the time and an unused epoch with each input.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     pub(crate) node: Node<Disk>,
@@ -230,7 +230,7 @@ impl Host {
         Host { node, ..self.clone() }
     }
 
-    /// Whether the node has no volatile state that a restart would lose.
+    /// Whether the node is idle: a restart would leave its in-memory state unchanged.
     pub(crate) fn is_at_rest(&self) -> bool {
         self.node == self.restarted().node
     }
@@ -270,12 +270,12 @@ pub(crate) fn get(client: u64) -> Request {
     Request { id: id(client), key: KEY.into(), operation: Operation::Get, quorum: None }
 }
 
-/// A blind put.
+/// Builds a put without a context, which replaces no earlier value.
 pub(crate) fn put(client: u64, value: &str) -> Request {
     write(client, None, Some(value))
 }
 
-/// A put of `value`, or a delete if it is `None`, with this context.
+/// Builds a put of `value` with this context, or a delete if `value` is `None`.
 pub(crate) fn write(client: u64, context: Option<Context>, value: Option<&str>) -> Request {
     let value = value.map(Value::from);
     let operation = Operation::Put { context, value };
@@ -308,7 +308,7 @@ pub(crate) fn replicate_as(client: u64, object: Object, home: Option<u64>) -> Me
     Message::SameLayout(SameLayout::Replicate { id: id(client), key, object, home, durability })
 }
 
-/// A read repair.
+/// Builds a read-repair message that carries `object`.
 pub(crate) fn repair(object: Object) -> Message {
     Message::AnyLayout(AnyLayout::Repair { key: KEY.into(), object })
 }

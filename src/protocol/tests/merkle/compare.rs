@@ -56,8 +56,8 @@ fn a_leaf_goes_to_the_branch() {
     lacking.sort();
     assert_eq!(lacking, missing);
     assert_eq!(settled.theirs, keys[39..]);
-    // Compare at a path below the root. There, a replica's tree node may be only a part of a leaf
-    // that is stored higher up.
+    // Compare at a path below the root. A small tree has no tree node at that path, so the
+    // comparison must use the matching part of a leaf higher up.
     let below = compared(&many, &few, &[3]);
     let mut under = keys_under(&[3], 9);
     under.retain(|key| keys[..30].contains(key));

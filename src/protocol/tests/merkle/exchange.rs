@@ -14,8 +14,8 @@ fn copies(max: usize) -> impl Strategy<Value = BTreeMap<Key, Copy>> {
     btree_map((0..600_u32).prop_map(key), 1..4_u64, 0..max)
 }
 
-/// Runs exchanges until both replicas are equal, and returns their number. Each exchange must leave
-/// fewer differences.
+/// Runs anti-entropy rounds until both replicas are equal, and returns the number of rounds. Each
+/// round must reduce the number of differences.
 fn converge(a: &mut Replica, b: &mut Replica) -> usize {
     let mut exchanges = 0;
     while differences(a, b) > 0 {
@@ -61,7 +61,7 @@ proptest! {
     ) {
         let mut a = Replica::of(common.iter().chain(&a));
         let mut b = Replica::of(common.iter().chain(&b));
-        // There are at most MAX_DESCEND differences, so one exchange finds them all.
+        // There are at most `MAX_DESCEND` differences, so one round of anti-entropy finds them all.
         prop_assert!(converge(&mut a, &mut b) <= 1);
     }
 }
@@ -82,8 +82,8 @@ fn very_different_replicas_converge_under_the_caps() {
     }
 }
 
-/// Shows museum bug G2: if an object is stored without updating the Merkle tree, an exchange misses
-/// the difference. This also shows that the other exchange tests can fail.
+/// Shows museum bug G2: if an object is stored without updating the Merkle tree, anti-entropy
+/// misses the difference. This also proves that the other tests in this file can fail.
 #[test]
 fn a_stale_tree_hides_a_difference() {
     for count in [10, 1000] {

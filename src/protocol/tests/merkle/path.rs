@@ -8,7 +8,7 @@ fn path(nibbles: &[u8]) -> Path {
     Path::from_nibbles(nibbles).unwrap()
 }
 
-/// Random nibbles. Some lists have few different values, so that common prefixes and zeros are
+/// Generates a list of nibbles. Some lists use only 0 and 1, so that common prefixes and zeros are
 /// frequent.
 fn nibbles() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![vec(0..2_u8, 0..5), vec(0..16_u8, 0..=MAX_DEPTH as usize)]
@@ -30,8 +30,8 @@ proptest! {
     fn the_wire_carries_it_in_one_spelling(a in nibbles(), bytes in vec(any::<u8>(), 0..24)) {
         let sent = postcard::to_allocvec(&path(&a)).unwrap();
         prop_assert_eq!(postcard::from_bytes::<Path>(&sent), Ok(path(&a)));
-        // An encoded path consists of its length and its nibbles, with seven bits of nibbles in
-        // each byte.
+        // An encoded path is its length followed by its nibbles as a varint, which stores 7 bits
+        // per byte.
         prop_assert!(sent.len() <= 2 + a.len() * 4 / 7);
         if let Ok(read) = postcard::from_bytes::<Path>(&bytes) {
             prop_assert_eq!(&path(&read.nibbles().collect::<Vec<u8>>()), &read);

@@ -1,5 +1,5 @@
-//! Test support: replicas of one range, and exchanges between two of them over a network without
-//! faults. They use [`Comparison`] as a node does.
+//! Test support: replicas of one range, and anti-entropy between two replicas over a reliable
+//! network. The replicas use [`Comparison`] in the same way as a real node.
 
 use crate::common::Disk;
 use dynamo_protocol::ids::Key;
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 pub(crate) const RANGE: RangeId = RangeId(7);
 
-/// A copy of a key as a set of bits. A merge unites the sets, so it never loses anything.
+/// A simplified copy of a key: a set of bits. A merge is the union of two sets.
 pub(crate) type Copy = u64;
 
 /// The copies of a replica, and its tree.
@@ -28,12 +28,12 @@ enum Message {
     Object(Key, Copy),
 }
 
-/// The cost of an exchange.
+/// The network traffic of one round of anti-entropy.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Traffic {
     /// Messages about the trees: root hashes and tree nodes.
     pub(crate) tree_messages: usize,
-    /// The bytes of these messages, as encoded on the wire.
+    /// The total encoded size of the messages about trees, in bytes.
     pub(crate) tree_bytes: usize,
     /// Messages with objects, and requests for objects.
     pub(crate) object_messages: usize,
@@ -104,7 +104,7 @@ impl Traffic {
     }
 }
 
-/// Runs one exchange that `a` begins.
+/// Runs one round of anti-entropy between `a` and `b`, started by `a`.
 pub(crate) fn exchange(a: &mut Replica, b: &mut Replica) -> Traffic {
     let mut traffic = Traffic::default();
     let first = Message::Root(merkle::root(&a.disk, RANGE));

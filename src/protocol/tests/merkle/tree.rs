@@ -154,7 +154,8 @@ proptest! {
         }
     }
 
-    /// Entries are added and removed between two pages, so leaves split and unite.
+    /// Reads a tree leaf by leaf while entries are added and removed, so that leaves split and
+    /// merge between the reads.
     #[test]
     fn paging_through_a_changing_tree_shows_each_lasting_key_once(
         lasting in vec(0..KEYS.len(), 1..40),
@@ -203,9 +204,9 @@ fn keys_whose_paths_agree_for_long_make_a_chain_of_branches() {
     assert_eq!(records(&disk)[..5], chain);
     assert!(records(&disk).len() > 6);
 
-    // So far all keys are in one chain of tree nodes. A key with a different first nibble gets its
-    // own leaf beside the chain. When one key of the chain is removed, the chain collapses into a
-    // leaf.
+    // So far all keys share a long prefix, so the tree is a chain of branches. A key with a
+    // different first nibble gets its own leaf beside that chain. Removing one key from the chain
+    // then collapses it into a leaf.
     let far = &keys_under(&[6], 1)[0];
     update(&mut disk, RANGE, far, Some(hash(1)));
     update(&mut disk, RANGE, &near[3], None);

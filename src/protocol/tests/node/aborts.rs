@@ -1,4 +1,5 @@
-//! Withdrawals of proposed changes, and members that are declared up again.
+//! Tests the withdrawal (cancellation) of proposed layout changes, and declaring a member up again
+//! after it was declared down.
 
 use super::town::*;
 use crate::common::*;
@@ -69,8 +70,8 @@ fn a_proposed_change_is_withdrawn_when_every_present_member_has_heard_so() {
     assert!(town.membership(1).change().is_some(), "the next change begins");
 }
 
-/// A withdrawal must also wait for a member that was declared down, because that member may already
-/// have begun to move data.
+/// Cancelling a layout change must wait even for a member that was declared down, because that
+/// member may already have begun to move data.
 #[test]
 fn a_withdrawal_waits_for_present_members_that_were_declared_down() {
     let mut town = ghost();
@@ -97,8 +98,9 @@ fn only_what_is_proposed_can_be_withdrawn_and_once() {
     assert!(notes(&effects).contains(&Note::Layout(moving.view())), "it was too late");
 }
 
-/// A joining node cannot be declared down before it has confirmed the change. It may hold old
-/// copies of keys that all other nodes have deleted and reaped (museum bug B12).
+/// A joining node cannot be declared down before it has confirmed the layout change. It could
+/// otherwise join with old values whose tombstones the cluster has already removed (museum bug
+/// B12).
 #[test]
 fn a_newcomer_is_waited_for_until_it_has_heard_of_the_change() {
     let mut town = ghost();
@@ -107,8 +109,9 @@ fn a_newcomer_is_waited_for_until_it_has_heard_of_the_change() {
     assert!(town.node(0).check_command(&down(3)).is_ok(), "it has confirmed it");
 }
 
-/// A node that withdraws a change may learn that the other nodes have completed it. The version
-/// number is the same in both cases, but the node must notice the difference and refill.
+/// A node tries to cancel a layout change, but the other nodes have already completed it. A
+/// cancelled and a completed change give the same version number. The node must still notice the
+/// difference, and fetch the data that it lacks.
 #[test]
 fn whoever_has_missed_a_change_does_not_take_it_for_a_withdrawn_one() {
     let mut town = ghost();
@@ -190,8 +193,8 @@ fn a_newcomer_takes_over_the_addresses_that_the_members_know() {
     assert_eq!(town.membership(1), founding, "a member knows better");
 }
 
-/// A withdrawal ends after its second stage. A membership with a withdrawal in the third stage
-/// (`Reading`) is therefore invalid.
+/// A withdrawal (the cancellation of a layout change) has only two stages. So a membership whose
+/// withdrawal is in the third stage, `Reading`, is invalid.
 #[test]
 fn a_withdrawal_that_is_read_from_does_not_fit() {
     let mut town = ghost();

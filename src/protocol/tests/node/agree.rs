@@ -26,8 +26,8 @@ enum Event {
     Up(u64, u64),
     Abort(u64),
     /// The first node gossips with the second, and all messages between the two are delivered.
-    /// `Fetch` is similar, but the first node fetches copies instead of gossiping.
     Talk(u64, u64),
+    /// The first node fetches data from the second, and all messages between the two are delivered.
     Fetch(u64, u64),
     /// A node sends a gossip message, which stays in flight.
     Begin(u64, u64),
@@ -63,8 +63,8 @@ fn usual() -> impl Strategy<Value = Event> {
     ]
 }
 
-/// A function that runs after each event and breaks one rule of the protocol. Canary tests use it
-/// to show that the checks can fail.
+/// A function that runs after each event and deliberately breaks one rule of the protocol. Tests
+/// use it to show that the checks can fail.
 type Broken = fn(&mut World);
 
 struct World {
@@ -183,7 +183,8 @@ fn run(events: &[Event], broken: Option<Broken>) -> Result<u64, String> {
     Ok(world.ends.len() as u64)
 }
 
-/// Does `cases` random runs. Returns the first violation, or the number of versions seen.
+/// Executes `cases` random runs. Returns the first violation, or else the number of layout versions
+/// seen.
 fn runs(
     cases: u32,
     event: impl Strategy<Value = Event>,
@@ -214,7 +215,8 @@ fn what_a_version_came_to_is_the_same_everywhere_even_if_live_nodes_are_declared
     assert!(versions > 200, "{versions} changes or withdrawals came to their end");
 }
 
-/// Canary: a withdrawal ends after one round of confirmations instead of two.
+/// A deliberate bug that the checks must detect: cancelling a layout change takes one round of
+/// confirmations instead of two.
 fn one_round(world: &mut World) {
     for id in 0..NODES {
         let known = world.town.membership(id);
@@ -225,7 +227,8 @@ fn one_round(world: &mut World) {
     }
 }
 
-/// Canary: a withdrawal ends as soon as one node knows of it.
+/// A deliberate bug that the checks must detect: a layout change is cancelled as soon as one node
+/// knows of the cancellation.
 fn nobody_is_waited_for(world: &mut World) {
     for id in 0..NODES {
         let known = world.town.membership(id);
@@ -235,8 +238,9 @@ fn nobody_is_waited_for(world: &mut World) {
     }
 }
 
-/// Shows why a withdrawal needs two rounds of confirmation. n1 confirms the withdrawal and loses
-/// its disk. It then learns of the original change from n2.
+/// Shows why cancelling a layout change needs two rounds of confirmation. n1 confirms the
+/// cancellation, and forgets it when it loses its disk. n1 then learns of the original change from
+/// n2.
 #[test]
 fn a_withdrawal_of_one_round_makes_two_layouts_of_a_version_when_a_disk_is_lost() {
     let start = [

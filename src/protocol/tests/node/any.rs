@@ -165,7 +165,8 @@ fn request_message() -> BoxedStrategy<Message> {
     .boxed()
 }
 
-/// A message of background work: handoff, anti-entropy, refills or reaping.
+/// Generates a background message: hinted handoff, anti-entropy, data fetching or tombstone
+/// removal.
 fn background_message() -> BoxedStrategy<Message> {
     let roots = (range(), range(), vec((range(), hash()), 0..2 * MAX_ROOTS));
     let path = vec(0..16_u8, 0..33).prop_map(|nibbles| Path::from_nibbles(&nibbles).unwrap());
@@ -307,7 +308,7 @@ pub(crate) fn setup() -> BoxedStrategy<Setup> {
         .boxed()
 }
 
-/// The parameters with which a test founds a cluster whose members gossip.
+/// The parameters of a test cluster whose members gossip.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Founding {
     members: u64,
@@ -400,7 +401,7 @@ pub(crate) fn input_of_member(founding: Founding) -> BoxedStrategy<Input> {
         2 => gossip,
         3 => known().prop_map(|known| Message::AnyLayout(AnyLayout::News(known.into()))),
     ];
-    // The default view stands for the receiver's own, which [`fitted`] fills in.
+    // `View::default()` is a placeholder. [`fitted`] replaces it with the receiver's own view.
     let view = prop_oneof![5 => Just(View::default()), 1 => view()];
     let peer = (0..6_u64, view, message, ambient());
     let gossips = (0..6_u64).prop_map(|id| Timer::Gossip(NodeId(id)));

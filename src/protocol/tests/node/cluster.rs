@@ -24,8 +24,8 @@ enum Step {
     Lose(usize),
     Repeat(usize),
     Fire(usize),
-    /// Advances the removal of tombstones by one step. Messages older than the reaping delay are
-    /// delivered or lost first.
+    /// Advances the removal of tombstones by one step. First, every message that was sent before
+    /// the removal timer was set is delivered or lost.
     Reap,
     Crash(usize),
     LoseDisk(usize),
@@ -45,7 +45,7 @@ struct World {
     read: Option<(Context, BTreeSet<RequestId>)>,
     /// For each put, the earlier puts that its client had read, and that it therefore replaces.
     replaced: BTreeMap<RequestId, BTreeSet<RequestId>>,
-    /// The deletes whose tombstones were reaped.
+    /// The deletes whose tombstones were garbage-collected.
     reaped: BTreeSet<RequestId>,
     acknowledged: BTreeSet<RequestId>,
 }
@@ -137,7 +137,7 @@ impl World {
         self.take(to as usize, |host| host.hear(from, message));
     }
 
-    /// Lets a node take a step, and records the tombstones that it reaps.
+    /// Runs `step` on a node, and records any tombstones that the node garbage-collects.
     fn take(&mut self, at: usize, step: impl FnOnce(&mut Host) -> Vec<Effect>) {
         let before = self.hosts[at].copy();
         let effects = step(&mut self.hosts[at]);
@@ -154,8 +154,8 @@ impl World {
         }
     }
 
-    /// Fires a timer. The protocol assumes that the reaping delay is longer than any message delay.
-    /// So the reaping timer fires only after all older messages are delivered or lost.
+    /// Fires a timer. Tombstone removal assumes that its timer is longer than any message delay. So
+    /// before that timer fires, all older messages are delivered or lost.
     fn fire(&mut self, (at, timer): (u64, Timer)) {
         if timer == Timer::Reap {
             // Each message sent before the timer was set is now either lost or delivered.
@@ -229,7 +229,8 @@ impl World {
         self.always();
     }
 
-    /// Invariants after each step: one dot never names two puts, and no sibling covers another.
+    /// Checks the invariants after each step: no two puts have the same dot (write id), and no
+    /// sibling has overwritten another.
     fn always(&mut self) {
         for (_, object) in self.objects() {
             for (dot, written) in object.versions() {
@@ -274,8 +275,7 @@ impl World {
         objects
     }
 
-    /// All puts that `put` covers: itself, and those that it has replaced directly or through
-    /// others.
+    /// Returns `put` and all puts that it has replaced, directly or indirectly.
     fn covered_by(&self, put: RequestId) -> BTreeSet<RequestId> {
         let mut covered = BTreeSet::from([put]);
         let mut left = vec![put];

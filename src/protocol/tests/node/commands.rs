@@ -30,7 +30,7 @@ fn refuses(town: &mut Town, id: u64, command: Command, why: &CommandError) {
     assert!(*town.node(id) == before, "{why}");
 }
 
-/// N=2, R=1, W=2, with three members and one further node.
+/// Returns a cluster with N=2, R=1 and W=2. It has three members, and a fourth node that can join.
 fn three() -> Town {
     Town::new((2, 1, 2), 3, 4)
 }
@@ -149,8 +149,8 @@ fn down_are_at_most_so_many_that_nothing_can_be_lost() {
     let mut town = Town::new((2, 2, 1), 3, 4);
     town.order(0, vec![join(3)]);
     refuses(&mut town, 0, down(1), &CommandError::TooManyDown(NodeId(1)));
-    // With W=1, n3 may also be the only future owner that fetches a write, so it cannot be declared
-    // down.
+    // n3 cannot be declared down either. With W=1, it may be the only future owner that receives a
+    // write.
     town.tell(0, 1, &town.membership(0).advance());
     refuses(&mut town, 0, down(3), &CommandError::TooManyDown(NodeId(3)));
     // With two members, n1 cannot be declared down, because the remaining member is not a majority.

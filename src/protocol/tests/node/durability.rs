@@ -57,8 +57,8 @@ fn a_crash_loses_what_was_buffered_since_the_last_flush_and_nothing_else() {
     }
 }
 
-/// A node with buffered writes must start a new epoch after a crash. The crash may have lost a put
-/// whose dot has already reached other nodes (museum bug A2).
+/// A crash may lose a buffered put that other nodes already have. The node must not reuse that
+/// put's id (museum bug A2), so it starts a new epoch instead of continuing its counter.
 #[test]
 fn after_a_start_in_a_buffered_mode_no_counter_is_continued() {
     for mode in [Buffered, OneDurable] {
@@ -77,8 +77,8 @@ fn after_a_start_in_a_buffered_mode_no_counter_is_continued() {
     }
 }
 
-/// A node that restarts with durable writes must still start a new epoch if its writes before the
-/// crash were buffered.
+/// A node crashes with buffered writes, and restarts in durable mode. Its write counters may still
+/// be outdated, so it must start a new epoch.
 #[test]
 fn the_first_start_in_durable_mode_continues_no_counter_of_a_buffered_one() {
     let mut n0 = in_mode(Buffered, 0);

@@ -1,5 +1,6 @@
-//! Tests how a coordinator chooses the dot of the next put. No dot is issued twice, and no version
-//! claims to cover a dot that its coordinator has not seen (museum bugs A2, A3, A4 and A16).
+//! Tests how a coordinator chooses the dot (write id) of the next put. No dot is issued twice. No
+//! version claims to replace a write that its coordinator has not seen (museum bugs A2, A3, A4 and
+//! A16).
 
 use crate::common::*;
 use dynamo_protocol::door::Note;
@@ -10,7 +11,7 @@ fn owner(id: u64) -> Host {
     Setup { w: 1, ..USUAL }.node(id)
 }
 
-/// Puts `value`, and returns whether the put took a fresh epoch.
+/// Puts `value`, and returns whether the put started a new epoch, which restarts the write counter.
 fn is_fresh(host: &mut Host, client: u64, value: &str) -> bool {
     notes(&host.ask(put(client, value))).iter().any(|note| matches!(note, Note::FreshEpoch(_)))
 }
@@ -69,7 +70,7 @@ fn an_older_copy_of_mine_that_comes_back_does_not_bring_the_counter_back() {
 }
 
 /// The smallest case of museum bug A3: n0 loses its copy, and then receives an object that contains
-/// its own earlier dots.
+/// n0's own earlier writes.
 #[test]
 fn a_replica_write_that_mentions_me_does_not_make_me_trust_my_counter() {
     let (mut n0, mut n1, mut n2) = (owner(0), owner(1), owner(2));

@@ -120,8 +120,8 @@ fn a_range_that_both_layouts_have_is_compared_with_its_new_owner() {
     assert_ne!(told_the_joiner(Strategy::EqualPartitions { partitions: 16 }), []);
 }
 
-/// With random tokens (the paper's strategy 1), the same range number means different ranges in the
-/// old and the new layout. So n0 must not send its Merkle roots to the joining node.
+/// With random tokens (the paper's strategy 1), a range number refers to different keys in the old
+/// and the new layout. So n0 must not send its Merkle roots to the joining node.
 #[test]
 fn a_range_of_only_one_layout_is_compared_by_its_owners_there() {
     assert_eq!(told_the_joiner(Strategy::RandomTokens { tokens: 8 }), []);

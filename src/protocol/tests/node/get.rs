@@ -1,4 +1,4 @@
-//! The life of a get, and read repair (paper §4.5, §5).
+//! Tests the steps of a get, including read repair (paper §4.5, §5).
 
 use crate::common::*;
 use dynamo_protocol::config::ReadRepair;

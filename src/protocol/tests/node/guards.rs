@@ -1,5 +1,5 @@
-//! Tests what a node refuses to do during a layout change. These rules are tested here because no
-//! small model-checker scenario fails without them.
+//! Tests what a node refuses to do during a layout change. The small model-checker scenarios pass
+//! even without these rules, so the rules need their own tests.
 
 use super::town::*;
 use crate::common::*;
@@ -45,7 +45,8 @@ fn two_new_owners_fetch_from_each_other() {
 }
 
 /// No tombstone is removed during a layout change. A new owner may have fetched the deleted value
-/// from an old owner that missed the delete, and new owners are not asked before a removal.
+/// from an old owner that missed the delete. The vote on the removal would not detect this, because
+/// new owners do not vote.
 #[test]
 fn no_tombstone_is_removed_while_data_moves() {
     let settings = Settings { reap: true, ..PLAIN };

@@ -1,4 +1,4 @@
-//! Hinted handoff (paper §4.6, bugs D1 to D4 and A16).
+//! Tests hinted handoff (paper §4.6; museum bugs D1 to D4 and A16).
 
 use crate::common::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
@@ -152,8 +152,9 @@ fn a_handoff_is_merged_and_never_overwrites() {
     assert_eq!(sent(&effects), [(1, taken(&early))], "else it would be offered for ever");
 }
 
-/// Guards against museum bug A16: a fallback's new put must not replace the earlier puts that the
-/// fallback has handed off. The fallback also keeps one actor id across all outages of the owner.
+/// Guards against museum bug A16: a fallback's new put must not replace its earlier puts, which it
+/// has already delivered to the owner. The fallback also reuses one version-vector entry in all
+/// outages of the owner.
 #[test]
 fn a_fallback_counts_on_after_its_hint_was_released_and_claims_nothing_that_it_gave_away() {
     let (mut n0, mut n1) = (home(), fallback());
@@ -178,8 +179,9 @@ fn a_fallback_continues_its_epoch_while_it_keeps_the_hint() {
     assert!(!noted.iter().any(|note| matches!(note, Note::FreshEpoch(_))), "{noted:?}");
 }
 
-/// The fallback n3 has two hints for one key, and hands off the one with its latest put. The
-/// remaining hint lacks that put's dot, but n3 must still continue its dot counter.
+/// The fallback n3 has two hints for one key, and delivers the hint that contains its latest put.
+/// Its next put must continue counting from that put, although the remaining hint does not contain
+/// it.
 #[test]
 fn a_fallback_counts_on_when_one_of_its_hints_was_released() {
     let setup = Setup { n: 2, nodes: 4, w: 1, ..USUAL }.sloppy();

@@ -86,7 +86,8 @@ fn context(actors: usize) -> Context {
 fn contexts() {
     let n0 = Setup { w: 1, ..USUAL }.node(0);
     let over = |actors| write(1, Some(context(actors)), Some("a"));
-    // The context may have one actor fewer than the limit, because the coordinator adds its own.
+    // The largest allowed context is one entry below the limit, because the coordinator adds its
+    // own entry to the version vector.
     assert_eq!(both_answers(&n0, over(MAX_CONTEXT_ACTORS - 1)), [ok(), ok()]);
     let foreign = refusal(Refusal::ForeignContext);
     let too_many = over(MAX_CONTEXT_ACTORS);
@@ -173,8 +174,8 @@ fn requests_in_flight() {
     assert_eq!(answers(&n0.ask(get(next))), [], "there is room again");
 }
 
-/// A get holds the copies that have arrived. The node refuses further requests before they fill its
-/// memory.
+/// An unfinished get keeps the copies that it has received in memory. The node must refuse further
+/// requests before such copies exhaust its memory.
 #[test]
 fn bytes_in_flight() {
     let mut n0 = USUAL.node(0);
@@ -190,8 +191,8 @@ fn bytes_in_flight() {
     assert_eq!(answers(&n0.ask(get(80_000))), [], "there is room again");
 }
 
-/// When the shell cannot send any more, it passes a client's request to the core as `Overload`. The
-/// core must refuse the request, and never apply it later.
+/// When a node's outgoing queues are full, a client's request arrives as `Input::Overload`. The
+/// node must refuse the request, and never apply it later.
 #[test]
 fn a_put_that_was_refused_for_an_overload_is_never_applied() {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);
@@ -248,8 +249,8 @@ fn a_put_that_was_refused_is_never_applied_by_a_second_copy_of_the_message() {
     assert_eq!(n0.values(), ["a"]);
 }
 
-/// Returns a node whose session counter is `count`. Only the sessions in `clients` really have a
-/// record on its disk.
+/// Returns a node whose stored number of sessions is `count`. To keep the test fast, only the
+/// sessions in `clients` really have a record on disk.
 fn remembering(count: u64, clients: &[u64]) -> Host {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);
     let store = n0.node.store_mut();
@@ -311,8 +312,8 @@ fn requests_of_one_session_need_one_record() {
     assert_eq!(sessions(&n0), (1, None));
 }
 
-/// Clients can always put and delete a key that they have read: actors that the coordinator knows
-/// itself do not count against the limit.
+/// Clients can always put and delete a key that they have read. Version-vector entries that the
+/// coordinator's copy already has do not count towards the size limit.
 #[test]
 fn a_key_of_many_actors_can_still_be_written_and_deleted() {
     let mut n0 = Setup { w: 1, ..USUAL }.node(0);

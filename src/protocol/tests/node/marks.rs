@@ -93,8 +93,8 @@ fn it_goes_on_without_the_silent_but_in_doubt() {
     let object = n0.copy().expect("it is stored");
     let is_new = |(dot, by): (Dot, RequestId)| by == id(1) && dot.actor.incarnation == LIFE;
     assert!(object.dots().any(is_new), "an old disk has forgotten dots of its own life");
-    // n0 sends no copy to a neighbour that has not answered the rollback check. n0's disk may be a
-    // backup, so the copy may hold a value that the neighbour has deleted.
+    // n0 does not know yet whether its disk is an old backup, so its copy may contain a deleted
+    // value. It must not send that copy to a neighbour that has not answered its rollback check.
     let told = sent(&effects);
     assert_eq!((told.len(), &told[1]), (2, &(2, ask())));
     assert_eq!(sent(&n0.hear(2, read_for(5))), [(2, ask())]);
@@ -104,8 +104,8 @@ fn it_goes_on_without_the_silent_but_in_doubt() {
     assert!(n0.node.is_refilling());
 }
 
-/// A node that runs an older release never answers the query for a rollback counter (`KnownMark`).
-/// If a neighbour keeps sending other messages, n0 stops waiting for its answer.
+/// A neighbour with an older release never answers a query for the rollback counter. So if a
+/// neighbour sends other messages but no answer, n0 stops waiting for that answer.
 #[test]
 fn who_talks_and_cannot_answer_is_believed() {
     let mut n0 = in_doubt();
@@ -116,8 +116,8 @@ fn who_talks_and_cannot_answer_is_believed() {
     assert_eq!(sent(&n0.hear(3, read_for(8))), [(3, ask())], "n3 has said nothing before");
 }
 
-/// A neighbour that has sent its own rollback counter can also answer a query for n0's counter. So
-/// n0 keeps waiting: the answer is only late, or the query was lost.
+/// A neighbour that has sent its own rollback counter runs a release that supports these counters.
+/// So n0 keeps waiting for its answer: the answer is late, or the query was lost.
 #[test]
 fn a_neighbour_with_marks_is_waited_for() {
     let mut n0 = in_doubt();
@@ -129,8 +129,8 @@ fn a_neighbour_with_marks_is_waited_for() {
     assert!(n0.hear(2, knows(9)).contains(&Effect::Note(Note::OldDisk)));
 }
 
-/// n3 was down while n0 lost its disk, refilled and restarted. n3 therefore still knows a rollback
-/// counter from the lost disk. That value must not make n0 treat its new disk as a backup.
+/// n3 was down while n0 lost its disk, fetched its data again and restarted. So n3 still stores a
+/// rollback counter from the lost disk. That value must not make n0 treat its new disk as a backup.
 #[test]
 fn a_neighbour_that_missed_a_new_disk_does_not_take_it_for_old() {
     let (mut n0, _) = USUAL.amnesiac(0, LIFE.0);
@@ -157,8 +157,9 @@ fn doubt_outlives_a_restart() {
     assert!(n0.hear(3, knows(1)).contains(&Effect::Note(Note::OldDisk)));
 }
 
-/// A member that was removed while it was down receives `News` in reply to each query for its
-/// rollback counter. It must not answer `News` with another query, or the exchange would never end.
+/// A member that was removed while it was down asks its neighbours for its rollback counter. They
+/// reply with the new membership (`News`). The node must not respond with another query, or the
+/// nodes would loop forever.
 #[test]
 fn news_bring_no_further_question() {
     let mut town = Town::new((2, 2, 2), 2, 2);
@@ -224,8 +225,8 @@ fn without_neighbours_it_asks_all_members() {
     assert_eq!(sent(&n0.take(verify())), [(1, ask()), (2, ask())]);
 }
 
-/// If tombstones are reaped, a node refuses to run on an old backup. The backup's objects could
-/// bring deleted values back.
+/// If the cluster garbage-collects tombstones, a node refuses to run on an old backup. The backup's
+/// objects could bring deleted values back.
 #[test]
 fn with_reaping_an_old_disk_is_not_used() {
     let setup = Setup { settings: Settings { reap: true, ..PLAIN }, ..USUAL };
@@ -245,8 +246,8 @@ fn deliver(hosts: &mut [Host], from: usize, effects: &[Effect]) {
     }
 }
 
-/// A normal restart must not start a new incarnation. Each incarnation adds an actor to the version
-/// vectors, and actors are never removed.
+/// A normal restart must not give the node a new identity (incarnation). Each incarnation adds an
+/// entry to the version vectors, and entries are never removed.
 #[test]
 fn contexts_do_not_grow_in_a_month_of_daily_restarts() {
     let setup = Setup { nodes: 3, ..USUAL };

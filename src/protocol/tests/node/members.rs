@@ -1,4 +1,4 @@
-//! Gossip about the layouts.
+//! Tests how nodes gossip about cluster layouts.
 
 use super::town::*;
 use crate::common::*;
@@ -95,7 +95,7 @@ fn requests_of_another_view_are_not_served() {
     );
 }
 
-/// A proposed change does not alter the view, because no data has moved.
+/// While a layout change is only proposed, no data has moved, so nodes keep using the old layout.
 #[test]
 fn requests_are_served_while_a_change_is_only_proposed() {
     let mut town = two();
@@ -120,8 +120,8 @@ fn a_stranger_that_is_behind_is_told_and_no_other() {
     assert_eq!(town.hear(0, 0, old.view(), read_for(7)), ignored(Ignored::Stranger), "itself");
 }
 
-/// A member accepts news of a later layout even from a non-member. All members that it knows may
-/// have been replaced while it was away.
+/// A member accepts a newer layout even from a node that it does not know. All members that it
+/// knows may have been replaced while it was down.
 #[test]
 fn a_member_hears_from_strangers_about_later_layouts() {
     let mut town = two();
@@ -259,7 +259,8 @@ fn another_layout_of_the_same_version_is_not_believed() {
     assert_eq!(town.membership(0), mine);
 }
 
-/// n1 ends a change normally. Meanwhile n0 is told that n1 is down, and ends the change without n1.
+/// n1 completes a layout change normally. Meanwhile an operator tells n0 that n1 is down, so n0
+/// completes the same change without n1.
 #[test]
 fn two_that_end_a_change_with_and_without_a_node_agree_whoever_is_told_first() {
     let mut town = Town::new((2, 1, 2), 3, 3);

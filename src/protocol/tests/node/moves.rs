@@ -69,7 +69,8 @@ impl Scene {
         self.object(at, &RecordKey::Hint { home: NodeId(home), key: self.key.clone() })
     }
 
-    /// Delivers a refill that consists of one page with `objects`, from node `from` to node `to`.
+    /// Delivers a single page of `objects` from node `from` to node `to`, which is fetching its
+    /// data.
     fn page(&mut self, to: u64, from: u64, objects: Vec<(Key, Object)>) -> Vec<Effect> {
         let (after, next) = (None, None);
         let refill = RefillId { life: Incarnation(to), losses: 0 };
@@ -240,8 +241,8 @@ fn a_new_owner_takes_writes_and_answers_no_reads_before_that() {
 #[test]
 fn where_too_many_are_declared_down_everybody_is_waited_for_after_all() {
     let mut scene = usual();
-    // One node would refuse to declare this many members down. But the state can arise when two
-    // operators give commands to different nodes.
+    // A single node would refuse to declare this many members down. But two operators can cause
+    // this state by giving commands to different nodes.
     let without_n0 = scene.moving.declare_down(NodeId(0));
     scene.town.tell(2, 1, &without_n0);
     scene.page(2, 1, Vec::new());
@@ -278,8 +279,8 @@ fn whoever_gains_nothing_is_whole_all_the_time() {
     assert!(!scene.town.node(1).is_refilling() && scene.town.node(1).has_done());
 }
 
-/// The layout change ended without n2, so n2 owns keys that it does not hold. It must refill before
-/// it answers reads (museum bug E3, CASSANDRA-15439).
+/// The layout change ended without n2, so n2 owns keys that it does not store. It must fetch them
+/// before it answers reads (museum bug E3, CASSANDRA-15439).
 #[test]
 fn whoever_has_missed_a_change_fetches_everything() {
     let mut scene = usual();
@@ -320,8 +321,8 @@ fn a_copy_for_an_owner_that_is_absent_is_kept_as_a_hint() {
     assert_eq!((scene.copy(0), scene.hint(0, 2)), (None, held));
 }
 
-/// n0 loses a key in one layout change and regains it in the next. n0 must drop its old copy: the
-/// key may have been deleted and its tombstone reaped in between (museum bug B12).
+/// n0 loses a key in one layout change and regains it in the next. n0 must drop its old copy,
+/// because the key may have been deleted in between, and its tombstone removed (museum bug B12).
 #[test]
 fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_waited_for() {
     let mut scene = usual();
@@ -336,8 +337,8 @@ fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_wa
     assert!(scene.town.node(0).is_refilling(), "it is to fetch the key");
 }
 
-/// A layout change must wait for refills even in its last stage. A node may still need copies then,
-/// because it has lost its disk or was declared down and up again.
+/// Even in its last stage, a layout change must wait for nodes that are fetching data. A node may
+/// still lack data then, because it has lost its disk or was temporarily declared down.
 #[test]
 fn a_change_does_not_end_before_everybody_that_it_waits_for_is_whole() {
     let mut scene = usual();
@@ -414,8 +415,8 @@ fn whoever_leaves_has_not_done_before_its_hints_are_gone() {
     assert_eq!(scene.hint(0, 1), None);
 }
 
-/// A leaving node does not wait for an owner that is declared down. It gives the hint to the other
-/// owner.
+/// A leaving node has a hint for an owner that is declared down. The node gives the hint to the
+/// key's other owner instead of waiting.
 #[test]
 fn whoever_leaves_gives_another_owner_what_it_keeps_for_one_that_is_declared_down() {
     let town = Town::of((2, 1, 2), 3, 3, Quorum::Sloppy);

@@ -188,8 +188,8 @@ fn strangers_and_the_node_itself_are_not_heard() {
     let before = n0.node.clone();
     for from in [0, 4, u64::MAX] {
         assert_eq!(n0.hear(from, repair(object_of(USUAL, 1, 9, "b"))), ignored(Ignored::Stranger));
-        // The coordinator may have sent the put to a node that has left the cluster since. Only an
-        // answer from a node that was asked counts.
+        // An answer counts only if the coordinator has asked its sender. Membership does not
+        // matter, because the sender may have left the cluster since it was asked.
         assert_eq!(answers(&n0.hear(from, replicated(1))), []);
     }
     assert_eq!(n0.node, before);

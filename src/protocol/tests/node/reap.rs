@@ -66,15 +66,15 @@ fn owner(id: usize) -> Host {
     cluster(reaping()).swap_remove(id)
 }
 
-/// Asks `host`, on behalf of n0, to confirm one round of a tombstone's removal. Returns whether
-/// `host` confirms.
+/// Sends `host` a request from n0 to vote on removing a tombstone. Returns whether `host` votes
+/// yes.
 fn agrees(host: &mut Host, round: Round) -> bool {
     let answer = sent(&host.hear(0, ask(round)));
     assert!(answer.is_empty() || answer == [(0, yes(round))], "{answer:?}");
     !answer.is_empty()
 }
 
-/// Delivers the messages of n0 and the answers. Nodes in `down` get nothing.
+/// Delivers n0's messages in `effects`, and the answers to them. Nodes in `down` receive nothing.
 fn deliver(hosts: &mut [Host], effects: &[Effect], down: &[u64]) {
     for (to, message) in sent(effects) {
         if down.contains(&to) {
@@ -87,7 +87,7 @@ fn deliver(hosts: &mut [Host], effects: &[Effect], down: &[u64]) {
     }
 }
 
-/// Fires the reaping timer of n0 and delivers the messages.
+/// Fires n0's timer for tombstone removal, and delivers the resulting messages.
 fn step(hosts: &mut [Host], down: &[u64]) {
     let effects = hosts[0].fire(Timer::Reap);
     deliver(hosts, &effects, down);
@@ -303,8 +303,8 @@ fn a_put_before_the_end_keeps_what_it_has_written() {
     assert_eq!(hosts[0].values(), ["-", "b"]);
 }
 
-/// A put after the removal of a tombstone uses a new epoch. Otherwise a late copy of the tombstone
-/// could cover the new put (museum bug B1).
+/// After a tombstone is removed, the next put must use a new epoch, which gives it an unused write
+/// id. Otherwise a delayed copy of the tombstone could delete the new put (museum bug B1).
 #[test]
 fn a_put_after_reaping_takes_a_fresh_epoch() {
     let setup = reaping();
@@ -369,8 +369,8 @@ fn a_cluster_that_does_not_reap_watches_nothing() {
     assert_eq!(n3.hear(0, reap()), ignored(Ignored::Stale));
 }
 
-/// When a node agrees to remove a tombstone, the writes that its answer depends on must be durable.
-/// A crash must not undo them, even in a buffered mode.
+/// Before a node agrees to remove a tombstone, it must make its state for the key durable, even in
+/// a buffered mode. Otherwise a crash could bring back an older version.
 #[test]
 fn in_a_buffered_mode_a_yes_is_durable() {
     let (older, tombstone) = deleted();
@@ -406,16 +406,16 @@ fn a_sloppy_put_between_the_rounds_is_seen_by_the_owner_that_gets_it() {
     assert_eq!(hosts[0].values(), ["-", "b"]);
 }
 
-/// The only message to `to`.
+/// Returns the message that `effects` send to node `to`. There must be exactly one.
 fn to(effects: &[Effect], to: u64) -> Message {
     let mut all: Vec<_> = sent(effects).into_iter().filter(|(node, _)| *node == to).collect();
     assert_eq!(all.len(), 1, "{all:?}");
     all.remove(0).1
 }
 
-/// A node must remember that an object has passed through it since it confirmed the first round of
-/// a tombstone's removal. A duplicate of the first round's request must not clear that memory. No
-/// message in this test is delayed longer than the reaping delay.
+/// A node votes to remove a tombstone, and then sees an older version of the key. A duplicate of
+/// the first voting request must not make the node forget that version. All messages in this test
+/// arrive within the delay between two voting rounds.
 #[test]
 fn a_repeated_question_does_not_hide_what_has_moved() {
     let settings = Settings { quorum: Quorum::Sloppy, ..reaping().settings };
@@ -455,7 +455,7 @@ fn a_repeated_question_does_not_hide_what_has_moved() {
             hosts[0].hear(node, answer);
         }
     }
-    // n0 waits again, and the earlier message of n4 arrives.
+    // While n0 waits for the next voting round, n4's earlier message reaches n3.
     hosts[3].hear(4, confirm);
     step(&mut hosts, &[]);
     for (_, message) in sent(&hosts[3].fire(Timer::Handoff(NodeId(0)))) {

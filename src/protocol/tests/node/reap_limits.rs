@@ -44,8 +44,8 @@ fn so_many_tombstones_are_asked_about_at_a_time() {
     assert_eq!(n3.hear(0, many(0, REAP_BATCH + 1)), ignored(Ignored::Stale));
 }
 
-/// Gives n0 `tombstones` tombstones. Returns n0, and the number of tombstones in each of its first
-/// removal requests.
+/// Stores `tombstones` tombstones on n0. Returns n0, and the size of each batch that n0 then
+/// proposes for removal.
 fn asked(tombstones: usize) -> (Host, Vec<usize>) {
     let mut n0 = reaping().node(0);
     for number in 0..tombstones {

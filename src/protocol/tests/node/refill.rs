@@ -1,4 +1,4 @@
-//! A node that refills after it has lost its disk.
+//! Tests how a node fetches its data from the other owners (refills) after it has lost its disk.
 
 use crate::common::*;
 use dynamo_protocol::door::{Delay, Ignored, Note, Timer};
@@ -27,7 +27,8 @@ fn pull(after: Option<Key>) -> Message {
     Message::SameLayout(SameLayout::RefillAsk { refill: REFILL, after })
 }
 
-/// Builds a refill page that holds `objects` and is the sender's only page.
+/// Builds the first and only page of `objects` that a peer sends to a node that is fetching its
+/// data.
 fn page(objects: &[(&str, Object)]) -> Message {
     let objects = objects.iter().map(|(key, object)| (Key::from(*key), object.clone())).collect();
     Message::SameLayout(SameLayout::RefillPage {
@@ -54,8 +55,9 @@ fn exchange(peer: u64) -> Timer {
     Timer::Exchange(NodeId(peer))
 }
 
-/// A get with blocking read repair has two phases: read, then confirm. A node's `Refilling` answer
-/// applies only to the read. The get must still wait for that node's confirmation.
+/// A get with blocking read repair first reads, and then writes the result back. A node that is
+/// still fetching its data refuses the read, but accepts the write. So the get must still wait for
+/// that node to confirm the write.
 #[test]
 fn a_blocking_get_waits_until_a_refilling_node_confirms() {
     let blocking = dynamo_protocol::config::ReadRepair::Blocking;
@@ -139,8 +141,9 @@ fn with_w_2_it_counts_after_both_others() {
     assert_eq!(timers(&n0.started_on(n0.node.store().clone()).1), []);
 }
 
-/// A node that lost its disk must merge the copies of all other owners before it counts towards
-/// reads. N-W+1 owners are not enough: they may not include the coordinator of an unfinished put.
+/// A node that lost its disk counts towards reads only after it has merged the copies of all other
+/// owners. N-W+1 owners are not enough, because an unfinished put may exist only on its
+/// coordinator.
 #[test]
 fn all_other_owners_are_merged_before_copies_count() {
     for (n, w) in [(3, 3), (3, 2), (3, 1), (5, 3), (5, 5), (2, 1)] {
@@ -261,8 +264,8 @@ fn what_others_cannot_own_or_read_is_not_merged() {
     assert_eq!((n0.copy(), !n0.node.is_refilling()), (None, false));
 }
 
-/// The page with which n1 answers `pull`. n1 has lost its disk, and has then merged the copies of
-/// the nodes in `merged`.
+/// Returns n1's answer to the page request `pull`. Before that, n1 loses its disk and fetches the
+/// data of the nodes in `merged`.
 fn page_of_lost(pull: Message, life: u64, merged: &[u64]) -> Message {
     let (mut n1, _) = Setup { nodes: 3, ..USUAL }.amnesiac(1, life);
     let refill = RefillId { life: Incarnation(life), losses: 0 };
@@ -276,7 +279,7 @@ fn page_of_lost(pull: Message, life: u64, merged: &[u64]) -> Message {
     page.clone()
 }
 
-/// The request for a page that n0 sends to `peer` when its timer fires.
+/// Fires n0's timer for fetching data from `peer`, and returns the page request that n0 sends.
 fn asked(n0: &mut Host, peer: u64) -> Message {
     let [(to, pull)] = &sent(&n0.fire(exchange(peer)))[..] else { panic!("no pull") };
     assert_eq!(*to, peer);
@@ -297,9 +300,9 @@ fn in_refill(losses: u32, page: Message) -> Message {
     })
 }
 
-/// A refilling node must fetch everything again when it learns of another lost disk. Suppose that
-/// n0 and n1 held a put, and n2 received it only after sending its page to n0. After both disks are
-/// lost, only n2 holds the put.
+/// A node that is fetching its data must start again when it learns of another lost disk. Suppose
+/// that n0 and n1 both lose their disks, and a put survives only on n2. n2 may have received that
+/// put after it sent its page to n0.
 #[test]
 fn whoever_hears_of_another_lost_disk_fetches_from_all_others_again() {
     let mut n0 = lost(3);
@@ -345,8 +348,8 @@ fn one_that_is_whole_again_is_merged_like_any_other() {
     assert!(!n0.node.is_refilling());
 }
 
-/// When the refilling node n0 learns that n1 has lost its disk too, n2's earlier pages no longer
-/// count. n0 asks n2 for its first page again.
+/// n0 is fetching its data, and learns that n1 has lost its disk too. The pages that n0 already has
+/// from n2 may now be incomplete, so n0 asks n2 for the first page again.
 #[test]
 fn pages_begin_anew_after_another_lost_disk() {
     let mut n0 = lost(3);
@@ -390,8 +393,8 @@ fn name(number: usize) -> Key {
     Key(format!("{number:05}").into_bytes())
 }
 
-/// Lets `asker` request all refill pages from `host`, one after the other. Returns the number of
-/// objects and the last key of each page.
+/// Lets `asker` fetch all its data from `host`, page by page. Returns the number of objects and the
+/// last key of each page.
 fn pages(host: &mut Host, asker: u64) -> Vec<(usize, Option<Key>)> {
     let mut pages = Vec::new();
     let mut after = None;
@@ -437,8 +440,8 @@ fn so_many_bytes_make_a_page() {
     assert_eq!(pages(&mut holding(3, 2, MAX_PAGE_BYTES + 1), 0), two, "one may exceed it");
 }
 
-/// A node scans at most `MAX_PAGE_RECORDS` records for one refill page, even if the page stays
-/// empty. The pages here are empty because n4 and n1 share no key.
+/// When a peer fetches its data, a node scans at most `MAX_PAGE_RECORDS` records for one page, even
+/// if the page stays empty. The pages here are empty because n4 and n1 share no key.
 #[test]
 fn so_many_records_are_looked_at_for_a_page() {
     let full = MAX_PAGE_RECORDS;
@@ -446,8 +449,8 @@ fn so_many_records_are_looked_at_for_a_page() {
     assert_eq!(pages(&mut holding(5, full + 1, 1), 4), [(0, Some(name(full - 1))), (0, None)]);
 }
 
-/// After a disk loss a node counts its dots from 1 again. These dots must differ from the dots of
-/// its previous incarnation, which are still in use.
+/// After a disk loss, a node numbers its writes from 1 again. The new write ids (dots) must still
+/// differ from the old ones, which other nodes still store.
 #[test]
 fn a_new_life_never_gives_an_old_dot() {
     let mut before = Setup { w: 1, nodes: 3, ..USUAL }.node(0);

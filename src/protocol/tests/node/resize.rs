@@ -13,8 +13,8 @@ const fn nrw(n: u8, r: u8, w: u8) -> Replication {
     Replication { n, r, w }
 }
 
-/// Builds a cluster with N=3 on three nodes, and a change of (R, W) from `from` to `to`. Also
-/// returns the membership at three stages: data moves, gets move, and the change has ended.
+/// Builds a three-node cluster with N=3, and a change of (R, W) from `from` to `to`. Also returns
+/// the membership in the stages `Moving` and `Reading`, and after the change.
 fn resized(from: (u8, u8), to: (u8, u8)) -> (Town, [Membership; 3]) {
     let town = Town::new((3, from.0, from.1), 3, 3);
     let next = town.founding().current().replicate(nrw(3, to.0, to.1)).unwrap();

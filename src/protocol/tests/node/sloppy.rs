@@ -16,7 +16,7 @@ fn node(id: u64) -> Host {
     SLOPPY.sloppy().node(id)
 }
 
-/// Node `id`, which suspects the nodes in `silent`.
+/// Returns node `id` in a state in which it suspects the nodes in `silent` to be down.
 fn suspecting(setup: Setup, id: u64, silent: &[u64]) -> Host {
     let mut host = setup.node(id);
     falls_silent(&mut host, 1000 + id, silent);
@@ -74,8 +74,8 @@ fn where_too_few_are_healthy_suspects_are_asked_after_all() {
     assert_eq!(homes(&n0.ask(put(1, "a"))), [(3, Some(1)), (2, None)]);
 }
 
-/// An owner and its fallback count as one replica. So the coordinator must not send the request to
-/// both: that would leave a different owner without any request.
+/// An owner and its fallback count as one replica. If the coordinator spent two of its N messages
+/// on such a pair, another owner would get none. The request could then miss its quorum.
 #[test]
 fn suspicion_alone_does_not_fail_a_request() {
     let setup = Setup { nodes: 4, w: 3, r: 3, ..USUAL }.sloppy();
@@ -246,9 +246,9 @@ fn suspects_are_not_asked_again() {
     assert_eq!(homes(&n0.fire(timer(2))), [(5, Some(1)), (6, Some(2))]);
 }
 
-/// The fallback n2 coordinates a put, and hands its hint off to n0 before the put ends. n2's copy
-/// then no longer contains the put. If n2 sends that copy to another node, that node's
-/// acknowledgement must not count towards W.
+/// The fallback n2 coordinates a put, and delivers its hint to n0 before the put finishes. n2's
+/// copy then lacks the put. If n2 sends that copy to another node, the acknowledgement must not
+/// count towards W.
 #[test]
 fn a_put_whose_hint_has_gone_home_is_not_counted_where_it_is_not() {
     let setup = Setup { n: 2, nodes: 6, w: 2, ..USUAL }.sloppy();

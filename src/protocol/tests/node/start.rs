@@ -1,4 +1,5 @@
-//! How a node starts: for the first time, again, without its disk, or on an old state of its disk.
+//! Tests each kind of start: the first start, a restart, a start after a disk loss, and a start
+//! from an old backup.
 
 use super::town;
 use crate::common::*;
@@ -97,8 +98,8 @@ fn is_done(host: &mut Host, session: u64) -> bool {
     }
 }
 
-/// After losing its disk or its buffered writes, a node refuses puts of older sessions. A duplicate
-/// of a put that the node has forgotten may still be in flight (museum bug A9).
+/// After losing its disk or its buffered writes, a node refuses puts from older client sessions. It
+/// could not recognise a duplicate of a put that it had already applied (museum bug A9).
 #[test]
 fn sessions_from_before_a_disk_or_its_buffer_was_lost_are_forgotten() {
     let setup = Setup { w: 1, ..USUAL };
@@ -174,7 +175,7 @@ fn a_node_starts_only_with_what_its_cluster_was_founded_on() {
     }
 }
 
-/// A start on an older state of the disk keeps the objects and nothing else.
+/// When a node starts from an old backup, it keeps the objects and resets its other state.
 #[test]
 fn a_disk_that_has_gone_back_keeps_its_objects_and_begins_a_new_life() {
     let setup = Setup { n: 3, nodes: 3, w: 1, ..USUAL };

@@ -1,5 +1,5 @@
-//! Starts of nodes with many records. Indexes, counters and sessions are processed in batches, so
-//! that no step takes long.
+//! Tests starting a node that has many records. The node processes indexes, write counters and
+//! client sessions in batches, so that no single step takes long.
 
 use crate::common::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
@@ -12,7 +12,7 @@ use dynamo_protocol::settings::{DurabilityMode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store, records};
 use dynamo_protocol::versions::Incarnation;
 
-/// A number of keys that is too large for two batches of the startup sweep.
+/// A number of keys for which the index rebuild after a start needs more than two batches.
 const MANY: u64 = 2 * SWEEP_BATCH as u64 + 50;
 
 /// Two owners with all indexes and buffered writes. One replica is enough for a put.
@@ -52,8 +52,8 @@ fn restart(host: &Host) -> (Host, Vec<Effect>) {
     host.started_after(host.node.store().crashed(), ClientId(1))
 }
 
-/// Fires the timer that drives the startup sweep over the records, until the sweep is done. Returns
-/// how often the timer fired.
+/// Fires the timer of the index rebuild until the rebuild is done. Returns how often the timer
+/// fired.
 fn finish(host: &mut Host) -> usize {
     let mut turns = 0;
     while host.node.is_sweeping() {
@@ -91,8 +91,8 @@ fn indexes_are_made_anew_in_batches_while_the_node_serves() {
     assert!(timers(&effects).iter().any(|(timer, _)| *timer == Timer::Settle));
     let (mut turns, mut sequence) = (0, 0);
     while host.node.is_sweeping() {
-        // Write to keys that the sweep has passed, to keys that it has not reached, and to new
-        // ones.
+        // Write to three keys during the index rebuild: one that the rebuild has passed, one that
+        // it has not reached yet, and a new one.
         for key in [turns % MANY, MANY - 1 - turns, MANY + turns] {
             sequence += 1;
             let effects = host.ask(write_to(key, 2, sequence, turns % 2 == 0));
@@ -103,7 +103,7 @@ fn indexes_are_made_anew_in_batches_while_the_node_serves() {
     }
     assert!(turns > 4, "{turns}");
     assert_indexed(&host);
-    // Canary: the comparison notices a missing entry.
+    // Test the comparison itself: it must notice a missing index entry.
     let mut damaged = host.clone();
     let first = damaged.node.store().next(Some(&RecordKey::Tombstone(Key::default())));
     damaged.node.store_mut().remove(&first.expect("a tombstone").0, Durability::Durable);
@@ -195,8 +195,8 @@ fn many_sessions_are_forgotten_at_once() {
     assert_eq!(sessions(&host), (count + 1, count + 1));
 }
 
-/// A node that was started once with a clock far ahead must accept new sessions as soon as the
-/// clock is right.
+/// A node that once started with its clock far ahead must accept new client sessions as soon as the
+/// clock is corrected.
 #[test]
 fn sessions_that_cannot_have_begun_yet_are_not_forgotten() {
     let far = ClientId(1_000_000);

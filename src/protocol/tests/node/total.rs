@@ -48,9 +48,9 @@ fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     };
     let requests = host.node.pending().filter(|&id| !is_waiting(id)).map(Timer::Request);
     let suspects = host.node.suspects().map(Timer::Retry);
-    // In each pair of nodes, the node with the lower id starts the anti-entropy exchanges. A
-    // refilling node also starts exchanges with the nodes that it must still fetch from. The test
-    // does not know those nodes, but there must be at least one.
+    // In each pair of nodes, the node with the lower id starts anti-entropy. A node that is
+    // fetching its data also needs a timer for each peer that it fetches from. The test does not
+    // know these peers, so it requires at least one such timer.
     let me = host.node.id();
     let begins = |peer: &NodeId| host.setup.settings.anti_entropy && me < *peer;
     let config = host.setup.config();
@@ -90,8 +90,8 @@ fn without_reason(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     running.iter().filter(is_idle).copied().collect()
 }
 
-/// Returns false for `Verify`, which makes the node ask its neighbours whether its disk is an old
-/// backup. While the node waits, it keeps extra state in memory and delays its timers.
+/// Whether `input` is anything but `Verify`, which starts the check for an old disk. During that
+/// check, the node keeps extra state in memory and delays its timers.
 fn is_certain(input: &Input) -> bool {
     !matches!(input, Input::Verify { .. })
 }

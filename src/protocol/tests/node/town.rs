@@ -1,5 +1,5 @@
-//! Test support: a few nodes of a cluster that was founded on a layout, and the messages between
-//! them.
+//! Test support: a small cluster whose membership can change, and the messages in flight between
+//! its nodes.
 
 use crate::common::*;
 use dynamo_protocol::config::Config;
@@ -23,7 +23,7 @@ pub(crate) fn member(id: u64) -> Member {
     Member { id: NodeId(id), name, weight: 1, zone: None, address }
 }
 
-/// The layout of n0 to n(`count`-1).
+/// Returns a layout with `n` replicas of each key, whose members have the ids 0 to `count`-1.
 pub(crate) fn layout(n: u8, count: u64) -> Layout {
     Layout::new(STRATEGY, n, (0..count).map(member).collect()).expect("a valid layout")
 }
@@ -59,7 +59,8 @@ pub(crate) struct Town {
 }
 
 impl Town {
-    /// `count` nodes with strict quorums. The first `founders` of them are members.
+    /// Creates `count` nodes with strict quorums. The first `founders` nodes are members of the
+    /// cluster.
     pub(crate) fn new((n, r, w): (u8, u8, u8), founders: u64, count: u64) -> Town {
         Town::of((n, r, w), founders, count, Quorum::Strict)
     }
@@ -69,7 +70,7 @@ impl Town {
         Town::founded_on(layout(n, founders), (r, w), count, settings)
     }
 
-    /// `count` nodes, of which those in `layout` are members.
+    /// Creates `count` nodes. Only the nodes in `layout` are members of the cluster.
     pub(crate) fn founded_on(
         layout: Layout,
         (r, w): (u8, u8),
@@ -101,7 +102,7 @@ impl Town {
         (**self.node(id).membership().expect("it was founded on a layout")).clone()
     }
 
-    /// The version and the phase of the node's view.
+    /// Returns the layout version of node `id`, and the phase of the layout change that it is in.
     pub(crate) fn at(&self, id: u64) -> (u64, Phase) {
         let view = self.node(id).view();
         (view.version, view.phase)
@@ -128,13 +129,13 @@ impl Town {
         self.take(id, Input::Client { request, ambient })
     }
 
-    /// Delivers a message that was sent under `view`.
+    /// Delivers a message whose sender used the layouts `view`.
     pub(crate) fn hear(&mut self, id: u64, from: u64, view: View, message: Message) -> Vec<Effect> {
         let (from, ambient) = (NodeId(from), self.hosts[id as usize].ambient);
         self.take(id, Input::Peer { from, view, message, ambient })
     }
 
-    /// Delivers a message that was sent under the receiver's own view.
+    /// Delivers a message whose sender used the same layouts as the receiver.
     pub(crate) fn hear_here(&mut self, id: u64, from: u64, message: Message) -> Vec<Effect> {
         self.hear(id, from, self.node(id).view(), message)
     }
@@ -164,7 +165,7 @@ impl Town {
         self.take(id, Input::Operator(Command::Stage(step)))
     }
 
-    /// Stages a plan on a node and commits it there.
+    /// Gives node `id` an operator's plan for a layout change, and commits the plan.
     pub(crate) fn order(&mut self, id: u64, steps: Vec<Step>) {
         let planned = plan(self.membership(id).current(), &steps).expect("a possible plan");
         steps.into_iter().for_each(|step| {

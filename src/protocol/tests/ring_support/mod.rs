@@ -50,7 +50,7 @@ pub(crate) fn layouts_of(numbers: RangeInclusive<u32>) -> impl Strategy<Value = 
     )
 }
 
-/// The share of all positions of which each member is the first owner.
+/// Returns, for each member, the fraction of the ring for which it is the first owner.
 pub(crate) fn shares(layout: &Layout) -> BTreeMap<NodeId, f64> {
     let owned = Ring::new(layout).ownership().into_iter();
     owned.map(|(node, size)| (node, size as f64 / 2f64.powi(128))).collect()
@@ -92,8 +92,9 @@ fn walk_tokens(layout: &Layout, tokens: u32, position: u128) -> Vec<NodeId> {
     beyond.into_iter().chain(before).map(|(_, node)| node).collect()
 }
 
-/// Reorders `walk` so that its first N nodes are in different zones where possible. Each of the N
-/// picks takes the first remaining node in an unused zone, or else the first remaining node.
+/// Reorders `walk` so that its first N nodes are in different zones where possible. Each step picks
+/// the first remaining node whose zone is unused. If there is none, it picks the first remaining
+/// node.
 fn spread(layout: &Layout, mut walk: Vec<NodeId>) -> Vec<NodeId> {
     let zone_of = |id: NodeId| {
         let found = layout.members().iter().find(|member| member.id == id).expect("a member");
