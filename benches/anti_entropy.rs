@@ -26,8 +26,8 @@ fn key(i: u64) -> Key {
     Key::from(&*format!("key-{i:012}"))
 }
 
-/// Yields numbers below `size`, evenly spread and out of order. The stride 7919 is a prime that
-/// divides none of the sizes in use, so the first `size` numbers are all different.
+/// Yields numbers below `size`, evenly spread and out of order. The first `size` numbers are all
+/// different, because the stride 7919 is a prime that divides none of the sizes in use.
 fn sampled(size: u64) -> impl Iterator<Item = u64> {
     (1..).map(move |i| i * 7919 % size)
 }
@@ -44,8 +44,8 @@ fn one_differing_key(size: u64, mine: &mut Replica) {
     let mut theirs = mine.clone();
     let mut all: Vec<Traffic> = Vec::new();
     for (sample, i) in (1..=SAMPLES).zip(sampled(size)) {
-        // Make this key differ by setting a bit that it does not have yet. A small partition
-        // samples the same key several times, so each pass sets a different bit.
+        // Set a new bit in this key's value, so that the two replicas differ. A small partition has
+        // fewer keys than samples, so a key can come again. It then gets another bit.
         mine.merge(&key(i), 2 << (sample / size.min(SAMPLES)));
         all.push(exchange(mine, &mut theirs));
         assert_eq!(differences(mine, &theirs), 0);

@@ -4,11 +4,12 @@
 //!
 //! `cargo bench --bench checker [-- [NAME ...] [--rounds N] [--states N] [--seconds N]]`
 //!
-//! Every run has its own process with one thread. So no run profits from an earlier one, peak
-//! memory belongs to one run, and processor time does not include other processes. First each
-//! engine explores as much of each scenario as the limits allow, which gives the sizes. Then the
-//! actor model is checked, which takes longest. Finally the engines take turns for several rounds
-//! of speed measurements, in which Stateright checks no property.
+//! Every run has its own process with one thread. Runs therefore do not affect each other's caches,
+//! peak memory or processor time.
+//!
+//! The benchmark has three phases. First, each engine counts the states of each scenario, up to the
+//! limits. Second, the actor model is checked, which takes longest. Third, the engines' speeds are
+//! measured in several rounds, in which Stateright checks no property.
 
 mod shared;
 
@@ -22,10 +23,10 @@ use std::num::NonZero;
 use std::process::Command;
 use std::time::Duration;
 
-/// The engines, in the order of their turns.
+/// The names of the search engines, in the order in which they run in each round.
 const ENGINES: [&str; 4] = ["dynamo-dfs", "dynamo", "stateright-cluster", "stateright-actors"];
 
-/// Indexes into [`ENGINES`].
+/// This constant and the next three are indexes into [`ENGINES`].
 const VOLUME: usize = 0;
 const TRACES: usize = 1;
 const SAME: usize = 2;
@@ -42,7 +43,7 @@ struct Run {
     /// Peak memory of the whole process.
     peak_kib: u64,
     is_whole: bool,
-    /// The verdict of each property: holds (`true`), refuted (`false`), or open.
+    /// The verdict on each property: holds (`Some(true)`), refuted (`Some(false)`), or undecided.
     verdicts: BTreeMap<String, Option<bool>>,
 }
 
@@ -89,7 +90,7 @@ fn settings(arguments: &[String]) -> Settings {
     settings
 }
 
-/// The folder of the suite.
+/// The folder with the scenario files of the default suite.
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/models/scenarios");
 
 fn load(name: &str) -> Scenario {
@@ -154,7 +155,8 @@ fn line<A>(done: &Exploration<A>, asked: &[Property], judged: &Exploration<A>) -
 fn cpu_seconds() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").expect("Linux tells");
     let after_name = stat.rsplit_once(") ").expect("a name in brackets").1;
-    // utime and stime, fields 14 and 15. A tick is a hundredth of a second on Linux.
+    // Fields 14 and 15 are the user time and the system time, in ticks. On Linux, a tick is a
+    // hundredth of a second.
     let ticks = after_name.split(' ').skip(11).take(2).map(|t| t.parse::<f64>().expect("ticks"));
     ticks.sum::<f64>().max(1.0) / 100.0
 }
@@ -267,7 +269,8 @@ fn at_least(is_whole: bool, value: f64) -> String {
     format!("{}{value:.digits$}", if is_whole { "" } else { "> " })
 }
 
-/// Counts the properties for which both runs have a verdict, and names those on which they differ.
+/// Compares the verdicts of two runs. Reports how many properties both runs have decided, and lists
+/// the properties with different verdicts.
 fn alike(ours: &Run, actors: &Run) -> String {
     let both = |(property, verdict): (&String, &Option<bool>)| {
         let theirs = (*actors.verdicts.get(property)?)?;
@@ -311,7 +314,7 @@ fn speeds(compared: &[String], sizes: &[[Run; 4]], settings: &Settings) {
     println!("| all of these {}", row(&rates));
 }
 
-/// Whether the runs are long enough for a meaningful speed.
+/// Whether the scenario has enough states for a meaningful measurement of speed.
 fn is_long(runs: &[Run; 4]) -> bool {
     runs[TRACES].unique >= 5_000
 }

@@ -24,7 +24,8 @@ const VALUE: &str = match str::from_utf8(&[b'v'; 100]) {
     Err(_) => unreachable!(),
 };
 
-/// The time that clients get to notice a node's death. No request may fail after it.
+/// Clients have this much time to notice that a node has died. After this time, every request must
+/// succeed.
 const WINDOW: Duration = Duration::from_secs(2);
 
 /// Puts or gets a key, and returns whether that succeeded.
@@ -74,7 +75,8 @@ impl Line {
         Line(BufReader::new(socket))
     }
 
-    /// Sends all commands, then reads the replies. Returns whether none is an error.
+    /// Sends a put or a get for each key, and then reads all replies. Returns true if no reply is
+    /// an error.
     fn ask(&mut self, is_put: bool, keys: &[String]) -> bool {
         let text = |key: &String| match is_put {
             true => format!("*3\r\n$3\r\nSET\r\n${}\r\n{key}\r\n$100\r\n{VALUE}\r\n", key.len()),
@@ -128,8 +130,8 @@ fn client(through: &str, cluster: &Cluster, gateway: SocketAddr, number: usize) 
 /// A request: whether it is a put, when it began, how long it took, and whether it succeeded.
 type Sample = (bool, Instant, Duration, bool);
 
-/// Kills a node while ten clients put and get their own keys. Five of the clients are idle from
-/// before the kill until [`WINDOW`] after it.
+/// Kills a node while ten clients put and get their own keys. Five of the clients pause before the
+/// kill, and continue when the time [`WINDOW`] has passed after the kill.
 fn death(through: &str) {
     let mut cluster = start(5);
     let (_gateway, address) = gateway(&cluster);

@@ -1,5 +1,5 @@
-//! How the time of one event-loop iteration of a node grows with the amount of stored data. An
-//! iteration is `handle` of a few inputs and the commit, with the real store on a real disk.
+//! Measures how the time of one event-loop iteration grows with the amount of data on a node. In an
+//! iteration, the node handles a few inputs and commits its writes to a real disk.
 //! `cargo bench --bench growth [MOST]` measures up to MOST keys, hints and sessions (default
 //! 100,000).
 //!
@@ -32,7 +32,7 @@ const SIZES: [u64; 4] = [1_000, 10_000, 100_000, 1_000_000];
 /// number.
 const TURNS: u64 = 1_000;
 
-/// Number of inputs that share a commit while a store is filled.
+/// While the benchmark fills a store, it commits once after this many inputs.
 const BATCH: u64 = 1_000;
 
 fn main() {
@@ -163,7 +163,7 @@ fn new_sessions(size: u64) {
     host.print("put of a new session beyond the limit", size);
 }
 
-/// Measures hinted handoff: the owner is back, and receives all hints.
+/// Measures hinted handoff: an owner that was down returns, and receives all hints kept for it.
 fn hand_off(size: u64) {
     let folder = tempfile::tempdir().expect("a folder");
     let (_, mut host) = Host::new(2, Mode::Durable, folder.path());

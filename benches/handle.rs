@@ -1,5 +1,6 @@
-//! The time of one step of a node for each kind of input: keys of 16 bytes, values of 100 bytes,
-//! N=3, R=W=2, a disk in memory. Run `cargo bench --bench handle`.
+//! Measures how long a node needs to handle each kind of input. Keys have 16 bytes and values 100
+//! bytes. The cluster has N=3 and R=W=2, and the disk is in memory. Run
+//! `cargo bench --bench handle`.
 
 #[path = "../src/protocol/tests/common/mod.rs"]
 #[allow(dead_code)]
@@ -14,7 +15,7 @@ use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::versions::Object;
 use shared::time;
 
-/// Measures `input` on copies of `host`.
+/// Measures how long `host` needs to handle `input`. Each repetition uses a fresh copy of `host`.
 fn step(name: &str, host: &Host, input: Input) {
     let copy = || (host.node.clone(), input.clone());
     time(name, copy, |(mut node, input)| {

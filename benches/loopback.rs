@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 
 const VALUE_BYTES: usize = 100;
 
-/// A request without an answer after this time counts as lost.
+/// A request counts as lost if it has no answer after this time.
 const LOST_AFTER: Duration = Duration::from_secs(5);
 
 fn main() {
@@ -62,7 +62,7 @@ const ROUNDS: usize = 11;
 /// How long each cluster runs in one round.
 const TURN: Duration = Duration::from_secs(2);
 
-/// Compares nodes with journals and nodes without.
+/// Compares the throughput of nodes that record a journal with that of nodes that do not.
 fn compare() {
     let folder = tempfile::tempdir().expect("a folder");
     let clusters = [(17400, None), (17410, Some(folder.path().join("journals")))];
@@ -171,8 +171,8 @@ impl Load {
         Load { caller, nodes, keys: 0, sessions: 0, sent_at: HashMap::new() }
     }
 
-    /// Keeps `outstanding` sessions busy for `time`, prints a line, and returns the operations per
-    /// second.
+    /// Sends requests from `outstanding` concurrent sessions for the duration `time`. Prints a
+    /// table row, and returns the operations per second.
     fn run(&mut self, is_put: bool, outstanding: u64, time: Duration) -> f64 {
         let mut latency = Histogram::<u64>::new_with_max(60_000_000, 3).expect("a histogram");
         let (mut failed, start) = (0, Instant::now());

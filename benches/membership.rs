@@ -2,8 +2,8 @@
 //! §6.4). Also measures how fast a layout change spreads. Run
 //! `cargo bench --bench membership [-- routing|gossip] [-- ROUNDS]`.
 //!
-//! Runs real processes on this machine with N=3 and R=W=2. Both sides of each comparison take turns
-//! within a round, so that other load on the machine affects both.
+//! Runs real processes on this machine with N=3 and R=W=2. The two compared methods alternate
+//! within a round, so that other load on the machine affects them equally.
 
 mod shared;
 #[path = "../tests/support/mod.rs"]
@@ -44,7 +44,8 @@ fn main() {
 
 fn routing(rounds: usize) {
     let cluster = Cluster::start(5, 3, 2, 2);
-    // Server-driven coordination: a load balancer picks any node, with an open connection to each.
+    // These connections imitate a load balancer, which sends each request to any node
+    // (server-driven coordination).
     let mut any: Vec<Client> = (0..5).map(|node| cluster.client(node)).collect();
     let mut aware = Client::connect(&cluster.addresses()).expect("a socket").partition_aware();
     println!(
@@ -138,7 +139,8 @@ fn gossip(rounds: usize) {
     }
 }
 
-/// Commits the staged plan. Returns the seconds until all of `nodes` have finished the change.
+/// Commits the membership change that was staged earlier. Returns the seconds until all of `nodes`
+/// have finished the change.
 fn change(cluster: &Cluster, nodes: &[usize], version: u64) -> f64 {
     sleep(sized(CALM, Duration::ZERO));
     let started = Instant::now();

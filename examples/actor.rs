@@ -59,8 +59,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Stateright's Explorer, with the verdicts of a check. `checker().serve(..)` works too, but opens
-/// without them.
+/// Creates Stateright's Explorer (a web UI), which also shows the verdicts of a check.
+/// `checker().serve(..)` works too, but its page opens without verdicts.
 fn explorer(scenario: &Scenario) -> Result<Explorer<ActorCluster>, Box<dyn Error>> {
     let report = Check::new(scenario).encoding(Encoding::Actor).run()?;
     let mut explorer = Explorer::new(&report, ActorCluster::new)?;
@@ -117,7 +117,8 @@ mod tests {
             let length = client.recv(&mut answer).ok()?;
             serde_json::from_slice::<Value>(&answer[..length]).ok()
         };
-        // A node has bound its socket when it has saved its disk.
+        // A node writes its `.storage` file after it has bound its socket, so the file shows that
+        // the node is up.
         let is_up = |node| std::fs::exists(format!("{}.storage", address(node))).unwrap();
         let pause = |_: &u32| std::thread::sleep(Duration::from_millis(10));
         assert!((0..6_000).inspect(pause).any(|_| (0..3).all(is_up)));

@@ -1,4 +1,4 @@
-//! Properties and a goal of your own, as closures over a [`Snapshot`] of the cluster.
+//! Checks your own properties and goal. Each is a closure over a [`Snapshot`] of the cluster.
 //!
 //!     cargo run --release --example property
 

@@ -9,7 +9,8 @@ use stateright::{Model, Property};
 
 struct TwoPhaseCommit {
     participants: usize,
-    /// The votes that the coordinator waits for. The protocol needs all.
+    /// The number of votes that the coordinator waits for. The correct protocol waits for all
+    /// votes.
     quorum: usize,
 }
 
@@ -22,7 +23,7 @@ enum Outcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Participant {
     Working,
-    /// It has voted to commit, and may no longer abort by itself.
+    /// The participant has voted to commit, and may no longer abort by itself.
     Prepared,
     Done(Outcome),
 }

@@ -1,5 +1,5 @@
-//! A variant of the protocol, without a change in the crate: a fallback releases a hint as soon as
-//! it has sent it.
+//! Checks a variant of the protocol without changing the crate. In the variant, a fallback deletes
+//! a hint as soon as it has sent the hint.
 //!
 //!     cargo run --release --example variant
 
@@ -20,7 +20,7 @@ const SCENARIO: &str = r#"
     expect = { no-lost-write = "holds" }
 "#;
 
-/// Replaces `Node::handle`.
+/// The protocol variant. The checker calls this function instead of `Node::handle`.
 fn release_on_send(node: &mut Node<Disk>, input: Input) -> Effects {
     let effects = node.handle(input);
     for effect in &effects.0 {

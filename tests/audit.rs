@@ -24,7 +24,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// Runs `dynamo audit` with `--json`, and returns its exit code and the object.
+/// Runs `dynamo audit --json` on `journal`, and returns the exit code and the parsed output.
 fn audit(journal: &Path) -> (Option<i32>, Json) {
     let output = run(journal, &["--json"]);
     let object = serde_json::from_slice(&output.stdout);
@@ -50,7 +50,7 @@ fn key(i: usize) -> Key {
     Key::from(format!("k{i}").as_str())
 }
 
-/// The segments in a folder, oldest first.
+/// Returns the journal's files (segments) in `folder`, oldest first.
 fn segments(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
     files.sort();
@@ -80,8 +80,8 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     (0..3).for_each(|node| cluster.kill(node));
     let (code, said) = audit(&folder);
     let nodes = said["nodes"].as_array().unwrap();
-    // `kill -9` can hit a node while it writes its journal. The audit must then say that it is
-    // partial.
+    // `kill -9` can stop a node in the middle of a journal write. The audit must then report that
+    // it has checked only part of the journal.
     let is_torn = |node: &Json| node["skipped"].to_string().contains("is cut off");
     let result = |node| if is_torn(node) { "conforms as far as judged" } else { "conforms" };
     assert_eq!(code, Some(if nodes.iter().any(is_torn) { 2 } else { 0 }), "{said:#}");
@@ -94,8 +94,8 @@ fn killed_nodes_conform_and_old_segments_are_deleted() {
     assert!(bytes < 3 * (3 << 19), "{bytes} bytes of three nodes");
 }
 
-/// Runs a node with the injected disk bug `mistake`. Returns the difference that `dynamo audit`
-/// finds in the node's journal.
+/// Runs a node with the injected disk bug `mistake`, and audits its journal. Returns the
+/// difference that the audit reports.
 fn found(mistake: Sabotage) -> Json {
     let mut cluster = Cluster::start(1, 1, 1, 1);
     let sabotage = Some(mistake);
@@ -236,8 +236,8 @@ fn the_checker_goes_on_from_a_step_of_real_nodes() {
     let (code, text) = go_on(&last, "cart", "1");
     assert_eq!(code, Some(0), "{text}");
     assert!(text.contains("v1 on 0 1 2") && text.contains("v1 is apples"), "{text}");
-    // The key `bag` can be read stale without any fault, because a get can ask the node that missed
-    // the put.
+    // A get of the key `bag` can be stale even without a fault, because it can ask the node that
+    // missed the put.
     let (code, text) = go_on(&last, "bag", "0");
     assert_eq!(code, Some(1), "{text}");
     assert!(text.contains("regular is refuted after"), "{text}");
@@ -266,8 +266,8 @@ fn what_a_run_has_never_met_of_a_scenario_is_named() {
     let never: Vec<&str> =
         coverage["never-met"].as_array().unwrap().iter().filter_map(Json::as_str).collect();
     let met = coverage["met"].as_object().unwrap();
-    // This run used no fallback and sent no get, so the coverage must list those situations as
-    // never met.
+    // The run had no hint and no get. The audit's coverage report must list these situations as
+    // untested.
     assert!(never.iter().any(|situation| situation.contains("hint-kept")), "{coverage:#}");
     assert!(met.contains_key("replicate: sends replicated"), "{coverage:#}");
     assert!(never.contains(&"read: sends copy"), "{coverage:#}");
@@ -298,7 +298,8 @@ fn nodes_of_a_named_cluster_conform() {
     assert_eq!(code, Some(0), "{object:#}");
 }
 
-/// The journal of a lone node that takes two puts of one key, and then imports an object.
+/// Creates the journal of a single node that handles two puts of one key, and then imports an
+/// object.
 fn journal_of(settings: Settings, policy: Policy) -> tempfile::TempDir {
     let (folder, id) = (tempfile::tempdir().unwrap(), NodeId(0));
     let me = Member { id, name: "n0".into(), weight: 1, zone: None, address: String::new() };

@@ -5,7 +5,7 @@ use crate::support::{Cluster, DYNAMO, Running, free_tcp_address, patient, wait_u
 use serde_json::Value;
 use std::process::{Command, Stdio};
 
-/// Runs a short open-loop `dynamo bench`. Returns the names of the kinds of operation that it ran,
+/// Runs `dynamo bench` briefly at a fixed request rate. Returns the kinds of operation that it ran,
 /// and the number of successful inserts.
 fn bench(cluster: &Cluster, flags: &str) -> (String, usize) {
     let said = cluster

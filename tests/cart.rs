@@ -21,7 +21,7 @@ fn read(client: &mut Client, merge: Merge) -> Cart {
     cart.unwrap()
 }
 
-/// Puts the same cart until it is acknowledged.
+/// Puts `cart`, and retries until the put is acknowledged.
 fn store(client: &mut Client, cart: &Cart) {
     wait_until("a stored cart", || client.put_cart(cart).is_ok());
 }
@@ -37,7 +37,8 @@ struct Changes {
     removed: BTreeSet<String>,
 }
 
-/// Adds new items, and in every third change removes an item that the cart shows, whoever added it.
+/// Runs one client that keeps adding new items to the cart. In every third change it removes an
+/// item of the cart, which any client may have added.
 fn shop(mut client: Client, name: usize, count: &AtomicUsize, stop: &AtomicBool) -> Changes {
     let mut changes = Changes::default();
     for number in (0..).take_while(|_| !stop.load(Relaxed)) {
@@ -79,8 +80,8 @@ fn shoppers_lose_no_item_and_get_none_back_while_a_node_is_killed() {
     let changes: Vec<Changes> = thread::scope(|scope| {
         let closing = Closing(stop);
         let shopper = |name| {
-            // Each shopper starts at another node, so one of them is a client of the node that
-            // dies.
+            // Each client contacts a different node first, so that one client uses the node that
+            // will be killed.
             let mut nodes = cluster.addresses();
             nodes.rotate_left(name);
             scope.spawn(move || shop(Client::connect(&nodes).unwrap(), name, count, stop))
@@ -128,8 +129,8 @@ fn only_the_union_brings_a_removed_item_back() {
     }
 }
 
-/// A put with an unknown outcome can take effect late: after the client has repeated it, and even
-/// after the item was removed. Such a put must not bring the item back.
+/// A put with an unknown outcome can take effect late, even after the client has repeated the put
+/// and then removed the item. The late put must not bring the item back.
 #[test]
 fn a_late_put_of_the_same_cart_brings_nothing_back_but_a_new_add_does() {
     let cluster = Cluster::start(1, 1, 1, 1);

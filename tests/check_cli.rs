@@ -102,8 +102,8 @@ fn a_file_and_flags_together_are_refused() {
     assert!(stderr.contains("--n <NUMBER>") && !stderr.contains("--versioning"), "{stderr}");
 }
 
-/// All search engines give the same verdicts. Each engine other than the default warns that its
-/// counterexamples may not be the shortest, and lists the properties that it does not check.
+/// All search engines must give the same verdicts. Each non-default engine must warn that its
+/// counterexamples may not be the shortest, and must list the properties that it does not check.
 #[test]
 fn other_engines_give_a_second_opinion() {
     let flags = ["--property", "read-your-writes", "--property", "regular", "--json", "--engine"];
@@ -177,7 +177,7 @@ fn what_stateright_cannot_do_is_refused() {
     assert!(stdout.contains("inconclusive, the limit of states came first"), "{stdout}");
 }
 
-/// The sums in the table equal those in the JSON output.
+/// The totals in the printed coverage table must equal those in the JSON output.
 #[test]
 fn coverage_is_printed() {
     let question = [QUESTION, &["--faults", "crashes=1"]].concat();
@@ -224,7 +224,7 @@ fn clients_that_are_alike_begin_in_their_order() {
     assert_eq!(unique(&["--engine", "dynamo-dfs", "--reductions", "off"]), all);
 }
 
-/// An exploration that was interrupted and continued finds the same as one that was not.
+/// A search that is interrupted and resumed must give the same result as an uninterrupted search.
 #[test]
 fn a_check_continues_from_its_checkpoint() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -257,7 +257,8 @@ fn a_check_continues_from_its_checkpoint() {
     assert!(stderr.contains("use --checkpoint with --engine dynamo"), "{stderr}");
 }
 
-/// All engines respect the memory limit of the process, and the output says that it was reached.
+/// Every search engine must stop at the process's memory limit, and the output must mention that
+/// limit.
 #[test]
 fn memory_is_limited() {
     for engine in ["dynamo", "dynamo-dfs", "stateright-bfs"] {
@@ -269,7 +270,8 @@ fn memory_is_limited() {
     }
 }
 
-/// After a limit, the output suggests a smaller scenario as a command that works.
+/// If a search hits a limit, the output suggests a command for a smaller scenario. That command
+/// must work.
 #[test]
 fn a_smaller_question_is_suggested_after_a_limit() {
     let large = ["--n", "2", "--r", "1", "--w", "1", "--faults", "crashes=3,drops=3,timeouts=3"];

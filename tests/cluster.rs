@@ -52,8 +52,8 @@ fn add(client: &mut Client, key: &Key, item: &str) -> bool {
     }
 }
 
-/// The work of one client: half of its puts go to keys of its own, half to shared ones. Returns the
-/// acknowledged items.
+/// Runs one client, which adds items to keys. Half of its puts go to its own keys, and half to keys
+/// that all clients share. Returns the items whose puts were acknowledged.
 fn work(me: usize, mut nodes: Vec<SocketAddr>) -> Vec<(Key, String)> {
     nodes.rotate_left(me);
     let mut client = Client::connect(&nodes).unwrap();
@@ -72,8 +72,8 @@ fn work(me: usize, mut nodes: Vec<SocketAddr>) -> Vec<(Key, String)> {
     acknowledged
 }
 
-/// Waits until `count` more puts have ended. The timeout applies to each put, because the disk may
-/// be slow.
+/// Waits until `count` more puts have finished. The timeout starts again after each put, because
+/// the disk may be slow.
 fn wait_for_puts(count: usize) {
     for count in 1..=count {
         wait_until("another put", || DONE.load(Ordering::SeqCst) >= count);
@@ -170,7 +170,7 @@ fn a_folder_has_one_process_and_one_node() {
     assert!(text.contains("holds Dotted versions"), "{text}");
 }
 
-/// A node must refuse to start if its settings differ from those that the cluster was founded with.
+/// A node must refuse to start if its settings differ from those that the cluster was created with.
 /// With different partitions or quorums, the node's clients would not find their keys.
 #[test]
 fn a_node_starts_only_with_its_founding_settings() {
@@ -213,7 +213,7 @@ fn a_node_starts_only_with_its_founding_settings() {
     let said = said_of(&cluster, changes[0].0);
     assert!(said.contains(": compare [cluster] and [[nodes]]; set"), "{said}");
 
-    // Settings that affect only this node may differ from those at the cluster's founding.
+    // A setting that affects only this node may change after the cluster was created.
     let mut own = founded.clone();
     (own.cluster.reap, own.cluster.durability) = (true, DurabilityMode::OneDurable);
     cluster.write_config(&own);
@@ -268,7 +268,7 @@ fn a_node_that_lost_its_disk_refills() {
     std::fs::remove_dir_all(&cluster.configs[1].data).unwrap();
     cluster.restart(1);
     assert!(cluster.log(1).contains("n1 finds no data in "), "{}", cluster.log(1));
-    // The erased node must accept writes even before its refill has finished.
+    // The node that lost its disk must accept writes even while it is still fetching its data.
     let (key, mut erased) = (Key::from("new"), cluster.client(1));
     wait_until("a put at the erased node", || erased.put(&key, Value::from("v"), None).is_ok());
     wait_until("the erased node has refilled", || !cluster.status(1).refilling);
@@ -277,8 +277,8 @@ fn a_node_that_lost_its_disk_refills() {
         let all = [&others[..], &[cluster.status(1)]].concat();
         disagreements(&all).is_empty()
     });
-    // The refilled node now counts towards read quorums. Node 2 is killed, so a read at node 0 can
-    // succeed only with the refilled node's copy.
+    // The node has fetched its data again, and now counts towards read quorums. To show that, kill
+    // node 2. A read at node 0 then needs the copy of the recovered node.
     cluster.kill(2);
     for key in &keys {
         let mut read = Read::TimedOut;
@@ -343,7 +343,7 @@ fn a_fallback_takes_puts_and_hands_its_hints_back() {
 fn a_lost_disk_is_refilled_over_a_network_that_loses_a_tenth_of_all_datagrams() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
     let mut client = cluster.client(0);
-    // Store enough data that the refill needs many datagrams.
+    // Store so much data that a node needs many datagrams to fetch it after a disk loss.
     for i in 0..40 {
         let key = Key::from(format!("k{i}").as_str());
         client.put(&key, Value(vec![7; 3_000]), None).unwrap();

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 const PATIENCE: Duration = Duration::from_secs(60);
 const NODES: u16 = 3;
 
-/// A user with a folder and a cluster of their own.
+/// A simulated user of the command line, with a private folder and a private cluster.
 struct User {
     folder: tempfile::TempDir,
     port: u16,
@@ -24,8 +24,8 @@ struct User {
 impl User {
     fn new() -> User {
         let folder = tempfile::tempdir().unwrap();
-        // Three free ports in a row. They differ between processes and users, and lie below the
-        // range from which the system assigns ports.
+        // Find three consecutive free ports. Each test process and each `User` tries different
+        // ones. They are below the range of ephemeral ports.
         static USERS: AtomicU16 = AtomicU16::new(0);
         let user = USERS.fetch_add(1, Ordering::Relaxed);
         let start = 20_000 + (std::process::id() as u16 % 1_200) * 8 + user * 100;
@@ -94,7 +94,7 @@ impl User {
         }
     }
 
-    /// Stops the cluster like Ctrl-C.
+    /// Stops the cluster with the signal that Ctrl-C sends.
     fn stop(&mut self) {
         let mut cluster = self.cluster.take().expect("it runs");
         let id = cluster.id().to_string();
@@ -144,8 +144,8 @@ fn a_node_outlives_the_reader_of_its_log() {
         .spawn()
         .expect("dynamo runs");
     let deadline = Instant::now() + PATIENCE;
-    // Two of three nodes are down, so the get fails. Wait until its error reports one replica,
-    // which shows that the running node answers.
+    // Two of three nodes are down, so the get fails. Repeat it until the error says that one
+    // replica has answered. That shows that the third node is up.
     while !user.run(&["get", "cart"]).1.contains("1 of 2 replicas") {
         assert_eq!(node.try_wait().unwrap(), None, "the node has died");
         assert!(Instant::now() < deadline, "the node does not answer");
@@ -270,7 +270,8 @@ fn a_cluster_restarts_with_its_changed_membership() {
     assert!(greeting.contains(&format!("no longer members: 127.0.0.1:{last}\n")), "{greeting}");
     user.stop();
 
-    // Once the membership has changed, `dynamo cluster` must refuse to start on different ports.
+    // After a membership change, `dynamo cluster` must refuse to restart the cluster on different
+    // ports.
     let port = (user.port - NODES).to_string();
     let mut moved = user.command(&["cluster", "--port", &port, "--data"]);
     let (code, said) = text(&moved.arg(user.data()).output().unwrap());
@@ -290,7 +291,7 @@ fn a_value_comes_back_byte_for_byte() {
         fs::write(&file, &value).unwrap();
         let stored = user.command(&["put", "photo", "--file"]).arg(&file).output().unwrap();
         assert_eq!(text(&stored), (Some(0), "stored\n".into()));
-        // Reads through one pipe and writes through another.
+        // Copy a value by piping the output of a get into a put.
         let copy = user.shell(
             "\"$0\" get copy --json > /dev/null 2>&1
             \"$0\" get photo | \"$0\" put copy - 2>&1 && \"$0\" get copy",
@@ -307,8 +308,8 @@ fn a_value_comes_back_byte_for_byte() {
     assert_eq!(user.command(&["get", "photo"]).output().unwrap().stdout, bytes[1..]);
 }
 
-/// Two scripts run in one shell, one after the other. The second must not replace what only the
-/// first has read.
+/// Two shell scripts run one after the other. A put in the second script must not replace a value
+/// that only the first script has read.
 #[test]
 fn a_script_does_not_replace_what_another_one_has_read() {
     let mut user = User::new();
@@ -319,7 +320,8 @@ fn a_script_does_not_replace_what_another_one_has_read() {
     let said = run("\"$0\" put cart pears 2>&1; true");
     assert!(String::from_utf8_lossy(&said).contains("blind"), "{said:?}");
     assert_eq!(user.values("cart"), ["apples", "pears"]);
-    // After a failed get, a put replaces nothing, even if an earlier get succeeded.
+    // If a script's latest get failed, its next put must replace nothing. The context of an
+    // earlier, successful get must not be used.
     let script = "\"$0\" get cart --json; \"$0\" get cart; \"$0\" put cart plums 2>&1; true";
     run(script);
     assert_eq!(user.values("cart"), ["apples", "pears", "plums"]);
@@ -336,7 +338,8 @@ fn a_pipe_gets_one_value_or_none() {
     let (_, said) = text(&output);
     assert!(said.contains("2 siblings") && said.contains("--into FOLDER or --json"), "{said}");
     assert!(said.contains("  apples\n") && said.contains("  pears\\n\n"), "{said}");
-    // The get printed no value, so the script's next put must be blind and replace nothing.
+    // The get printed no value. The next put must therefore have no context (be blind), and replace
+    // nothing.
     assert!(user.run(&["put", "cart", "plums"]).1.contains("blind"));
 
     let folder = user.folder.path().join("versions");
@@ -366,10 +369,11 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
     let mut said = BufReader::new(writer.stdout.take().unwrap());
     said.read_line(&mut String::new()).unwrap();
 
-    // Another script does not use the context that the writer has read.
+    // A put from outside the writer script must not use the context of the writer's get.
     let (_, other) = user.run(&["put", "cart", "other"]);
     assert!(other.contains("blind"), "{other}");
-    // The writer script does not use a context that another script reads in the meantime.
+    // Meanwhile another script reads the key. The writer script must not use the context of that
+    // get.
     let monitor = user.shell("\"$0\" get cart --json; true").wait_with_output().unwrap();
     assert!(String::from_utf8(monitor.stdout).unwrap().contains("other"));
     writer.stdin.take().unwrap().write_all(b"go\n").unwrap();
@@ -378,7 +382,7 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
     assert_eq!((writer.wait().unwrap().code(), stored), (Some(0), "stored\n".into()));
     assert_eq!(user.values("cart"), ["old, new", "other"]);
 
-    // After a script has exited, the context that it read passes to its parent process.
+    // When a script exits, its parent process inherits the context of the script's last get.
     user.shell("\"$0\" get cart --json; true").wait_with_output().unwrap();
     assert_eq!(user.run(&["put", "cart", "both"]), (Some(0), "stored\n".into()));
     assert_eq!(user.values("cart"), ["both"]);
@@ -398,8 +402,8 @@ fn replace_overwrites_and_deletes_without_an_earlier_get() {
     assert_eq!(user.run(&["get", "cart"]), (Some(0), "plums".into()));
     assert_eq!(user.run(&["put", "cart", "figs", "--replace"]), stored);
 
-    // The values that the last get returned have been replaced since. So this delete removes
-    // nothing, and must print a warning.
+    // Another write has replaced the values that the last get returned. This delete therefore
+    // removes nothing, and must print a warning.
     let (code, said) = user.run(&["delete", "cart"]);
     assert!(code == Some(0) && said.contains("NOTHING WAS DELETED"), "{said}");
     assert!(said.contains("--replace"), "{said}");

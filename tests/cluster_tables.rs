@@ -1,5 +1,5 @@
-//! Tests that the table `[cluster]` means the same in scenarios and in the files of nodes, so that
-//! a node runs what was checked.
+//! Tests that the TOML table `[cluster]` has the same meaning in a scenario and in a node's
+//! configuration file. Otherwise a node could run with settings other than the checked ones.
 #![cfg(feature = "lab")]
 
 use dynamo_models::scenario::Scenario;
@@ -29,7 +29,8 @@ fn tables(text: &str) -> Vec<String> {
     headers.map(table).collect()
 }
 
-/// A node's file with this table and the nodes of `scenario`.
+/// Returns a node's configuration file. It has `table` as its `[cluster]` table, and the members of
+/// `scenario`.
 fn node_file(table: &str, scenario: &Scenario) -> String {
     let mut text = format!("node = \"n0\"\ndata = \"data\"\n[cluster]\n{table}");
     for id in 0..scenario.cluster.nodes {
@@ -65,7 +66,7 @@ fn what_was_checked_can_be_run() {
     assert!(different.len() > 30, "{} different tables", different.len());
 }
 
-/// The settings of a scenario with this table.
+/// Parses a scenario that has `table` as its `[cluster]` table, and returns the resulting settings.
 fn checked(table: &str) -> Settings {
     let text = format!(
         "format = 1\ntitle = \"t\"\n[cluster]\n{table}[[client]]\nsteps = [\"get k\", \"put k\"]\n"

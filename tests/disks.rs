@@ -26,8 +26,8 @@ fn torture(trials: u64, snapshots: bool) -> DiskReport {
     torture_disks(folder.path(), 20_071_016, trials, snapshots, &stop).unwrap()
 }
 
-/// Shows that the disk fault injection can detect a lost write: an unnoticed rollback of the disk
-/// must be reported.
+/// Shows that the disk tests can detect a lost write. The disk is rolled back and the node does not
+/// notice, so the test must report a loss.
 #[test]
 fn a_disk_that_goes_back_in_time_unnoticed_loses_writes() {
     let report = torture(20, true);
@@ -64,7 +64,7 @@ fn values(client: &mut Client, key: &Key) -> Vec<Value> {
     values
 }
 
-/// Reads a key and replaces what was read.
+/// Gets a key, and then puts `value` so that it replaces the values that the get returned.
 fn replace(client: &mut Client, key: &Key, value: &str) {
     let context = match client.get(key).unwrap() {
         Read::Found { context, .. } | Read::NotFound { context, .. } => context,
@@ -102,7 +102,7 @@ fn a_restored_backup_loses_no_acknowledged_write() {
     wait_until("the restored node has refilled", || !cluster.status(0).refilling);
 }
 
-/// Puts the backup of a node in the place of its data.
+/// Replaces a node's data folder with a copy of `backup`.
 fn restore(cluster: &Cluster, node: usize, backup: &Path) {
     let data = &cluster.configs[node].data;
     fs::remove_dir_all(data).unwrap();
@@ -117,8 +117,8 @@ fn a_backup_of_a_moment_ago_is_noticed() {
         cluster.client(0).put(&key, Value::from(value), None).unwrap();
     };
     put(&cluster, "a");
-    // Wait for the rollback counters to rise. In a busy cluster of three nodes, they rise every 150
-    // ms.
+    // Wait until the nodes have raised their rollback counters, by which they detect an old backup.
+    // In a busy cluster of three nodes, this happens every 150 ms.
     std::thread::sleep(Duration::from_millis(200));
     cluster.signal(0, Signal::STOP);
     copy(&cluster.configs[0].data, &backup);
@@ -135,7 +135,9 @@ fn a_backup_of_a_moment_ago_is_noticed() {
     }
 }
 
-/// If all nodes are restored from a backup, only clients' contexts remember the later writes.
+/// If all nodes are restored from a backup, no node knows the writes made after the backup. But
+/// clients' contexts still refer to them. Such a context must not replace a write made after the
+/// restore.
 #[test]
 fn a_context_from_after_the_backup_of_all_nodes_replaces_no_later_write() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -215,13 +217,14 @@ fn a_full_disk_refuses_puts_and_serves_gets() {
     client.put(&key, Value::from("d"), None).unwrap();
 }
 
-/// What may happen to the data folder of a node that is down.
+/// An event that changes the data folder of a node while the node is down.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
     /// The folder is replaced by a copy of itself.
     Copied,
     HardLinked,
-    /// Its files are `chown`ed to their current owner, as some containers do at each start.
+    /// The folder's files are `chown`ed to their current owner, as some containers do at each
+    /// start.
     Chowned,
     /// The folder is replaced by a backup from an earlier stop of the node.
     Restored,
@@ -240,7 +243,7 @@ impl Fate {
         matches!(self, Fate::Restored | Fate::Returned)
     }
 
-    /// Applies this fate to the node's folder. The node is down before and after.
+    /// Applies this event to the node's data folder. The node is down before and after the call.
     fn befall(self, cluster: &mut Cluster, node: usize, backup: &Path) {
         let data = cluster.configs[node].data.clone();
         let aside = data.with_extension("aside");
@@ -268,8 +271,8 @@ impl Fate {
     }
 }
 
-/// A node must detect an outdated disk, and only an outdated disk, regardless of file times and of
-/// its clock.
+/// A node must detect an outdated disk, and must not mistake a current disk for an outdated one.
+/// File times and the node's clock must not affect the result.
 #[test]
 fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -300,8 +303,8 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
         for (turn, fate) in fates.into_iter().enumerate() {
             let node = turn % 3;
             let (data, backup) = (cluster.configs[node].data.clone(), cluster.folder().join("old"));
-            // The clock is wrong while the backup is made, and right when it comes back, or the
-            // reverse.
+            // Set the node's clock to a different offset for the backup and for the restore. The
+            // offset changes from round to round.
             let ahead = [HOUR_MS, -HOUR_MS, 0][turn % 3];
             set_clock(&mut cluster, node, ahead);
             cluster.stop(node);

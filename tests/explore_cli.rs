@@ -52,7 +52,7 @@ fn refusal(file: &Path, arguments: &str) -> String {
     stderr
 }
 
-/// A running server of the Explorer. Killed if the test fails.
+/// A running `dynamo explore` process. It is killed if the test fails.
 struct Page {
     child: Child,
     sentence: String,
@@ -120,7 +120,7 @@ impl Page {
         diagram
     }
 
-    /// Stops the server like Ctrl-C.
+    /// Stops the server with the signal that Ctrl-C sends.
     fn interrupt(mut self) {
         let pid = self.child.id().to_string();
         let sent = Command::new("kill").args(["-INT", &pid]).status().expect("kill runs");
@@ -191,8 +191,8 @@ fn the_actors_can_be_explored() {
     page.interrupt();
 }
 
-/// The Explorer labels a request with its client, not with its session. After c0's first put times
-/// out, c0 continues in a new session, which the protocol calls c16.
+/// The Explorer must label a request with its client's name. After a timeout, client c0 starts a
+/// new session, which the protocol calls c16. The label must still be c0.
 #[test]
 fn a_request_has_the_name_of_its_client() {
     let deletes = STALE.replace("w = 1", "w = 2").replace("put k@0", "put k@0\", \"delete k@0");
@@ -252,8 +252,8 @@ fn a_mechanism_links_to_its_example_or_is_never_reached() {
     assert!(text(&view.expect("a link")["svg"]).contains("reached: fresh-epoch"));
 }
 
-/// The Explorer must try every placement of the key. The first placement has two copies in each
-/// zone. The counterexample needs a different one, with three copies in zone a.
+/// The Explorer must try every choice of the key's owners (placement). The first choice has two
+/// copies in each zone. The counterexample needs a different choice, with three copies in zone a.
 #[test]
 fn a_counterexample_may_need_another_placement_of_the_key() {
     let zoned = r#"

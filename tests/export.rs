@@ -10,7 +10,7 @@ use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Versioning;
 use std::fs;
 
-/// More keys than fit into two pages of an export.
+/// The number of keys in the test. An export needs more than two pages of results for them.
 const KEYS: usize = 700;
 
 fn import(cluster: &Cluster, code: i32, text: &str) -> String {
@@ -173,8 +173,8 @@ fn a_scan_does_without_one_node_and_not_without_w() {
     let said = cluster.succeeds("keys --timeout-ms 1500");
     assert!(said.lines().count() == KEYS + 1 && said.contains("read without n3"), "{said}");
     assert!(cluster.exits(1, "import in --timeout-ms 1500").contains("go on with --from-line 1"));
-    // n2 loses its disk, and cannot finish its refill while n3 is down. So `keys` fails and names
-    // both nodes.
+    // n2 loses its disk, and cannot fetch all its data while n3 is down. `dynamo keys` must then
+    // fail, and its error must mention both nodes.
     cluster.kill(2);
     fs::remove_dir_all(&cluster.configs[2].data).unwrap();
     cluster.restart(2);

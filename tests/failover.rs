@@ -1,5 +1,5 @@
-//! Clients and the gateway in front of nodes that are silent or slow. The nodes are mocks, so the
-//! test controls the order of all messages.
+//! Tests how clients and the Redis gateway handle nodes that are silent or slow. The nodes are
+//! mocks, so the test controls the order of all messages.
 
 use crate::resp::{Line, gateway};
 use crate::support::{Cluster, PATIENCE, Running, wait_until};
@@ -18,11 +18,12 @@ use std::net::{Shutdown, SocketAddr};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// A pause that exceeds two time limits: how long a client trusts a node after its last answer, and
-/// how long a write may take to count as fast.
+/// A pause that is longer than two of the client's time limits. One is how long a client assumes
+/// that a node is up after its last answer. The other is the longest time in which a write counts
+/// as fast.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// A node that answers only while the test lets it.
+/// A mock node. It answers only when the test calls one of its methods.
 struct Mock(Caller);
 
 type Asked = (SocketAddr, Request);
@@ -36,7 +37,7 @@ impl Mock {
         self.0.address().unwrap()
     }
 
-    /// Answers pings until a request comes, for at most `time`.
+    /// Waits at most `time` for a request, and returns it. Answers pings while it waits.
     fn request_within(&mut self, time: Duration) -> Option<Asked> {
         let deadline = Instant::now() + time;
         loop {
@@ -68,7 +69,7 @@ impl Mock {
         self.0.send(*from, &reply).unwrap();
     }
 
-    /// Answers everything while `work` runs.
+    /// Runs `work`, and answers all requests and pings until `work` returns.
     fn serves<T: Send>(&mut self, work: impl FnOnce() -> T + Send) -> T {
         thread::scope(|scope| {
             let work = scope.spawn(work);
@@ -84,8 +85,8 @@ impl Mock {
         std::iter::from_fn(|| self.request_within(PAUSE)).collect()
     }
 
-    /// Opens a connection to the gateway, and answers one get on it. The gateway then trusts this
-    /// mock node, and waits the full timeout for its later answers.
+    /// Opens a connection to the gateway, and answers one get on it. The gateway then assumes that
+    /// this mock node is up, and waits the full timeout for its later answers.
     fn line(&mut self, gateway: SocketAddr) -> Line {
         let mut line = Line::to(gateway);
         self.serves(|| wait_until("a value", || line.ask("GET other") == "v"));
@@ -99,8 +100,8 @@ impl Mock {
     }
 }
 
-/// Returns a client of both mock nodes that has already had an answer from `first`. The client's
-/// timeout is longer than any test.
+/// Returns a client that knows both mock nodes, and has already received an answer from `first`.
+/// The client's timeout is longer than any test.
 fn client_of(first: &mut Mock, second: &Mock) -> Client {
     let nodes = [first.address(), second.address()];
     let mut client = Client::connect(&nodes).unwrap().with_timeout(100 * PATIENCE);
@@ -131,8 +132,8 @@ fn a_get_leaves_a_dead_node_before_the_timeout_and_other_clients_avoid_it() {
     let (read, mut second) = get.join().unwrap();
     assert!(matches!(read, Ok(Read::Found { .. })));
     let ids = Vec::from_iter(dead.missed().into_iter().map(|(_, request)| request.id));
-    // The second client must have asked the live node first. So any request of that client at the
-    // dead node must be a later one.
+    // Check that the second client asked the live node first. Any request that it sent to the dead
+    // node must have a higher id.
     assert!(ids.iter().all(|id| id.client != asked.1.id.client || *id > asked.1.id), "{ids:?}");
     dead.serves(|| second.get(&Key::from("back"))).unwrap();
 }
@@ -202,7 +203,8 @@ fn send_and_half_close(line: &mut Line, commands: &str) {
 fn a_client_that_half_closes_at_once_is_served_by_slow_nodes_too() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
-    // Retry, because the gateway refuses the writes if a busy machine has just paused the gateway.
+    // Retry, because the gateway refuses the writes if the operating system has just delayed its
+    // process. That can happen on a busy machine.
     wait_until("both writes", || {
         let mut line = node.line(address);
         send_and_half_close(&mut line, "SET k v\r\nDEL k\r\n");
@@ -240,8 +242,9 @@ fn a_set_that_has_ended_during_a_pause_of_the_gateway_is_abandoned() {
     assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
 }
 
-/// A `SET` on a half-closed connection must not replace a later `SET` on another connection. The
-/// later `SET` may wait for the first or overtake it, depending on the machine's speed.
+/// A client sends a `SET` and closes the sending side of its connection. That `SET` must not
+/// replace a later one from another connection. The later `SET` may wait for the first or overtake
+/// it, depending on the machine's speed.
 #[test]
 fn a_half_closed_set_replaces_no_later_set() {
     let mut node = Mock::new();

@@ -1,4 +1,4 @@
-//! The health of a cluster, as nodes and `dynamo status` report it.
+//! Tests how nodes and `dynamo status` report the health of a cluster.
 
 use crate::support::{Cluster, free_tcp_address, patient, wait_until};
 use dynamo_node::local::Plan;
@@ -17,7 +17,8 @@ fn monitored(plan: &Plan) -> Cluster {
     })
 }
 
-/// The status code and the body of the answer to a request such as `GET /readyz`.
+/// Sends an HTTP request such as `GET /readyz` to `node`. Returns the response's status code and
+/// body.
 fn http(cluster: &Cluster, node: usize, request: &str) -> String {
     let mut socket = TcpStream::connect(cluster.configs[node].metrics.unwrap()).unwrap();
     socket.write_all(format!("{request} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
@@ -48,7 +49,7 @@ fn metrics_have_keys_bytes_and_counters_from_zero() {
     assert!(30_000 < live && live + 10_000 < all && free > 0, "{live}, {all}, {free}");
 }
 
-/// The sources in `folder` without their tests.
+/// Returns the text of the source files in `folder`, without their tests.
 fn sources(folder: &Path) -> String {
     let read = |path: &Path| match path.file_name().unwrap().to_str().unwrap() {
         "tests" | "tests.rs" => String::new(),
@@ -96,7 +97,7 @@ fn a_context_outlives_a_restart_but_not_its_cluster() {
     assert!(said.contains("another cluster") && said.contains("blind"), "{said}");
 }
 
-/// The exit code and the object of `dynamo status --json`.
+/// Runs `dynamo status --json`, and returns the exit code and the parsed output.
 fn status(cluster: &Cluster, flags: &str) -> (i32, Value) {
     let output = cluster.command(format!("status --json {flags}").trim()).output().unwrap();
     (output.status.code().unwrap(), serde_json::from_slice(&output.stdout).unwrap())
@@ -118,7 +119,7 @@ fn a_cluster_is_not_whole_until_a_node_has_the_writes_that_it_missed() {
     cluster.kill(2);
     cluster.client(0).put(&"k".into(), "v".into(), None).unwrap();
     assert_eq!(status(&cluster, "--timeout-ms 200").0, 1);
-    // With a very long exchange interval, no node starts anti-entropy, so the missed write is not
+    // Set a very long interval for anti-entropy, so that it never runs and the missed write is not
     // repaired.
     let restart_all = |cluster: &mut Cluster, exchange_ms| {
         for node in 0..3 {
@@ -150,8 +151,8 @@ fn a_node_that_rebuilds_its_trees_is_not_compared() {
     cluster.succeeds("import keys");
     wait_until_whole(&cluster);
     cluster.stop(0);
-    // With this long pause between batches, the restarted node indexes only its first batch of
-    // keys. So its Merkle trees stay incomplete.
+    // A restarted node adds its keys to its Merkle trees in batches. With this long pause between
+    // batches, it adds only the first batch, and the trees stay incomplete.
     cluster.configs[0].settle_ms = 600_000;
     cluster.write_config(&cluster.configs[0]);
     cluster.restart(0);

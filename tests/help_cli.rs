@@ -1,4 +1,4 @@
-//! Tests the help texts and errors of all verbs.
+//! Tests the help texts and errors of all subcommands.
 
 use serde_json::Value;
 use std::process::{Command, Output};

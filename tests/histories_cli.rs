@@ -1,4 +1,5 @@
-//! Runs `dynamo audit --history` on histories as programs and people save them.
+//! Runs `dynamo audit --history` on history files in the formats that other programs and people
+//! write.
 #![cfg(feature = "lab")]
 
 use serde_json::Value;
@@ -97,7 +98,8 @@ fn the_answers_decide_what_the_store_is() {
         assert!(said["judged-as"].as_str().unwrap().starts_with(kind), "{said}");
         assert_eq!((said["initial"].as_str(), violations), (initial, vec![]), "{said}");
     }
-    // An explicit `--initial` overrides the inferred initial value.
+    // The flag `--initial` sets the register's initial value. It overrides the value that the audit
+    // infers from the history.
     assert!(!judged(&from_0, "--initial 1").1.is_empty());
     assert!(!judged(&overwritten, "--store siblings").1.is_empty());
 }
@@ -123,8 +125,8 @@ fn events(short: &str) -> String {
     short.split(';').map(event).collect()
 }
 
-/// Asserts that the history `short` refutes exactly `properties`, and that the output contains
-/// `words`.
+/// Audits the history that `short` describes. Asserts that it violates exactly `properties`, and
+/// that the output contains `words`.
 #[track_caller]
 fn refutes(short: &str, properties: &str, words: &str) {
     let (said, violations) = judged(events(short), "");

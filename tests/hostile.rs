@@ -189,7 +189,7 @@ fn a_replayed_put_is_not_applied_twice() {
     assert_eq!(cluster.stop(0).get("ignored-duplicate"), Some(&1));
 }
 
-/// An object that no correct node creates.
+/// Returns an object that a correct node would never create.
 fn forged(versioning: Versioning) -> Object {
     let actor = Actor { node: NodeId(3), incarnation: Incarnation(1), epoch: Epoch(1) };
     let new = NewVersion::new(Dot { actor, counter: 9 }, Stamp(u64::MAX));
@@ -199,8 +199,8 @@ fn forged(versioning: Versioning) -> Object {
     versioning.put(&empty, &versioning.empty_context(), NodeId(3), new, written)
 }
 
-/// Returns background messages (such as anti-entropy and refill) about an existing `key`. They
-/// would damage the data of a node that accepted them.
+/// Returns background messages about an existing `key`, such as those of anti-entropy and of
+/// recovery after a disk loss. They would damage the data of a node that accepted them.
 fn background(key: &Key, object: &Object) -> Vec<Message> {
     let (key, object) = (key.clone(), object.clone());
     let hash = Hash([7; 16]);
@@ -300,8 +300,9 @@ fn send(
     }
 }
 
-/// A node recognises a member only by its address. From a member's address, the node accepts only
-/// messages that a correct member could send. From other addresses it accepts none.
+/// A node identifies a member by its address alone. From a member's address, it must accept only
+/// messages that a correct member could send. From other addresses, it must accept no peer
+/// messages.
 #[test]
 fn forged_background_messages_do_no_harm() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -313,7 +314,7 @@ fn forged_background_messages_do_no_harm() {
     wait_until("the copies agree", || copies(&cluster)[0] == copies(&cluster)[1]);
     let before = cluster.status(0);
 
-    // From another address even a valid message is refused.
+    // The node must refuse even a valid peer message if the sender's address is not a member's.
     let stranger = UdpSocket::bind("127.0.0.1:0").unwrap();
     let sound = background(&key, &forged(Versioning::Dotted));
     let count = sound.len() as u64;

@@ -1,5 +1,5 @@
-//! Compares two independent ways to evaluate properties (oracles). One is the model checker's ghost
-//! state, which tracks the puts in each state. The other is the simulator's history checker. Both
+//! Compares two independent checkers of properties (oracles). The first is part of the model
+//! checker, and tracks the puts in each state. The second is the simulator's history checker. Both
 //! watch the same runs and must reach the same verdicts.
 
 #![cfg(feature = "lab")]
@@ -16,7 +16,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 use std::collections::BTreeMap;
 
-/// The properties that both oracles check.
+/// The properties that both the model checker and the simulator's history checker can check.
 const PROPERTIES: [Property; 6] = [
     Property::NoLostWrite,
     Property::NoFalseConcurrency,
@@ -30,8 +30,8 @@ const PROPERTIES: [Property; 6] = [
 const RUNS: u64 = 12;
 const MOST_ACTIONS: usize = 120;
 
-/// A kind of event that a test hides from the history checker. The two oracles must then disagree,
-/// which shows that the comparison can fail.
+/// A kind of event that a test hides from the history checker. The history checker must then
+/// disagree with the model checker, which shows that the comparison can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Withheld {
     Nothing,
@@ -42,7 +42,7 @@ enum Withheld {
     Begins,
 }
 
-/// A run that both oracles watch.
+/// A run that both the model checker and the history checker evaluate.
 struct Watched {
     model: ClusterModel,
     /// A copy of `model` that also records the phase of each operation.
@@ -53,10 +53,10 @@ struct Watched {
 /// The simulator's history checker, with the bookkeeping that feeds it the events of a model run.
 struct HistoryFeed {
     history: History,
-    /// The number that the history gave each put.
+    /// Maps the model's number of each put to the history checker's id of that write.
     writes: BTreeMap<usize, Write>,
-    /// The session of each client. A session records when the current request began, and for each
-    /// key the client's own writes and latest read.
+    /// The session of each client. A session records when its current request began. For each key,
+    /// it also records the client's own writes and its latest read.
     clients: Vec<Session>,
 }
 
@@ -67,7 +67,8 @@ struct Session {
     read: BTreeMap<usize, Vec<Write>>,
 }
 
-/// Number of runs and actions, and how often both oracles reported each property as violated.
+/// Statistics of the comparison: the numbers of runs and actions, and how often both checkers
+/// reported a violation of each property.
 #[derive(Default, Debug)]
 struct Compared {
     runs: u64,
@@ -85,8 +86,8 @@ impl Watched {
         Watched { model, phases: phases.with_history(), withheld }
     }
 
-    /// Follows a run, with `next` choosing each action. Returns an error at the first action after
-    /// which the oracles disagree.
+    /// Executes a run in which `next` chooses each action. Returns an error as soon as the model
+    /// checker and the history checker disagree.
     fn follow(
         &self,
         next: &mut dyn FnMut(&[Action]) -> Option<Action>,
@@ -104,18 +105,21 @@ impl Watched {
             for property in PROPERTIES {
                 let (model, history) = (after.violated.has(property), says.contains(&property));
                 let agree = match property {
-                    // Only the model can remove a tombstone too early. So only the model's oracle
-                    // checks gets for the resulting revived values.
+                    // A get has returned a deleted value, because a tombstone was removed too
+                    // early. That can happen only in the model, so the history checker does not
+                    // look for it. Require just that the model reports it.
                     Property::NoResurrection if !after.run.ghost.revived.is_empty() => model,
-                    // The two oracles may report the same resurrected value at different steps. So
-                    // compare only whether each has reported a resurrection so far.
+                    // The two checkers may notice at different steps that a deleted value has come
+                    // back. Compare only whether each checker has reported such a value so far.
                     Property::NoResurrection => {
                         is_back = [is_back[0] | model, is_back[1] | history];
                         is_back[0] == is_back[1]
                     }
-                    // The history checker counts the copies of each write, while the model merges
-                    // the copies. If a merge can drop a write that nothing has replaced, the model
-                    // may report more losses.
+                    // In this scenario, merging two copies can wrongly drop a write. The model
+                    // checker notices that loss, because it merges all copies. The history checker
+                    // may not, because some disk still has the write. So the model checker may
+                    // report extra losses, but must report each loss that the history checker
+                    // finds.
                     Property::NoLostWrite if !self.merges_well() => model || !history,
                     _ => model == history,
                 };
@@ -323,11 +327,12 @@ fn is_outside(host: &Host) -> bool {
     host.up().is_some_and(|node: &Node<_>| !node.is_member())
 }
 
-/// The scenarios of the suite, and those of the museum with and without their bug.
+/// Returns the scenarios of the default suite and of the known bugs. Each bug's scenario is
+/// included with and without the bug.
 fn worlds() -> Vec<(String, Scenario)> {
     let folder = |name: &str| format!("{}/models/{name}", env!("CARGO_MANIFEST_DIR"));
     let mut worlds = Scenario::load_all(folder("scenarios")).expect("scenarios");
-    // The history must see every write since the cluster was founded.
+    // Skip scenarios that start with stored data, because the history checker must see every write.
     worlds.retain(|(_, scenario)| scenario.begins_empty());
     for exhibit in Museum::load(folder("museum")).expect("a museum").worlds {
         worlds.push((format!("{} safe", exhibit.bug), exhibit.safe));
@@ -336,7 +341,8 @@ fn worlds() -> Vec<(String, Scenario)> {
     worlds
 }
 
-/// Takes random runs of a scenario. Returns an error if the oracles disagree.
+/// Executes random runs of a scenario. Returns an error if the model checker and the history
+/// checker disagree.
 fn random(scenario: &Scenario, withheld: Withheld, compared: &mut Compared) -> Result<(), String> {
     let watched = Watched::new(scenario, withheld);
     (0..RUNS).try_for_each(|seed| {
@@ -357,7 +363,8 @@ fn the_history_agrees_with_the_model() {
     for (name, scenario) in worlds() {
         random(&scenario, Withheld::Nothing, &mut compared)
             .unwrap_or_else(|what| panic!("{name}: {what}"));
-        // Violations are rare in random runs, so also search for the shortest ones.
+        // Violations are rare in random runs, so also compare the checkers on the shortest
+        // counterexamples.
         let limits = Limits { states: Some(3_000), ..Limits::default() };
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let asked = Scenario { expect, ..scenario.clone() };

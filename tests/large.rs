@@ -10,7 +10,7 @@ use dynamo_protocol::message::{Operation, Request};
 use std::net::UdpSocket;
 use std::time::Duration;
 
-/// The default of `net.core.rmem_default`.
+/// Linux's default size of a socket's receive buffer (`net.core.rmem_default`), in bytes.
 const DEFAULT_BUFFER: usize = 212_992;
 
 /// Starts three nodes with small socket buffers. Each node drops the fraction `loss` of the

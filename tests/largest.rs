@@ -1,4 +1,5 @@
-//! The largest layouts fit into a frame.
+//! Tests that the largest possible layout (the members and their ranges) fits into one network
+//! message.
 
 use dynamo_node::wire::codec::{self, Frame, HEADER_BYTES, MAX_PEER_FRAME_BYTES};
 use dynamo_node::wire::status::{Members, Status};
@@ -12,14 +13,14 @@ use dynamo_protocol::ring::{
 };
 use std::sync::Arc;
 
-/// The reduced number of partitions that the test uses. Assigning the maximum number of partitions
-/// to the maximum number of members takes half a minute, so the test extrapolates from two smaller
-/// sizes.
+/// The test uses this number of partitions instead of the maximum. Assigning the maximum number to
+/// the most members would take half a minute. The test therefore measures two smaller sizes and
+/// extrapolates.
 const FEW: u32 = MAX_MEMBERS as u32;
 
-/// A layout is always sent in one frame, so the largest case must fit. That case is a change
-/// between two layouts with the most members, the most partitions and the longest names. It also
-/// carries a hash for every range.
+/// A layout (the members and their ranges) is always sent in one frame, so the largest message must
+/// fit. That message describes a change between two layouts with the most members, the most
+/// partitions and the longest names. It also carries a hash for every range.
 #[test]
 fn the_largest_layouts_fit_a_frame() {
     let ids = || (0..MAX_MEMBERS as u64).map(|i| NodeId(!i));

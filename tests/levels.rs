@@ -82,7 +82,8 @@ fn local_quorum_goes_on_while_the_other_zone_is_cut_off_and_a_node_is_dead() {
             [writer, reader].map(|it| client_at(cluster, it, Count::LocalQuorum));
         for number in 0..40 {
             let key = Key::from(format!("{round}-{writer}-{number}").as_str());
-            // A put fails if it is forwarded to the dead node before that node is suspected.
+            // Retry the put. It fails if it is forwarded to the dead node before the failure
+            // detector suspects that node.
             wait_until("a local put", || writes.put(&key, "v".into(), None).is_ok());
             let read = reads.get(&key).unwrap();
             assert!(matches!(read, Read::Found { .. }), "{key}: {read:?}");

@@ -1,4 +1,5 @@
-//! Nodes and the machine around them: its disk, signals, file modes, addresses and host names.
+//! Tests how nodes deal with their machine: its disk, signals, file permissions, addresses and host
+//! names.
 
 use crate::support::{
     Cluster, DYNAMO, PATIENCE, Running, Signal, free_address, patient, wait_until,
@@ -146,8 +147,8 @@ fn nodes_that_listen_on_all_addresses_send_from_the_right_one() {
     }
 }
 
-/// Rewrites the configuration file of `node`, so that the three founding members have the given
-/// `addresses`.
+/// Rewrites the configuration file of `node`, so that the cluster's three initial members have the
+/// given `addresses`.
 fn write_addresses(cluster: &Cluster, node: usize, addresses: [&str; 3]) {
     let file = cluster.write_config(&cluster.configs[node]);
     let mut text = fs::read_to_string(&file).unwrap();
@@ -179,7 +180,8 @@ fn founders_agree_on_their_layout_although_their_names_resolve_differently() {
     cluster.signal(0, Signal::STOP);
     cluster.restart(1);
     cluster.signal(0, Signal::CONT);
-    // A node that starts again refuses requests until it has verified its disk.
+    // After a restart, a node refuses requests until it has verified that its disk is not an old
+    // backup.
     let serves = |node| matches!(cluster.client(node).get(&"k".into()), Ok(Read::NotFound { .. }));
     wait_until("both nodes serve", || serves(0) && serves(1));
     let log = cluster.log(0);
@@ -205,8 +207,8 @@ fn a_member_is_found_where_its_host_name_leads() {
             |verb| cluster.succeeds(&format!("{verb} --node {asked} --secrets member.secrets"));
         assert!(run("status --wait 600").contains(&moved.to_string()));
         run("export all.jsonl");
-        // An import needs all owners of each key, so its success shows that the moved node was
-        // reached.
+        // An import succeeds only if it reaches all owners of each key. This shows that the node is
+        // reachable at its new address.
         run("import all.jsonl");
         fs::remove_file(cluster.folder().join("all.jsonl")).unwrap();
     }

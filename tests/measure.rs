@@ -1,5 +1,5 @@
-//! Tests how stale the reads of real nodes with injected latency are, and runs `dynamo measure` as
-//! a user does.
+//! Measures stale reads on real nodes with injected latency. Also runs `dynamo measure` as a user
+//! does.
 #![cfg(feature = "lab")]
 
 use dynamo::measure::{Options, Report, run};
@@ -51,7 +51,8 @@ fn latency_is_injected_between_nodes_only() {
     // A write and its acknowledgement take at least twice the injected latency.
     let report = measured((1, 2), each(20.0), &[0.0], 50);
     assert!(report.put.quantile(0.01).ms > 39.9);
-    // With R=W=1 no request waits for another node.
+    // With R=W=1, a coordinator does not wait for other nodes, so the injected latency must not
+    // delay requests.
     let report = measured((1, 1), each(1500.0), &[0.0], 50);
     for all in [&report.put, &report.get, &report.ping] {
         assert!(all.quantile(0.5).ms < 1500.0);

@@ -23,17 +23,18 @@ use std::time::{Duration, Instant};
 const CLIENTS: usize = 4;
 const KEYS: usize = 60;
 
-/// The minimum number of rounds of each client, however slow the disk is.
+/// Each client runs at least this many rounds of requests, even on a slow disk.
 const LEAST_TURNS: usize = 50;
 
-/// Number of objects stored before a change, so that the change takes some time.
+/// The test stores this many objects before a membership change, so that moving the data takes some
+/// time.
 const BALLAST: usize = 600;
 
 fn key(number: usize) -> Key {
     Key::from(format!("key-{number}").as_str())
 }
 
-/// Waits until all of `nodes` use layout `version` and have finished the change.
+/// Waits until all of `nodes` have finished the membership change to layout `version`.
 fn await_layout(cluster: &Cluster, nodes: &[usize], version: u64) {
     wait_until(&format!("layout {version} at {nodes:?}"), || cluster.are_in_layout(nodes, version));
 }
@@ -149,8 +150,8 @@ fn assert_even(cluster: &Cluster, node: usize) {
     assert!(most - least <= 1, "{counts:?}");
 }
 
-/// Grows the cluster from three nodes to six, while one of the three is down for a second, then
-/// shrinks it to four.
+/// Grows the cluster from three nodes to six, and then shrinks it to four. During the growth, one
+/// of the first three nodes is down for a second.
 fn grow_and_shrink(cluster: &mut Cluster, joiners: &[usize]) {
     for &joiner in joiners {
         let address = cluster.address(joiner).to_string();
@@ -212,8 +213,8 @@ fn a_node_removed_while_down_does_not_rejoin() {
     cluster.kill(3);
     cluster.obeyed(0, &["leave", "n3"]);
     let (code, said) = cluster.admin(0, &["commit", "--wait", "1"]);
-    // `--wait 1` gives up after one second. Running nodes may not have answered by then, so the
-    // message may name other nodes before n3.
+    // `--wait 1` gives up after one second. Some running nodes may be slower than that, so the
+    // error message may list them before the dead node n3.
     let advice = "n3; `dynamo admin ping` shows who answers";
     assert!(code == Some(1) && said.contains("waiting for ") && said.contains(advice), "{said}");
     wait_until("only n3 is waited for", || {
@@ -233,7 +234,7 @@ fn a_node_removed_while_down_does_not_rejoin() {
     let (code, said) = cluster.admin(3, &["leave", "n0"]);
     assert_eq!(code, Some(1));
     assert!(said.contains("this node is no member of the cluster; ask one that is"), "{said}");
-    // A client whose first node is not a member is served by the others.
+    // The first node in the client's list is not a member. The client must then use the other node.
     let nodes = [cluster.address(3), cluster.address(0)];
     let mut client = Client::connect(&nodes).unwrap();
     client.put(&key(1), Value::from("v"), None).unwrap();
@@ -353,7 +354,8 @@ fn a_proposed_change_can_be_withdrawn() {
     assert_eq!(cluster.members(1).membership.current().members().len(), 3);
     let (_, said) = cluster.admin(1, &["abort"]);
     assert!(said.contains("no change is under way"), "{said}");
-    // An operator who waits for the change is told that it was withdrawn.
+    // The change is withdrawn while an operator's command waits for it. That command must report
+    // the withdrawal.
     thread::scope(|scope| {
         let waits = scope.spawn(|| cluster.admin(0, &["commit", "--wait"]));
         wait_until("it is proposed", || cluster.obeyed(1, &["status"]).contains("proposed"));
@@ -362,7 +364,8 @@ fn a_proposed_change_can_be_withdrawn() {
         assert!(code == Some(1) && said.contains("the change was withdrawn"), "{said}");
     });
     cluster.obeyed(0, &["clear"]);
-    // A withdrawal waits for a node that does not answer, unless the operator adds `--force`.
+    // Withdrawing a membership change needs an answer from every node, unless the operator adds
+    // `--force`.
     cluster.obeyed(0, &["weight", "n0", "2"]);
     cluster.kill(2);
     cluster.obeyed(0, &["commit"]);
@@ -385,7 +388,7 @@ fn a_proposed_change_can_be_withdrawn() {
     cluster.restart(2);
     await_layout(&cluster, &[0, 1, 2], 3);
     cluster.obeyed(0, &["clear"]);
-    // A node with other settings cannot join.
+    // A node cannot join if its settings differ from the cluster's.
     let joiner = cluster.start_joiner();
     let mut config = cluster.configs[joiner].clone();
     config.cluster.r = 1;
@@ -433,8 +436,8 @@ fn bad_commands_are_refused_in_one_sentence() {
     assert!(code == Some(1) && said.starts_with("{\"error\":\"nothing is staged at n0;"), "{said}");
     assert_eq!(cluster.admin(0, &["join", "n9", "nowhere"]).0, Some(64));
     assert_eq!(cluster.admin(0, &["address", "n0", "127.0.0.1:0"]).0, Some(64));
-    // A commit must fail if it names a different plan than the staged one. A staged plan can also
-    // be discarded.
+    // `commit` must fail if the operator gives a different plan than the one that was prepared
+    // (staged). A staged plan can also be discarded.
     cluster.obeyed(0, &["weight", "n0", "2"]);
     let (_, said) = cluster.admin(0, &["commit", "0badc0de"]);
     assert!(said.contains("not 0badc0de; look at it with"), "{said}");
@@ -447,8 +450,8 @@ fn bad_commands_are_refused_in_one_sentence() {
     assert!(cluster.obeyed(0, &["clear"]).contains("the plan is dropped"));
     assert_eq!(cluster.obeyed(0, &["clear"]), "nothing is staged\n");
     assert_eq!(cluster.admin(0, &["commit"]).0, Some(1));
-    // A node belongs to a different cluster if its configuration file lists different founding
-    // members.
+    // A cluster is identified by its initial members. A node whose configuration file lists
+    // different ones belongs to a different cluster.
     let mut config = cluster.configs[joiner].clone();
     let mine = config.joiner.take().unwrap();
     let (name, address) = (mine.name, mine.address);
@@ -491,7 +494,7 @@ fn suffer(cluster: &mut Cluster, faults: Option<FaultConfig>) {
     }
 }
 
-/// Kills each node once in the middle of a change, and starts it again.
+/// Kills each node once during a membership change, and restarts it.
 fn storm(rounds: u64, faults: Option<FaultConfig>) {
     let mut cluster = Cluster::start(4, 3, 2, 2);
     load_ballast(&cluster, 4);
@@ -502,7 +505,8 @@ fn storm(rounds: u64, faults: Option<FaultConfig>) {
         let mut version = 0;
         for round in 0..rounds {
             for victim in 0..5 {
-                // Send the command to a member that is not killed in this round and does not leave.
+                // Send the command to a member that stays up in this round, and stays in the
+                // cluster.
                 let asked = if victim == 0 { 1 } else { 0 };
                 match version % 2 {
                     0 => cluster.obeyed(asked, &["join", "n4", &address]),
@@ -522,7 +526,7 @@ fn storm(rounds: u64, faults: Option<FaultConfig>) {
     });
     suffer(&mut cluster, None);
     assert_nothing_lost(&cluster, &[0, 1, 2, 3], &all);
-    // If datagrams are lost, some answers to clients are lost too.
+    // Every read must get an answer, unless the test injects faults that lose datagrams.
     assert!(faults.is_some() || all.iter().all(|done| done.unanswered.is_empty()));
 }
 

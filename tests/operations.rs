@@ -1,4 +1,5 @@
-//! What an operator relies on: metrics, probes, logs, fairness, and rolling upgrades.
+//! Tests the features that an operator relies on: metrics, health probes, logs, fairness between
+//! clients, and rolling upgrades.
 
 use crate::support::{Cluster, DYNAMO, PATIENCE, Signal, free_tcp_address, patient, wait_until};
 use dynamo_node::client::{Key, Read};
@@ -101,7 +102,7 @@ fn a_greedy_client_hears_busy_and_another_is_served() {
 #[ignore = "needs the program of the last release in DYNAMO_RELEASED, which .ci/released builds"]
 fn installed_release_serves_beside_this_version() {
     let released = std::env::var("DYNAMO_RELEASED").unwrap();
-    // With W = N, every put needs nodes of both versions.
+    // Set W = N, so that every put needs nodes of both the old and the new program version.
     let plan = Plan { cluster: Settings::new(3, 3, 3), ..patient(3) };
     let mut cluster = Cluster::start_changed(&plan, &|it| it.program = (&released).into());
     cluster.program = DYNAMO.into();
@@ -128,9 +129,9 @@ fn installed_release_serves_beside_this_version() {
         if upgraded < 3 {
             cluster.stop(upgraded);
             cluster.restart(upgraded);
-            // After a start, a node drops a neighbour's messages until that neighbour has confirmed
-            // that the node's disk is not an old backup. A get with R=N succeeds only when no node
-            // drops messages any more.
+            // Wait until a get with R=N succeeds, which shows that no node drops messages any more.
+            // After a start, a node drops a neighbour's messages until the neighbour confirms that
+            // the node's disk is not an old backup.
             let reads =
                 |node| matches!(cluster.client(node).get(&"0-0".into()), Ok(Read::Found { .. }));
             wait_until("all nodes hear each other", || (0..3).all(reads));

@@ -48,7 +48,8 @@ fn json_has_quantiles_and_shares_each_with_an_interval() {
     assert_eq!([&found["n"], &found["r"], &found["w"]], [3, 1, 1]);
     assert_eq!((&found["samples"], &found["seed"]), (&200_000.into(), &5.into()));
     // The expected values come from Table 4 of the PBS paper (Probabilistically Bounded Staleness).
-    // The paper's t-visibility values are too small; see `reports/pbs.md`.
+    // The paper's times until reads are consistent (t-visibility) are too small; see
+    // `reports/pbs.md`.
     for (name, expected) in
         [("read-p999", 0.66), ("write-p999", 10.99), ("t-visibility-p999", 51.7)]
     {
@@ -109,7 +110,7 @@ fn help_has_examples_that_work() {
     assert!(picture.starts_with("<svg") && picture.trim_end().ends_with("</svg>"));
     assert_eq!(picture.matches("<circle").count(), 8, "one for each time");
 
-    // The example file in the help text.
+    // Extract the example file from the help text.
     let file: String = help
         .lines()
         .skip_while(|line| !line.trim().starts_with("w = "))

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-/// The packages that `dynamo` depends on with these arguments.
+/// Lists the packages that `dynamo` depends on when Cargo is given these arguments.
 fn packages(arguments: &[&str]) -> String {
     packages_of("dynamo", arguments)
 }
@@ -37,8 +37,8 @@ fn a_production_node_has_no_checker_no_museum_and_no_simulator() {
         assert!(!has(&node, name), "{name}");
     }
     assert!(has(&node, "dynamo-node"));
-    // The museum's bugs are a Cargo feature of packages that a production node also uses. So check
-    // that the feature is off, not only that packages are absent.
+    // The deliberate bugs of the museum are a Cargo feature of packages that a production node
+    // needs. Checking the list of packages is therefore not enough. Check that the feature is off.
     let features = ["--format", "{p} {f}"];
     assert!(packages(&features).contains("museum"));
     assert!(!packages(&[&["--no-default-features"], &features[..]].concat()).contains("museum"));

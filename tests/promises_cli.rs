@@ -157,7 +157,7 @@ fn a_cluster_that_is_too_large_for_the_checker_is_not_searched() {
     assert!(String::from_utf8_lossy(&open.stdout).contains("too large to search"), "{open:?}");
 }
 
-/// What `dynamo check` prints.
+/// Runs `dynamo check` with these arguments, and returns its output.
 fn checked(arguments: &str) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
     let output = command.arg("check").args(arguments.split_whitespace()).output().expect("it runs");

@@ -1,10 +1,10 @@
-//! `dynamo prove` as a command. `models/proofs/` tests the proof itself.
+//! Tests the command `dynamo prove`. The tests of the proof itself are in `models/proofs/`.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// The exit code, and all that the command has printed.
+/// Runs `dynamo prove`, and returns its exit code and all its output.
 fn prove(folder: &Path, path: Option<&str>, arguments: &[&str]) -> (i32, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
     command.current_dir(folder).envs(path.map(|path| ("PATH", path))).arg("prove").args(arguments);

@@ -1,4 +1,5 @@
-//! Replays of traces in the simulator and on real processes, and what they find.
+//! Replays the model checker's traces in the simulator and on real processes. Also tests that a
+//! replay detects bugs.
 
 #![cfg(feature = "lab")]
 
@@ -84,8 +85,8 @@ fn planted_mistakes_are_found_at_their_step() {
     }
     for (mistake, found_at) in [
         (None, None),
-        // The three bugs show at n1's first merge, at its second merge, and at its crash. The crash
-        // reveals the write that was not yet on disk.
+        // Each of the three bugs must show at a certain step: n1's first merge, n1's second merge,
+        // and n1's crash. The crash reveals that a write was not yet on disk.
         (Some(Sabotage::ForgetObject), Some("step 2, ")),
         (Some(Sabotage::SkipMerge), Some("step 5, ")),
         (Some(Sabotage::LateCommit), Some("step 6, ")),
@@ -119,7 +120,8 @@ fn a_changed_trace_is_refused_with_its_step() {
     assert!(said.contains("differs: step 2: n0 has the digest"), "{said}");
     std::fs::write(&changed, "{}").unwrap();
     assert_eq!(run(&changed).status.code(), Some(64));
-    // A file of an older format is refused, and not reported as a difference.
+    // A trace file in an older format must be refused. The replay must not report it as a
+    // difference in behaviour.
     file.format = 1;
     std::fs::write(&changed, file.to_json()).unwrap();
     let output = run(&changed);

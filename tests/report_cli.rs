@@ -51,7 +51,7 @@ impl ReportFolder {
 fn the_museum_is_a_table() {
     let reports = ReportFolder::new();
     let kept = reports.0.path().join("kept");
-    // With a short timeout, the report marks exhibits that were not finished.
+    // With a short timeout, some searches for known bugs do not finish. The report must mark them.
     let report =
         reports.report(&["museum", "--resume", kept.to_str().unwrap(), "--timeout", "100ms"]);
     assert!(matches!(report.status.code(), Some(0 | 2)), "{report:?}");

@@ -40,7 +40,7 @@ fn manifest(package: &str) -> Option<toml::Table> {
     all.find(|manifest| manifest["package"]["name"].as_str() == Some(package))
 }
 
-/// What is wrong with a command; `None` if it could be run.
+/// Returns the reason why `command` is invalid, or `None` if it is valid.
 fn fault(command: &str) -> Option<String> {
     let words: Vec<&str> = command.split_whitespace().collect();
     if words[0] == "dynamo" {
@@ -54,7 +54,7 @@ fn fault(command: &str) -> Option<String> {
             flag => Some(format!("{} has no {}", words[1], flag?)),
         };
     }
-    // What follows `--` is for the test or the bench.
+    // Ignore the words after `--`. Cargo passes them on to the test or the benchmark.
     let mut words = words.into_iter().take_while(|word| *word != "--");
     let (mut package, mut target) = ("dynamo", None);
     while let Some(word) = words.next() {

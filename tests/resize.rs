@@ -23,7 +23,7 @@ const COLD_AT_THREE: Range<usize> = 12..72;
 const COLD_AT_FIVE: Range<usize> = 72..132;
 const KEYS: usize = COLD_AT_FIVE.end;
 
-/// Tracks the acknowledged value of each key, to detect stale reads. Each key holds a counter that
+/// Tracks the acknowledged value of each key, to detect stale reads. Each key stores a counter that
 /// a single writer increments. A get must return at least the value that was acknowledged before
 /// the get began.
 struct Ledger {
@@ -72,7 +72,8 @@ impl Ledger {
         is_stored
     }
 
-    /// Writes this client's hot keys and reads all keys, until `stop` is set.
+    /// Runs one client until `stop` is set. The client repeatedly writes its share of the keys in
+    /// `HOT`, and reads all keys.
     fn work(&self, me: usize, nodes: &[SocketAddr]) {
         let client = Client::connect(nodes).unwrap();
         let mut client = if me == 0 { client.partition_aware() } else { client };
@@ -88,7 +89,8 @@ impl Ledger {
         wait_until("puts are acknowledged", || self.puts.load(SeqCst) >= before + 10);
     }
 
-    /// Writes `keys` while the nodes in `down` are dead, so that only W owners hold some of them.
+    /// Writes `keys` while the nodes in `down` are dead. Some of these keys then have only W
+    /// copies.
     fn write_without(&self, cluster: &mut Cluster, down: &[usize], keys: Range<usize>) {
         down.iter().for_each(|node| cluster.kill(*node));
         let mut client = cluster.client(0);
@@ -104,7 +106,8 @@ impl Ledger {
         assert_eq!(*self.stale.lock().unwrap(), [""; 0]);
     }
 
-    /// Commits the staged change, and kills `victim` as soon as data moves.
+    /// Commits the prepared change of settings, and kills the node `victim` as soon as data begins
+    /// to move.
     fn commit(&self, cluster: &mut Cluster, victim: usize) {
         let before = cluster.members(0).membership.view();
         cluster.obeyed(0, &["commit"]);
@@ -135,7 +138,8 @@ fn copies(cluster: &Cluster) -> usize {
 
 #[test]
 fn n_goes_from_three_to_five_and_back_under_load() {
-    // Turn off all repair mechanisms, so that only the layout change itself can repair a replica.
+    // Turn off all repair mechanisms, so that only the change of N, R and W can copy data to a
+    // replica.
     let (quorum, read_repair, anti_entropy) = (Quorum::Strict, ReadRepair::Off, false);
     let settings = Settings { quorum, read_repair, anti_entropy, ..Settings::new(3, 2, 2) };
     let journal = Some("journals".into());
@@ -188,8 +192,9 @@ fn new_quorums_outlast_restarts_lost_disks_and_joins() {
     cluster.succeeds("admin commit --wait");
     wait_until("the change ends", || cluster.are_in_layout(&[0, 1, 2], 1));
 
-    // The configuration files still say W=2, but the nodes must use the new W=3. So a put on two
-    // nodes fails, and listing the keys needs only one node.
+    // The configuration files still say W=2, but the nodes must use the new W=3. With W=3, a put
+    // must fail if only two nodes are up. Listing the keys must work with one node, because each
+    // node has every write.
     (0..3).for_each(|node| cluster.kill(node));
     cluster.restart(0);
     assert!(cluster.succeeds("keys").starts_with("cart\n"));
@@ -227,8 +232,8 @@ fn installed_release_keeps_n_r_and_w_from_changing() {
     cluster.succeeds(stage);
     assert!(cluster.exits(1, "admin commit").contains("n2 runs a version that cannot change"));
 
-    // Send the commit directly, without the check that `dynamo admin commit` makes first. The
-    // resulting proposal waits for n2, and can still be withdrawn.
+    // Send the commit directly, to bypass the check in `dynamo admin commit`. The change then waits
+    // for n2 to agree, and can still be withdrawn.
     let known = cluster.members(0);
     let next =
         dynamo_protocol::membership::plan(known.membership.current(), &known.staged).unwrap();

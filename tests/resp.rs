@@ -1,4 +1,4 @@
-//! `dynamo resp` in front of real nodes.
+//! Tests `dynamo resp`, the gateway for Redis clients, with real nodes.
 
 use crate::support::{Cluster, PATIENCE, Running, patient, wait_until};
 use dynamo_node::local::Plan;
@@ -117,8 +117,8 @@ fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
     let (_gateway, address) = gateway(&cluster, "");
     let mut pool: Vec<Line> = (0..70).map(|_| Line::to(address)).collect();
     pool.iter_mut().for_each(|line| assert_eq!(line.ask("GET k"), "nil"));
-    // Write in reverse order, so that the oldest session writes last. The writes also reach the
-    // limit of 64 siblings.
+    // Use the connections in reverse order, so that the oldest one writes last. These writes also
+    // reach the limit of 64 siblings.
     for (line, number) in pool.iter_mut().rev().zip(1..) {
         assert_eq!(line.ask(&format!("SET k {number}")), "OK");
         assert_eq!(line.ask("GET k"), number.to_string());
@@ -268,7 +268,7 @@ fn installed_clients_go_on_while_a_node_is_killed() {
         }
     };
     all_advance(&cluster, 0);
-    // Kill each node in turn, so that every connection loses its node at least once.
+    // Kill each node in turn, so that the node behind each client connection fails at least once.
     for node in 0..3 {
         cluster.kill(node);
         all_advance(&cluster, (node + 1) % 3);

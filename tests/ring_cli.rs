@@ -48,7 +48,7 @@ fn every_strategy_lists_all_nodes_for_a_key() {
         assert_eq!(answer["n"], 3);
         let key = &answer["keys"][0];
         assert_eq!(key["key"], "abc");
-        // MD5("abc") from RFC 1321.
+        // The expected position is the MD5 hash of "abc", as given in RFC 1321.
         assert_eq!(key["position"], "900150983cd24fb0d6963f7d28e17f72");
         let (owners, fallbacks) = (strings(&key["owners"]), strings(&key["fallbacks"]));
         assert_eq!((owners.len(), fallbacks.len()), (3, 2));
@@ -61,9 +61,9 @@ fn every_strategy_lists_all_nodes_for_a_key() {
 
 #[test]
 fn one_token_a_node_gives_the_ring_of_the_tokens() {
-    // According to md5sum, the tokens B:0, A:0, C:0 begin with 2a, 57, 8b, and the keys a, c, A:0,
-    // b with 0c, 4a, 57, 92. The key A:0 has the same position as A's token, so the next token owns
-    // it.
+    // According to md5sum, the hashes of the tokens B:0, A:0 and C:0 begin with 2a, 57 and 8b.
+    // Those of the keys a, c, A:0 and b begin with 0c, 4a, 57 and 92. The key A:0 has the same
+    // position as A's token, and such a key belongs to the next token.
     let keys = [("a", ["B", "A", "C"]), ("c", ["A", "C", "B"]), ("A:0", ["C", "B", "A"])];
     for (key, expected) in keys.into_iter().chain([("b", ["B", "A", "C"])]) {
         let answer = json(&format!("--strategy 1 --tokens 1 --node A B C --key {key}"));
@@ -139,8 +139,8 @@ fn help_has_examples_that_work() {
     assert_eq!(circles, 31, "ten of the paper's for each strategy, and one in the legend");
 }
 
-/// Runs `dynamo ring --balance`. For each metadata size, returns the JSON field `what` of the
-/// paper's strategies 1, 2 and 3.
+/// Runs `dynamo ring --balance`, which compares the paper's three partitioning strategies. For each
+/// size of the ring's metadata, returns the JSON field `what` of each strategy.
 fn balance(arguments: &str, what: &str) -> Vec<[f64; 3]> {
     let answer = json(&format!("--balance {arguments}"));
     let points = answer["points"].as_array().expect("a list");

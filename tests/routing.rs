@@ -1,4 +1,5 @@
-//! Tests a partition-aware client (paper §6.4) while the membership of a real cluster changes.
+//! Tests a client that sends each request directly to an owner of the key (paper §6.4), while the
+//! membership of a real cluster changes.
 
 use crate::support::{Cluster, wait_until};
 use dynamo_node::client::{Client, POLL_EVERY, Read};
@@ -10,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// Number of puts that these nodes received from nodes that do not own the key.
+/// Returns how many forwarded puts these nodes have received. A node forwards a put if it does not
+/// own the key.
 fn forwarded(cluster: &Cluster, nodes: &[usize]) -> u64 {
     let of = |node: &usize| cluster.status(*node).counters.get("forwarded-puts").copied();
     nodes.iter().filter_map(of).sum()
@@ -45,15 +47,15 @@ impl Work {
     }
 }
 
-/// After a layout change all clients ask for the layout at once. A client that gets no answer waits
-/// for half a second.
+/// A node must answer many simultaneous requests for the cluster's membership. All clients send one
+/// after a membership change, and a client that gets no answer waits for half a second.
 #[test]
 fn many_requests_for_the_layout_are_answered_in_one_turn() {
     let cluster = Cluster::start(1, 1, 1, 1);
     let node = cluster.address(0);
     let mut caller = Caller::towards(node).unwrap();
-    // The answer to a ping tells the caller that the node accepts several frames in one datagram.
-    // The queued requests below then arrive together.
+    // Ping first. The answer tells the caller that the node accepts several requests in one
+    // datagram. The requests below then arrive together.
     wait_until("an answer", || caller.ping(node, PING_TIMEOUT).unwrap().is_some());
     let mut open: BTreeSet<u64> = (0..50).collect();
     for &nonce in &open {
@@ -74,7 +76,8 @@ fn a_client_that_knows_the_layout_asks_owners_and_follows_a_change() {
     let joiner = cluster.start_joiner();
     let mut work = Work::default();
 
-    // Some puts of an ordinary client are forwarded, none of a partition-aware one.
+    // Some puts of an ordinary client must be forwarded to an owner. A client that knows the ring
+    // sends all its puts directly.
     let mut driven = cluster.client(0);
     (0..40).for_each(|_| work.put(&mut driven));
     let before = forwarded(&cluster, &[0, 1, 2, 3]);
@@ -95,8 +98,8 @@ fn a_client_that_knows_the_layout_asks_owners_and_follows_a_change() {
         work.put(&mut client);
         [0, 1, 2, 3, 4].iter().all(|node| cluster.members(*node).membership.version() == 1)
     });
-    // Send two puts. The answer to the first tells the client that a newer layout exists, so the
-    // client uses the new layout for the second.
+    // Send two puts. The answer to the first tells the client that the membership has changed. The
+    // client then uses the new membership for the second put.
     (0..2).for_each(|_| work.put(&mut client));
     let expected = cluster.members(0).membership.view();
     assert_eq!(client.view(), Some(expected));

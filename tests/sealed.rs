@@ -1,4 +1,5 @@
-//! Real nodes with secrets. `src/shell/wire/seal/tests.rs` has the cases that need no socket.
+//! Tests real nodes that encrypt and authenticate (seal) their datagrams. The tests that need no
+//! socket are in `src/shell/wire/seal/tests.rs`.
 
 use crate::support::{Cluster, PATIENCE, patient, wait_until};
 use dynamo_node::client::{Client, Key, Read, Secrets, Value};
@@ -30,7 +31,7 @@ fn receive(socket: &UdpSocket) -> Option<Vec<u8>> {
     socket.recv(&mut buffer).ok().map(|length| buffer[..length].into())
 }
 
-/// An unsealed put of `number` to the key `k`.
+/// Returns an unencrypted datagram that puts `number` to the key `k`.
 fn put(number: u64) -> Vec<u8> {
     let operation = Operation::Put { context: None, value: Some(Value(number.to_string().into())) };
     let id = RequestId { client: ClientId(number), sequence: 1 };

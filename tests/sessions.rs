@@ -12,11 +12,11 @@ use std::net::{SocketAddr, UdpSocket};
 use std::thread;
 use std::time::UNIX_EPOCH;
 
-/// A session that begins thousands of years from now.
+/// A session id whose start time is thousands of years in the future.
 const FAR: ClientId = ClientId(u64::MAX / 2);
 
-/// Simulates a node that once ran with a clock far in the future. Its disk says that all sessions
-/// up to that time are forgotten, but the node must still serve new clients.
+/// Simulates a node whose clock was once far in the future. Its disk says that all sessions up to
+/// that future time have expired. The node must still serve new clients.
 #[test]
 fn a_node_recovers_from_a_clock_that_was_far_ahead() {
     let mut cluster = Cluster::start(2, 1, 1, 1);
@@ -50,8 +50,8 @@ fn a_client_with_a_clock_far_ahead_gets_a_session_that_is_served() {
     assert!(matches!(answer, Answer::Stored { .. }), "{answer}");
 }
 
-/// A client whose clock is behind must take its session id from the node's clock. Otherwise it
-/// would start a session that the node treats as long expired.
+/// A session id contains the session's start time. If a client's clock is behind, the client must
+/// use the node's clock for the id. Otherwise the node would treat the new session as expired.
 #[test]
 fn a_client_with_a_clock_far_behind_uses_the_nodes() {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();

@@ -1,5 +1,6 @@
-//! Array jobs: `--shard` and `dynamo merge` for checks and promises, and the files of `deploy/`
-//! that run them.
+//! Tests how `dynamo check` and `dynamo promises` are split into parts (`--shard`), and how
+//! `dynamo merge` combines the results. Also tests the files in `deploy/` that run the parts as
+//! array jobs.
 #![cfg(feature = "lab")]
 
 use crate::support::DYNAMO;
@@ -18,7 +19,8 @@ fn run(folder: &Path, arguments: &str) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
-/// Runs the tasks of an array job as Slurm does, and returns the names of their files.
+/// Runs the tasks of an array job as the scheduler Slurm would. Returns the names of their result
+/// files.
 fn array_job(folder: &Path, job: &str, shards: u32, question: &str) -> Vec<String> {
     let task = |task: u32| {
         let mut bash = Command::new("bash");
@@ -44,8 +46,8 @@ fn objects(text: &str) -> Vec<Value> {
 fn merged_shards_are_the_whole() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
-    // Split both jobs into five shards. For the check, the fifth shard is empty, which must not
-    // break the merge.
+    // Split both jobs into five parts (shards). The fifth part of `dynamo check` is empty, and
+    // `dynamo merge` must accept that.
     let [checks, promises] =
         [("1", CHECK), ("2", PROMISES)].map(|(job, it)| array_job(folder, job, 5, it));
     for (files, whole) in [(&checks, format!("{CHECK} --jobs 1")), (&promises, PROMISES.into())] {

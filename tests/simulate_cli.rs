@@ -155,7 +155,8 @@ fn bad_files_and_flags_are_refused_in_one_sentence() {
     assert!(refusal(folder.path(), "simulate --runs 0").contains("0 runs; use 1 to"));
 }
 
-/// All setups of the project are valid. Simulating them would take too long for a test.
+/// Checks that all simulation setups in the repository are valid. Running them would take too long
+/// for a test.
 #[test]
 fn all_setups_of_the_project_are_read() {
     let files = fs::read_dir("models/simulations").unwrap();
@@ -163,8 +164,8 @@ fn all_setups_of_the_project_are_read() {
     assert!(read.filter(|setup| !setup.title.is_empty()).count() >= 2);
 }
 
-/// With W=1, one lost disk can lose a write. `--minimise` must reduce the simulated failure to a
-/// model run with one put and one fault.
+/// With W=1, one lost disk can lose a write. `--minimise` must turn the simulated failure into a
+/// counterexample of the model checker, with one put and one fault.
 #[test]
 fn a_broken_promise_is_traced_to_its_shortest_run() {
     let folder = folder();

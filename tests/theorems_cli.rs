@@ -26,14 +26,16 @@ fn results_are_kept_and_not_computed_again() {
     // The second run reuses the saved results, so even the timings in its output are equal.
     assert_eq!(out(&theorems(&arguments)), found);
     assert_eq!(lines(&file), 1);
-    // A truncated line is computed again, and the file is complete afterwards.
+    // Cut the file of saved results in the middle of a line. The command must compute that line
+    // again, and leave a complete file.
     let text = std::fs::read_to_string(&file).unwrap();
     std::fs::write(&file, &text[..text.len() / 2]).unwrap();
     assert_eq!(theorems(&arguments).status.code(), Some(0));
     assert_eq!(lines(&file), 2);
     let kept = std::fs::read_to_string(&file).unwrap();
     assert_eq!(out(&theorems(&arguments)).trim(), kept.lines().last().unwrap());
-    // Saved results do not apply to a different number of faults, so the command adds a new line.
+    // The saved results are for a different number of faults. The command must search again, and
+    // add a line to the file.
     assert_eq!(
         theorems(&["211-strict-off", "--faults", "0", "--resume", path]).status.code(),
         Some(0)
@@ -66,7 +68,8 @@ fn counterexamples_are_printed_step_by_step() {
     let file = folder.path().join("known.jsonl");
     let kept = ["212-strict-off", "--trace", "converges", "--resume", file.to_str().unwrap()];
     let all = told(&kept);
-    // One counterexample for each minimal set of faults in the table.
+    // The command prints one counterexample for each minimal set of faults that violates a
+    // property.
     let table = told(&["212-strict-off"]);
     assert!(table.contains("d:4 c:6 p:6 l:9"), "{table}");
     for (faults, steps) in [("lost message", 4), ("crash", 6), ("partition", 6), ("lost disk", 9)] {

@@ -1,5 +1,5 @@
-//! Checks rules that the compiler does not: words that must not occur in the core, and the length
-//! of files and functions.
+//! Checks rules that the compiler cannot check. Certain words must not occur in the protocol core,
+//! and files and functions have a maximum length.
 
 use std::fs;
 use std::ops::Range;
@@ -21,7 +21,8 @@ const BANNED_IN_CORE: &[&str] = &[
     "f64",
 ];
 
-/// A source file without comments, strings and test modules. Lines keep their numbers.
+/// A source file from which comments, strings and test modules were removed. The line numbers are
+/// unchanged.
 struct Source {
     path: String,
     lines: Vec<String>,
@@ -58,7 +59,7 @@ fn has_word(line: &str, word: &str) -> bool {
     })
 }
 
-/// `text` with comments and the contents of strings replaced by spaces.
+/// Returns `text` with spaces in place of its comments and the contents of its strings.
 fn bare(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text;
@@ -75,7 +76,7 @@ fn bare(text: &str) -> String {
     out
 }
 
-/// The length of the comment or literal that begins here; `None` if there is none.
+/// Returns the length of the comment or literal at the start of `text`, or `None` if there is none.
 fn blank_at(text: &str) -> Option<usize> {
     let ends = |from: usize, end: &str| {
         let found = text.get(from..)?.find(end)?;
@@ -102,7 +103,7 @@ fn blank_at(text: &str) -> Option<usize> {
 }
 
 fn banned_words(source: &Source) -> Vec<String> {
-    // The build script is not compiled into the core.
+    // Skip the core's build script, because it is not part of the compiled core.
     if !source.is_in("src/protocol") || source.path == "src/protocol/build.rs" {
         return Vec::new();
     }
@@ -128,7 +129,8 @@ fn too_long(source: &Source) -> Vec<String> {
     wrong
 }
 
-/// The lines of each function. rustfmt indents the closing brace like the first line.
+/// Returns the range of lines of each function. A function ends at the closing brace that is
+/// indented like its first line, as rustfmt guarantees.
 fn functions(lines: &[String]) -> Vec<Range<usize>> {
     let begins = |line: &&String| has_word(line, "fn") && !line.trim_end().ends_with([';', ',']);
     let starts = lines.iter().enumerate().filter(|(_, line)| begins(line));
@@ -188,8 +190,8 @@ fn files_and_functions_are_short() {
     demand_none(all.iter().flat_map(too_long).collect());
 }
 
-/// A published crate contains only the files of its own folder, so some files, such as the
-/// licences, are copied. Each copy must equal its original.
+/// Some files, such as the licences, are copied into each crate, because a published crate can
+/// contain only files from its own folder. Each copy must equal its original.
 #[test]
 fn copies_equal_their_originals() {
     let read = |path: &str| fs::read(root().join(path)).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Tests that a cluster loses no acknowledged write although it loses messages, nodes and a disk,
-//! and that this check can fail.
+//! Tests that a cluster loses no acknowledged write when messages are lost, nodes crash and a disk
+//! fails. Also tests that this check can detect a loss.
 #![cfg(feature = "lab")]
 
 use dynamo::torture::plan::Options;
@@ -10,13 +10,13 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-/// The longest load that is tried.
+/// The maximum duration of the client load, when a test is retried with a longer load.
 const LONGEST: Duration = Duration::from_secs(60);
 
 const BINARY: &str = env!("CARGO_BIN_EXE_dynamo");
 
-/// Runs one fault-injection test with real nodes. If the load ends too early because a slow disk
-/// delays the nodes' starts, retries with a longer load.
+/// Runs one fault-injection test with real nodes. A slow disk can delay the nodes' starts, so that
+/// the client load ends too early. The function then retries with a longer load.
 fn torture(seed: u64, change: impl Fn(&mut Options)) -> Report {
     let mut more = Duration::ZERO;
     loop {

@@ -121,7 +121,8 @@ fn a_trace_goes_on_from_a_step() {
     assert!(said.contains("no-lost-write is false."), "{said}");
 }
 
-/// The exit code, the standard output and the standard error of a command, outside a clone.
+/// Runs `dynamo` in a folder outside the repository. Returns its exit code, standard output and
+/// standard error.
 fn dynamo(words: &str) -> (Option<i32>, String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
     let command = command.current_dir(env!("CARGO_TARGET_TMPDIR")).args(words.split(' '));

@@ -1,5 +1,6 @@
-//! `dynamo check --workers` with real processes: `cargo test --features workers --test workers`.
-//! `benches/workers.sh` compares the whole suite, also between network namespaces.
+//! Tests `dynamo check --workers` with real processes. Run
+//! `cargo test --features workers --test workers`. The script `benches/workers.sh` makes the
+//! comparison for the whole suite, also with workers in separate network namespaces.
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -10,7 +11,8 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-/// Scenarios that cover each kind of counterexample, a history, and searches that stop early.
+/// The scenarios to test. They include each kind of counterexample, a property that needs the
+/// history of operations, and searches that stop early.
 const SAMPLE: &str = "hint-handoff-off lecture-311-sequential available-322-two-down lecture-331-concurrent converges-drop";
 
 /// A scenario whose search takes an hour.
@@ -115,8 +117,8 @@ fn ctrl_c_at_one_worker_ends_all_with_a_checkpoint() {
     assert!(code == Some(2) && stdout.contains("an interruption"), "{stdout} {stderr}");
     assert!(stderr.contains("kept in"), "{stderr}");
 
-    // Damage a worker's files. A restart cannot repair them, so the exit code must differ from the
-    // exit code for a lost worker.
+    // Damage a worker's files. The exit code must differ from the one for a lost worker, because a
+    // restart cannot repair this error.
     let mut folders = fs::read_dir(&spill).unwrap().map(|entry| entry.unwrap().path());
     let second = folders.find(|folder| folder.to_str().unwrap().ends_with("1-of-2")).unwrap();
     fs::read_dir(second).unwrap().for_each(|file| fs::write(file.unwrap().path(), "?").unwrap());

@@ -7,7 +7,7 @@
 //! This store (N=3, R=W=2) and etcd answer a put when it is on two servers' disks. Redis answers
 //! when the put is on one server's disk and has reached a second server (`appendfsync always`,
 //! `SET` and `WAIT 1`). Values have 100 bytes. Gets return the latest value, except that Redis asks
-//! only one server. CPU time covers only the servers.
+//! only one server. The reported CPU time is that of the servers, without the clients.
 
 #[path = "../shared/mod.rs"]
 mod shared;
@@ -33,8 +33,8 @@ pub(crate) struct Measured {
     latency_us: Histogram<u64>,
 }
 
-/// The parameters of one measurement, which keeps `clients` clients busy for `length`. Puts write
-/// new keys from number `first` on, and gets read the keys before it.
+/// The parameters of one measurement, in which `clients` clients send requests for the time
+/// `length`. Puts write new keys, numbered from `first`. Gets read keys with lower numbers.
 pub(crate) struct Turn {
     is_put: bool,
     clients: usize,
@@ -83,7 +83,7 @@ fn main() {
     }
 }
 
-/// The figures of each round, by operation, clients and store.
+/// Maps (operation, number of clients, store) to the measured figures of each round.
 type Rows = BTreeMap<(&'static str, usize, &'static str), Vec<[f64; 4]>>;
 
 /// Starts new servers for a store, runs one round of measurements, and adds the results to `rows`.

@@ -1,6 +1,6 @@
-//! A baseline with sockets and one log, but no store. Each server appends what it receives, syncs
-//! once per batch, and then sends a datagram for each message. A put is answered when a second
-//! server has it. Nothing can be read.
+//! A baseline for the benchmark: servers with only a socket and a log, and no store. A server
+//! appends all waiting messages to its log, syncs once, and then sends a datagram for each message.
+//! A put is answered when a second server has received it. There are no gets.
 
 use super::servers::{Servers, wait_for};
 use super::{Measured, Turn, VALUE};
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 /// path of its log follow the flag.
 pub(crate) const SERVE: &str = "--raw-server";
 
-/// A message is its kind, the client's port and number, a key of 16 bytes, and the value.
+/// The bytes of a message: its kind, the client's port and number, a 16-byte key, and the value.
 type Message = [u8; HEAD + VALUE.len()];
 const HEAD: usize = 20;
 const PUT: u8 = 0;

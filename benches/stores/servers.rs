@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-/// Three servers. Dropping them ends the processes and removes their data.
+/// Three server processes. Dropping this value stops them and removes their data.
 pub(crate) struct Servers {
     processes: Vec<Child>,
     pub(crate) folder: TempDir,
@@ -47,7 +47,7 @@ impl Drop for Servers {
     }
 }
 
-/// Tries until `attempt` succeeds.
+/// Calls `attempt` repeatedly until it returns a value.
 pub(crate) fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {

@@ -1,6 +1,6 @@
-//! The breadth-first search, layer by layer, in batches. All threads expand and evaluate the states
-//! of a batch. Then one thread numbers and counts the new states in a fixed order, so results do
-//! not depend on the number of threads.
+//! The breadth-first search in memory. It processes each layer in batches of states. All threads
+//! compute a batch's successors and check their properties. Then one thread numbers and counts the
+//! new states in a fixed order, so results do not depend on the number of threads.
 
 use crate::checkpoint::{Checkpoint, CheckpointError, CheckpointWriter};
 use crate::clock::Instant;
@@ -20,14 +20,14 @@ use std::time::Duration;
 /// assigns numbers to the new states.
 pub(crate) const BATCH: usize = 1024;
 
-/// The number of states in a *piece*: the part of a batch that one thread takes at a time. The
-/// result for a piece must not depend on other pieces of the same batch. Otherwise results would
-/// depend on thread scheduling.
+/// The number of states in a *piece*. A batch of states is split into pieces, and each thread
+/// processes one piece at a time. Pieces must not influence each other, or the results would depend
+/// on thread scheduling.
 pub(crate) const PIECE: usize = 32;
 
-/// The state limit that applies after a step has violated an assumption of the model
-/// (`Space::is_broken`). The state space may then be infinite. The search does not stop at once, so
-/// that it can still finish a small space.
+/// The search stops at this many states if a step has violated an assumption of the model
+/// (`Space::is_broken`), because the state space may then be infinite. The limit is not zero, so
+/// that a small space is still searched completely.
 const MOST_STATES_IF_BROKEN: u64 = 20_000;
 
 pub(crate) struct BreadthFirst<'a, S: Space> {
@@ -40,13 +40,14 @@ pub(crate) struct BreadthFirst<'a, S: Space> {
     stop_when_all_refuted: bool,
     writer: Option<CheckpointWriter>,
     ledger: Ledger,
-    /// Counterexamples found in a batch that a limit interrupted, and that was then undone (see
-    /// [`Ledger::forget_batch`]). They are reported, but not written to the checkpoint.
+    /// Counterexamples from a batch of states that was undone, because a limit interrupted it (see
+    /// [`Ledger::forget_batch`]). The search reports them, but does not save them in its
+    /// checkpoint.
     beside: Vec<(Property, Vec<S::Action>)>,
     /// When the search was created.
     called: Instant,
-    /// When the exploration began. After resuming from a checkpoint, this is after the frontier was
-    /// rebuilt. The time limit counts from this instant.
+    /// When the exploration began. The time limit counts from this instant. A search that resumes
+    /// from a checkpoint first rebuilds its unexpanded states, and that time does not count.
     began: Instant,
 }
 
@@ -54,14 +55,14 @@ enum Begin<S: Space> {
     Start,
     At(Waiting<S>),
     /// There is nothing to explore. Either the checkpoint belongs to a finished search, or the
-    /// search was interrupted while it rebuilt the frontier.
+    /// search was interrupted while it loaded the checkpoint's unexpanded states.
     Nowhere(Stopped),
 }
 
 type Layer<S> = Vec<(u32, <S as Space>::State)>;
 
-/// The frontier: the rest of the layer that is being expanded, and the states already found in the
-/// next layer.
+/// The states that wait to be expanded (the frontier): the rest of the current breadth-first layer,
+/// and the states found so far in the next layer.
 pub(crate) struct Waiting<S: Space> {
     pub(crate) layer: Layer<S>,
     pub(crate) next: Layer<S>,
@@ -96,7 +97,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self
     }
 
-    /// Writes checkpoints during the search, and continues from the existing one, if any.
+    /// Makes the search save its progress in `checkpoint`. If that file exists already, the search
+    /// resumes from it.
     pub(crate) fn kept_in(mut self, checkpoint: &Checkpoint) -> Result<Self, CheckpointError> {
         let mut kept = None;
         match checkpoint.load()? {
@@ -164,8 +166,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         layer
     }
 
-    /// Explores `layer` and everything that follows. `next` contains the states of the next layer
-    /// that are already known.
+    /// Explores the states in `layer` and all deeper layers. `next` contains the states of the next
+    /// layer that are already known.
     fn run(&mut self, mut layer: Layer<S>, mut next: Layer<S>) -> Option<Stopped> {
         loop {
             let mut left = layer.len();
@@ -194,12 +196,12 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         }
     }
 
-    /// Expands a batch and evaluates the new states in parallel. Then numbers and counts everything
-    /// in order, as if the states had been expanded one after the other.
+    /// Computes the successors of the states in `batch`, and checks the new states in parallel.
+    /// Then numbers and counts the results in the order of a single-threaded search.
     ///
     /// Returns the reason to stop, if any. The search stops if every property is refuted, or if a
-    /// nested search hit a limit. After such a limit some states are not evaluated, so the batch is
-    /// undone.
+    /// nested search (`Space::violated_ahead`) hit a limit. In the second case some states are
+    /// unchecked, so the batch is undone.
     fn explore_batch(&mut self, batch: &[(u32, S::State)], next: &mut Layer<S>) -> Option<Stopped> {
         let (first, visited) = (next.len(), self.ledger.visited.len());
         let pieces = self.expand(batch);
@@ -235,8 +237,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         self.threads.share(batch.chunks(PIECE).collect(), |piece| expand(space, ledger, piece))
     }
 
-    /// Evaluates the properties of new states in parallel. Each chunk of states gets its own fork
-    /// of [`Known`], the cache for nested searches.
+    /// Checks the properties of new states in parallel. Each group of states gets its own copy of
+    /// [`Known`], the cache of the searches that look ahead from a state.
     fn judge(&mut self, fresh: &[(u32, S::State)]) -> Vec<Judged> {
         let (space, open, known) = (self.space, &self.ledger.open, &self.ledger.known);
         let asks_goal = self.ledger.asks_goal();
@@ -308,8 +310,8 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     fn keep(&mut self, end: bool) {
         let elapsed = self.elapsed();
         let Ledger { expanded, all_refuted, .. } = self.ledger;
-        // A new checkpoint may be needed even if no new state was expanded: nested searches may
-        // have cached new results, or every property may now be refuted.
+        // The progress can change even if no state was expanded. Searches that look ahead from a
+        // state may have cached new results, or every property may now be refuted.
         let is_more = all_refuted || self.ledger.known.gave_up().is_some();
         let is_due = |writer: &&mut CheckpointWriter| match end {
             true => is_more || writer.kept != Some(expanded),

@@ -1,8 +1,8 @@
 //! Checkpoints: save an in-memory search to a file, so that it can be resumed.
 //!
-//! A checkpoint contains no whole states. For each state it keeps the first parent and the index of
-//! the action that leads from there. On resuming, the frontier is rebuilt by replaying these
-//! actions (`resume.rs`), which is faster than the original search.
+//! A checkpoint contains no whole states. For each state, it stores the parent and the index of the
+//! action that first led to the state. A resumed search replays these actions to rebuild the
+//! unexpanded states (`resume.rs`). That is faster than searching again.
 
 use crate::clock::Instant;
 use crate::ledger::Ledger;
@@ -35,7 +35,7 @@ pub enum CheckpointError {
         /// The error from the operating system.
         error: io::Error,
     },
-    /// The checksum, the format or the key is wrong.
+    /// The checkpoint file has a wrong checksum or format, or was written for a different key.
     #[error("{} is not a checkpoint, or is damaged: remove it to start again", .0.display())]
     Damaged(PathBuf),
 }
@@ -50,7 +50,8 @@ const SHARE: u32 = 20;
 const SUM: usize = size_of::<u64>();
 
 impl Checkpoint {
-    /// The checkpoint for `key` in `folder`. Each key has its own file.
+    /// Creates the checkpoint of the search that `key` identifies. Each key has its own file in
+    /// `folder`.
     pub fn new(folder: &Path, key: &str) -> Checkpoint {
         let name = &blake3::hash(key.as_bytes()).to_hex()[..16];
         let path = folder.join(format!("{name}.checkpoint"));
@@ -150,7 +151,8 @@ impl Write for Summed {
 
 pub(crate) struct CheckpointWriter {
     checkpoint: Checkpoint,
-    /// The number of expanded states in the checkpoint on disk, if there is one.
+    /// The number of expanded states that the saved checkpoint records. `None` if no checkpoint is
+    /// saved.
     pub(crate) kept: Option<u32>,
     /// When the last checkpoint was written, and how long that took.
     last: (Instant, Duration),

@@ -1,10 +1,10 @@
 //! Decides reachability: from every reachable state, some continuation without further faults
 //! reaches the goal (AG EF).
 //!
-//! The graph of all non-fault steps is kept as one array of successors. States are numbered in the
-//! order in which they are found, and expanded in the same order, so each state needs only the end
-//! of its part of the array. When the space is exhausted, a backward search from the goal states
-//! finds all states that can reach one.
+//! The graph of all non-fault steps is kept as one array of successors. The states' successor lists
+//! follow each other in order of state number, so it is enough to store where each list ends. After
+//! all states are visited, a backward search from the goal states finds every state that can reach
+//! the goal.
 
 use crate::hash::fingerprint;
 use crate::property::Goal;
@@ -35,7 +35,8 @@ impl Continuations {
     /// steps that lead back to the same state.
     pub(crate) fn expanded(&mut self) {
         let begin = self.ends.last().map_or(0, |&end| end as usize);
-        // Several actions may lead to the same state, and some do not change the state.
+        // Duplicates arise when several actions lead to the same state. An action that changes
+        // nothing leads back to this state.
         let own = self.ends.len() as u32;
         self.successors[begin..].sort_unstable();
         let mut kept = begin;
@@ -112,9 +113,9 @@ impl Continuations {
     }
 }
 
-/// Checks that no run from `state` reaches the goal without further faults. If so, returns the
-/// number of states visited, including `state`. Returns `None` if the goal is reachable, or if the
-/// search would visit more than `most` states.
+/// Tries to show that the goal is unreachable from `state` without further faults. On success,
+/// returns the number of states visited, including `state`. Returns `None` if the goal is
+/// reachable, or if the search would visit more than `most` states.
 #[doc(hidden)]
 pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     let mut seen = HashSet::from([fingerprint(state)]);

@@ -1,5 +1,5 @@
-//! Coverage: how often each kind of action was taken, and how often it led to a new state. It shows
-//! which actions a verdict does not cover because they never happened.
+//! Coverage: how often each kind of action was taken, and how often it led to a new state. A count
+//! of zero warns that the search never tested that kind of action.
 
 use serde::{Deserialize, Serialize};
 
@@ -43,7 +43,7 @@ impl Coverage {
         self.0.into_iter().fold(Taken::default(), Taken::with)
     }
 
-    /// The sum of two coverages.
+    /// Adds the counts of `other` to these counts.
     #[must_use]
     pub fn with(self, other: Coverage) -> Coverage {
         let mut sum = self;

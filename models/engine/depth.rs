@@ -1,5 +1,5 @@
-//! Depth-first search, for large spaces. It keeps whole states only on the path from the initial to
-//! the current state. For all other visited states it keeps the fingerprint, 10 to 21 bytes with
+//! Depth-first search, for large spaces. It stores whole states only for the current path. For
+//! every other visited state it stores a fingerprint (a hash), which needs 10 to 21 bytes including
 //! the hash table. A breadth-first search keeps whole layers, which may be millions of states.
 //!
 //! Depth-first search has two drawbacks. Its counterexamples need not be the shortest. And it
@@ -17,7 +17,8 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use std::{mem, vec};
 
-/// The number of new states between two progress reports and checks of the time and memory limits.
+/// The search reports its progress, and checks the time and memory limits, each time it has found
+/// this many new states.
 const REPORT_EVERY: u64 = 1024;
 
 pub(crate) fn explore<S: Space>(

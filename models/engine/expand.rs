@@ -7,8 +7,8 @@ use crate::ledger::Ledger;
 use crate::space::{Marks, Space};
 use hashbrown::HashTable;
 
-/// The successors of one thread's share of a batch. Whole states are stored separately from the
-/// steps, because only some steps lead to an unvisited state.
+/// The successors that one thread has computed for its part of a batch of states. The steps and
+/// their target states are stored separately, because a target state is needed only if it is new.
 pub(crate) struct Expanded<S> {
     states: Vec<Parent>,
     steps: Vec<Step>,
@@ -21,8 +21,8 @@ struct Parent {
     index: u32,
     steps: usize,
     marks: Marks,
-    /// The fairness duties that are pending but blocked in this state. `None` if the state cannot
-    /// be on a fair cycle, or no liveness property is checked.
+    /// The actions that fairness requires in this state, but that are not enabled here. `None` if
+    /// the state cannot be on a fair cycle, or if the search checks no liveness property.
     held_back: Option<Vec<Duty>>,
 }
 
@@ -39,14 +39,14 @@ enum To {
     /// The step leads to a state with this fingerprint that was unvisited when the batch began.
     /// Another step of the batch may lead to the same state.
     Unseen(u64),
-    /// The step leads to an unvisited state that this thread has already produced in the same piece
-    /// of work. The state is not evaluated or copied again.
+    /// The step leads to a new state with this fingerprint, but an earlier step in this thread's
+    /// part of the batch led there too. The state is not checked or copied again.
     Again(u64),
 }
 
-/// The statistics of a batch, as two ordered lists. The first has an entry for each expanded state:
-/// the number of its steps, and their coverage marks. The second has an entry for each step: its
-/// kind, and whether it led to a new state.
+/// The statistics of a batch of states, as two ordered lists. The first list gives each expanded
+/// state's number of steps and their coverage flags. The second list gives each step's kind, and
+/// whether the step led to a new state.
 pub(crate) type Numbered = (Vec<(usize, Marks)>, Vec<(u8, bool)>);
 
 pub(crate) fn expand<S: Space>(

@@ -9,7 +9,8 @@ use std::time::Duration;
 pub enum Stopped {
     /// The search hit [`Limits::states`](crate::Limits::states).
     States,
-    /// One nested search ([`crate::Space::violated_ahead`]) alone exceeded the state limit.
+    /// A nested search, which looks ahead from one state ([`crate::Space::violated_ahead`]),
+    /// exceeded the state limit by itself.
     StatesAhead,
     /// The search hit a memory limit.
     Memory,
@@ -44,23 +45,27 @@ impl Stopped {
 pub struct Progress {
     /// Unique states visited.
     pub unique: u64,
-    /// States generated, repetitions included.
+    /// The number of states generated. A state counts each time that a step leads to it.
     pub generated: u64,
-    /// Unique states not yet expanded.
+    /// The number of unique states whose successors are not computed yet.
     pub queue: u64,
-    /// The depth of the layer being expanded.
+    /// The depth of the breadth-first layer that the search is expanding.
     pub depth: u32,
     /// The estimated memory in use, in bytes.
     pub memory_bytes: u64,
-    /// The part of `memory_bytes` that holds the visited states: fingerprints and parents.
+    /// The part of `memory_bytes` that stores the fingerprints (hashes) and parents of visited
+    /// states.
     pub visited_bytes: u64,
-    /// The number of unique goal states. Counted only for liveness and reachability.
+    /// The number of unique states that meet the goal, such as "all replicas agree". It is counted
+    /// only if the search checks a liveness or reachability property.
     pub agreed: u64,
-    /// The number of goal states that meet the goal non-vacuously, that is, with `Goal::Met`.
+    /// The number of goal states with `Goal::Met`. This excludes states that meet the goal only
+    /// because nothing has happened yet.
     pub agreed_on_something: u64,
-    /// The number of fingerprints that nested searches have cached in [`crate::Known`].
+    /// The number of state fingerprints in [`crate::Known`], the cache of the searches that look
+    /// ahead from a state.
     pub known: u64,
-    /// How many bits a state's fingerprint has beyond 64.
+    /// The length of a state's fingerprint (hash) in bits, minus 64.
     pub extra_bits: u8,
     /// The bytes that the workers of a search on disk have sent to each other.
     pub exchanged_bytes: u64,
@@ -71,15 +76,16 @@ pub struct Progress {
 pub struct Exploration<A, P = Property> {
     /// The final counts.
     pub progress: Progress,
-    /// Why the search stopped early; `None` if it exhausted the space.
+    /// Why the search stopped early; `None` if it visited all states.
     pub stopped: Option<Stopped>,
     /// The running time, including earlier runs that this one resumed.
     pub elapsed: Duration,
     /// A counterexample for each refuted property: the actions that lead to a violating state. A
-    /// breadth-first search finds a shortest sequence. For liveness, the sequence is a lasso: a
-    /// shortest path to a cycle, followed by one round of that cycle.
+    /// breadth-first search finds a shortest sequence. For a liveness property, the sequence is a
+    /// shortest path to a cycle, followed by one round of that cycle (a lasso).
     pub refuted: Vec<(P, Vec<A>)>,
-    /// The union of the coverage flags that the search's steps have set.
+    /// The parts of the model that the search has exercised: all coverage flags that any step has
+    /// set.
     pub marks: Marks,
     /// The step counts for each kind of action.
     pub coverage: Coverage,
@@ -116,9 +122,9 @@ impl<A, P> Exploration<A, P> {
         }
     }
 
-    /// An upper bound on the probability of a fingerprint collision, which would make the search
-    /// skip a state. It covers the main search and the nested searches. For n fingerprints of 64
-    /// bits the bound is n²/2⁶⁵.
+    /// An upper bound on the probability that the search skipped a state, because two states had
+    /// the same fingerprint (hash). The bound includes the nested searches. For n fingerprints of
+    /// 64 bits it is n²/2⁶⁵.
     pub fn omission_odds(&self) -> f64 {
         let odds = |n: u64| n as f64 * n as f64 / 2f64.powi(65);
         let Progress { unique, known, extra_bits, .. } = self.progress;

@@ -3,8 +3,9 @@
 //! The check assumes weak fairness over *duties* ([`Duty`]). A duty is an action that must
 //! eventually happen. A run is unfair if it *starves* a duty. That means three things hold from
 //! some state on: the duty is always pending, its action is enabled infinitely often, and the
-//! action is never taken. A duty that stays blocked (*held back*) for ever is not starved. So a
-//! fair run starts at every state, and the property cannot hold vacuously.
+//! action is never taken. A duty whose action stays disabled for ever (*held back*) is not starved.
+//! With this definition, every state has at least one fair run, so the property cannot hold
+//! vacuously.
 //!
 //! A counterexample is a *lasso*: a run into a fair cycle that contains a non-goal state, or into a
 //! non-goal state without any duty. The search splits the graph into strongly connected components.
@@ -17,16 +18,17 @@ use std::collections::{BTreeSet, HashMap, VecDeque};
 /// A fairness constraint: an action that a fair run must eventually take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Duty {
-    /// An action that happens only once, unless a fault undoes it; a restart is an example. A state
-    /// that enables such an action is never on a fair cycle.
+    /// An action that happens only once unless a fault undoes it, such as a restart. A fair run
+    /// must take this action and cannot repeat it, so a state that enables it is never on a fair
+    /// cycle.
     Once,
     /// An action that can recur, such as a timer firing. The number identifies the duty across
     /// states.
     Recurring(u64),
 }
 
-/// An edge of the fairness graph: a fairness duty that is pending in a state, and where its action
-/// leads.
+/// An edge of the graph for checking liveness. It holds a duty (an action that fairness requires in
+/// a state), and the state to which that action leads.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Edge {
     pub(crate) duty: u32,
@@ -35,8 +37,8 @@ pub(crate) struct Edge {
     pub(crate) to: u32,
 }
 
-/// A special edge target. It means that the edge's fairness duty is pending, but its action is not
-/// enabled.
+/// A special value for an edge's target. It means that fairness requires the edge's action, but the
+/// action is not enabled in this state.
 pub(crate) const HELD_BACK: u32 = u32::MAX;
 
 /// A special edge target. It means that the edge leads to a state outside the graph.
@@ -50,8 +52,7 @@ pub(crate) struct Graph {
     /// For each expanded state, the index in `edges` at which that state's edges end.
     ends: Vec<u64>,
     at_goal: Vec<bool>,
-    /// Renumbers the recurring fairness duties: maps the 64-bit identifier in each
-    /// `Duty::Recurring` to a small number, counting from 1.
+    /// Maps the 64-bit identifier in each `Duty::Recurring` to a small number, counting from 1.
     numbers: HashMap<u64, u32>,
 }
 
@@ -68,8 +69,9 @@ impl Graph {
         }
     }
 
-    /// Adds an edge for `duty` from the state that is being expanded to the state `to`. If a state
-    /// has a [`Duty::Once`] edge, do not add any other edge to it.
+    /// Adds an edge from the state that is being expanded to the state `to`. `duty` is the fairness
+    /// constraint that the edge fulfils. A state with a [`Duty::Once`] edge must have no other
+    /// edge.
     pub(crate) fn owes(&mut self, duty: Duty, to: u32) {
         let edge = self.edge(duty, to);
         self.edges.push(edge);
@@ -93,8 +95,8 @@ impl Graph {
         self.edges_of(state).iter().all(|edge| edge.to == HELD_BACK)
     }
 
-    /// Finds the liveness violations. Returns the sets of states in which a fair run can stay for
-    /// ever without settling at the goal. Each set is sorted. Call this only after all states are
+    /// Finds the liveness violations. Each result is a sorted set of states in which a fair run can
+    /// stay for ever, and which contains a non-goal state. Call this only after all states are
     /// expanded.
     pub(crate) fn diverging(&self) -> Vec<Vec<u32>> {
         let mut components = Components::new(self);
@@ -126,8 +128,8 @@ impl Graph {
     }
 
     /// Builds a fair cycle that begins at `start` and passes through a non-goal state. `component`
-    /// must be one of the sets from [`Graph::diverging`]. The cycle is empty if no duty is enabled
-    /// at `start`, so that the run ends there.
+    /// must be one of the sets from [`Graph::diverging`]. The cycle is empty if the run ends at
+    /// `start`, because no action that fairness requires is enabled there.
     pub(crate) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
         if self.is_final(start) {
             return Vec::new();
@@ -171,14 +173,14 @@ impl Graph {
         (kept + self.at_goal.capacity()) as u64 + self.search_bytes()
     }
 
-    /// The memory that [`Graph::diverging`] takes.
+    /// The number of bytes that [`Graph::diverging`] will allocate.
     pub(crate) fn search_bytes(&self) -> u64 {
         (self.at_goal.len() * 2 * size_of::<u32>()) as u64
     }
 }
 
-/// Returns the fairness duties that a cycle through `states` would starve. A duty is starved if it
-/// is pending in every state, is enabled in at least one, and is not in `taken`.
+/// Returns the fairness constraints (duties) that a cycle through `states` would violate. A duty is
+/// violated if it is pending in every state and enabled in at least one, but is not in `taken`.
 pub(crate) fn starved<'a>(
     states: impl Iterator<Item = &'a [Edge]> + Clone,
     taken: &BTreeSet<u32>,
@@ -202,7 +204,8 @@ fn is_offered(edges: &[Edge], duty: u32) -> bool {
 /// Gabow's path-based search for strongly connected components, without recursion.
 struct Components<'a> {
     graph: &'a Graph,
-    /// For each state, its position on the stack of open states, [`UNSEEN`] or [`CLOSED`].
+    /// For each state, its position on the stack of states whose component is not finished. A state
+    /// that is not on the stack has the value [`UNSEEN`] or [`CLOSED`].
     places: Vec<u32>,
 }
 

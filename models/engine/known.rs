@@ -1,6 +1,6 @@
-//! A cache for the nested searches of [`crate::Space::violated_ahead`]. Every state of the main
-//! search starts a nested search. Most nested searches soon reach a state (a *configuration*) that
-//! an earlier one has already decided.
+//! A cache for nested searches. A nested search looks ahead from one state of the main search (see
+//! [`crate::Space::violated_ahead`]). Most nested searches soon reach a state that an earlier one
+//! has already decided, and the cache saves that work.
 
 use crate::clock::Instant;
 use crate::limits::growth_bytes;
@@ -9,11 +9,12 @@ use hashbrown::HashTable;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, OnceLock};
 
-/// The cache and the limits that all nested searches share.
+/// The cache and the limits that all nested searches share. A nested search looks ahead from one
+/// state of the main search.
 ///
-/// The cache holds the fingerprints of *configurations*, the states of nested searches. In each
-/// cached configuration, all properties that are not yet refuted are known to hold. The set of
-/// those properties only shrinks, so entries stay valid.
+/// The cache stores fingerprints of the nested searches' states (*configurations*). A cached state
+/// satisfies all properties that are not refuted yet. Entries stay valid, because that set of
+/// properties only shrinks.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(from = "Vec<u64>", into = "Vec<u64>")]
 pub struct Known {
@@ -30,7 +31,7 @@ pub struct Known {
 const LOOK_EVERY: usize = 256;
 
 impl Known {
-    /// Whether the cache holds this fingerprint of a nested search's state.
+    /// Whether the cache contains the state with this fingerprint (hash).
     #[inline]
     pub fn has(&self, fingerprint: u64) -> bool {
         let is_in =
@@ -38,26 +39,27 @@ impl Known {
         is_in(&self.own) || is_in(&self.shared)
     }
 
-    /// Caches the fingerprint of a nested search's state. All properties that are not yet refuted
-    /// must hold in that state.
+    /// Adds the state with this fingerprint (hash) to the cache. The state must satisfy all
+    /// properties that are not refuted yet.
     pub fn add(&mut self, fingerprint: u64) {
         if !self.has(fingerprint) {
             self.own.insert_unique(fingerprint, fingerprint, |&other| other);
         }
     }
 
-    /// The number of cached configurations.
+    /// The number of states in the cache.
     pub fn len(&self) -> usize {
         self.shared.len() + self.own.len()
     }
 
-    /// Whether no configuration is cached.
+    /// Whether the cache is empty.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Whether a nested search may continue, after it has visited `configurations` states. If one
-    /// nested search hits a limit, all others stop too, and the main search must stop as well.
+    /// Whether a nested search that has visited `configurations` states is still within the limits.
+    /// When one nested search hits a limit, all nested searches stop. The main search must then
+    /// stop too.
     pub fn may_go_on(&self, configurations: usize) -> bool {
         if let Some((limits, began)) = self.limits
             && configurations.is_multiple_of(LOOK_EVERY)
@@ -98,8 +100,8 @@ impl Known {
         Known { shared, own: HashTable::new(), limits: self.limits, gave_up }
     }
 
-    /// Merges the entries that threads have added to their copies (see `fork`). The copies are
-    /// consumed first: while one exists, `Arc::make_mut` would clone the whole shared table.
+    /// Adds the entries of `forks`, the threads' copies of this cache. The copies are dropped
+    /// before the shared table is changed. Otherwise `Arc::make_mut` would clone the whole table.
     pub(crate) fn learn(&mut self, forks: Vec<Known>) {
         let own = forks.into_iter().map(|fork| fork.own).collect::<Vec<_>>();
         let shared = Arc::make_mut(&mut self.shared);

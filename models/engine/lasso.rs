@@ -1,21 +1,20 @@
-//! Finds and recognises liveness counterexamples near one state, without the graph of the whole
-//! space. Such a counterexample is a *lasso*: a path followed by a cycle. `fairness.rs` has the
-//! exact definition.
+//! Finds and verifies liveness counterexamples by exploring from a single state. This needs no
+//! graph of the whole state space. Such a counterexample is a *lasso*: a path followed by a cycle.
+//! `fairness.rs` has the exact definition.
 
 use crate::fairness::{Duty, Edge, Graph, HELD_BACK, OUTSIDE, starved};
 use crate::property::Goal;
 use crate::space::{Marks, Space};
 use std::collections::{HashMap, HashSet};
 
-/// The maximum number of steps that [`fair_run`] follows. If the run is longer, it gives no
-/// counterexample.
+/// [`fair_run`] gives up after this many steps, and then returns no counterexample.
 const LONGEST: usize = 4096;
 
 /// The size at which [`Survey`] clears its cache.
 const MOST_REMEMBERED: usize = 1 << 22;
 
-/// Returns the enabled actions that fairness requires in `state`, each with its duty. If an action
-/// has the duty [`Duty::Once`], returns only that action.
+/// Returns the enabled actions that fairness requires in `state`, each with its fairness constraint
+/// (duty). If one action has [`Duty::Once`], the result contains that action alone.
 fn duties<S: Space>(space: &S, state: &S::State) -> Vec<(Duty, S::Action)> {
     let owed = |action| Some((space.duty(state, &action)?, action));
     let mut all: Vec<_> = space.actions(state).into_iter().filter_map(owed).collect();
@@ -33,8 +32,8 @@ fn step<S: Space>(space: &S, state: &S::State, action: &S::Action) -> S::State {
     space.step(state, action, &mut Marks::default())
 }
 
-/// The part of the state graph that is reachable from one root state, using only actions with a
-/// `Duty::Recurring`. The root has the number 0.
+/// The part of the state graph that is reachable from one root state through repeatable fair
+/// actions (`Duty::Recurring`). The root has the number 0.
 struct Closure {
     graph: Graph,
     fingerprints: Vec<u128>,
@@ -104,8 +103,8 @@ pub(crate) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> 
 /// decides whether a fair cycle that violates liveness can begin there.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// The fingerprints of the states already examined. If a state is in this set, so are all
-    /// states that its recurring fairness duties lead to.
+    /// The fingerprints of the states that were already examined. The set is closed: with each
+    /// state, it contains all successors through repeatable fair actions (`Duty::Recurring`).
     known: HashSet<u128>,
     diverging: HashSet<u128>,
 }
@@ -167,17 +166,16 @@ fn is_fair<S: Space>(space: &S, states: &[&S::State], cycle: &[&S::Action]) -> b
     starved(pending.iter().map(Vec::as_slice), &taken.into_iter().collect()).is_empty()
 }
 
-/// Follows one fair run from `start` with [`fair_steps`], and returns its actions if the run
-/// violates liveness. A fair run always violates liveness if the goal is unreachable from `start`.
+/// Executes one fair run from `start` (see [`fair_steps`]). Returns its actions if the run violates
+/// liveness. If the goal is unreachable from `start`, every fair run does so.
 #[doc(hidden)]
 pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     let (actions, is_lasso) = fair_steps(space, start);
     is_lasso.then_some(actions)
 }
 
-/// Follows one fair run from `start` until it ends or repeats. Each step takes the action whose
-/// fairness duty has waited longest. Returns the actions, and whether the run violates liveness (is
-/// a lasso).
+/// Executes one fair run from `start`, until the run ends or repeats. Each step takes the required
+/// action that has waited longest. Returns the actions, and whether the run violates liveness.
 #[doc(hidden)]
 pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     let (mut states, mut actions) = (vec![start.clone()], Vec::new());

@@ -15,13 +15,13 @@ use std::time::Duration;
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Ledger {
     asked: Vec<Property>,
-    /// The properties that are not refuted yet. Liveness and reachability stay here until the
-    /// search ends.
+    /// The properties that are not refuted yet. Liveness and reachability properties stay in this
+    /// list during the whole search, because they are decided at its end.
     pub(crate) open: Vec<Property>,
     pub(crate) visited: Visited,
     /// The graph of steps; `None` unless a reachability property is checked.
     pub(crate) continuations: Option<Continuations>,
-    /// The graph of fairness duties; `None` unless a liveness property is checked.
+    /// The graph of the steps that fairness requires; `None` unless a liveness property is checked.
     pub(crate) duties: Option<Graph>,
     pub(crate) known: Known,
     pub(crate) marks: Marks,
@@ -36,7 +36,8 @@ pub(crate) struct Ledger {
     /// The number of states that have been expanded. States are expanded in the order of their
     /// numbers, so this is also the number of the next state to expand.
     pub(crate) expanded: u32,
-    /// The first state number after the layer that is being expanded.
+    /// The number of the first state in the next breadth-first layer. The current layer ends before
+    /// it.
     pub(crate) layer_end: u32,
     /// Whether every property is refuted. The search has then stopped in the middle of a batch, and
     /// cannot be resumed.
@@ -45,7 +46,8 @@ pub(crate) struct Ledger {
     pub(crate) elapsed: Duration,
 }
 
-/// A violation of a property in the state `index`, after the faults `spent`.
+/// A violation of `property` in the state number `index`. `spent` counts the faults on the way
+/// there.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Found {
     pub(crate) property: Property,
@@ -103,10 +105,9 @@ impl Ledger {
         }
     }
 
-    /// Records a violation, keeping only those with minimal sets of faults. The new violation is
-    /// ignored if a known one of the same property needs only a subset of its faults. Otherwise it
-    /// replaces the known ones that need a superset. States arrive in order of depth, so the first
-    /// violation with a given set of faults is a shortest one.
+    /// Records a violation, unless a known violation of the same property needs only a subset of
+    /// its faults. Removes the known violations that need a superset of its faults. States arrive
+    /// in order of depth, so the first violation with a given set of faults is a shortest one.
     fn find(&mut self, new: Found) {
         let is_new = |old: &Found| old.property != new.property || !old.spent.is_within(new.spent);
         if self.found.iter().all(is_new) {
@@ -120,10 +121,10 @@ impl Ledger {
         }
     }
 
-    /// Undoes a batch whose states are numbered but not yet counted or recorded. `states` is the
-    /// number of states before the batch. Results cached by nested searches stay, because they are
-    /// still valid. Afterwards the ledger can be saved to a checkpoint, but this search cannot
-    /// continue with it.
+    /// Removes the states of an unfinished batch. They must be numbered, but not yet counted or
+    /// recorded. `states` is the number of states before the batch. The cache of nested searches is
+    /// kept, because it is still valid. Afterwards the search cannot continue; it can only save a
+    /// checkpoint.
     pub(crate) fn forget_batch(&mut self, states: u32) {
         self.visited.truncate(states);
         self.continuations.iter_mut().for_each(|graph| graph.truncate(self.expanded));
@@ -157,8 +158,8 @@ impl Ledger {
         self.visited.bytes() + self.known.bytes() + graph + spent as u64
     }
 
-    /// The memory that the ledger will soon need: for a hash table that must grow, and for
-    /// analysing the graphs at the end.
+    /// The number of bytes that the search will soon allocate, to grow its hash table and to
+    /// analyse the state graphs at the end.
     pub(crate) fn growth_bytes(&self) -> u64 {
         let deciding = self.continuations.as_ref().map_or(0, Continuations::reversed_bytes)
             + self.duties.as_ref().map_or(0, Graph::search_bytes);

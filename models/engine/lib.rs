@@ -76,5 +76,5 @@ pub use space::{Marks, Space};
 pub use spill::{MOST_WORKERS, Spill, SpillError, Team};
 pub use threads::Threads;
 
-/// Bytes of a whole state, on average. Used to estimate memory.
+/// The assumed average size of a whole state, in bytes. It is used to estimate a search's memory.
 const STATE_BYTES: u64 = 1024;

@@ -1,4 +1,4 @@
-//! The limits that end an exploration before its space is exhausted.
+//! The limits that stop a search before it has visited all states.
 
 use crate::{Progress, STATE_BYTES, Stopped};
 use hashbrown::HashTable;
@@ -6,7 +6,8 @@ use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// The limits of a search. If one is hit, each property that is not yet refuted is inconclusive.
+/// The limits of a search. If the search hits a limit, its verdict on each property that it has not
+/// refuted is "inconclusive".
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     /// The maximum number of unique states.
@@ -35,7 +36,7 @@ pub struct ProcessMemory {
 }
 
 impl Limits {
-    /// Returns these limits with the time limit halved.
+    /// Returns a copy of these limits with half the time limit.
     #[doc(hidden)]
     #[must_use]
     pub fn halved(self) -> Limits {
@@ -79,9 +80,9 @@ impl ProcessMemory {
         };
         let explorations = self.explorations as u64;
         match (self.taken)() {
-            // Several searches may share the limit, and only the large ones stop. A search is large
-            // if it uses at least a quarter of `limit_bytes / explorations`. The threshold is low
-            // because the memory estimate can be wrong by a small factor.
+            // Several searches may share the limit. A search must stop if it uses at least a
+            // quarter of its share, `limit_bytes / explorations`. The threshold is low because a
+            // search's memory estimate can be wrong by a small factor.
             Some(taken) => {
                 let is_large = explorations == 1 || own >= self.limit_bytes / (4 * explorations);
                 taken + growth_bytes >= self.limit_bytes && is_large

@@ -1,13 +1,13 @@
-//! Reads from `/proc` and `/sys` how much memory this process takes and how much is available. Only
-//! Linux has these files; on other systems there is no default limit.
+//! Reads from `/proc` and `/sys` how much memory this process uses, and how much is available. Only
+//! Linux has these files. On other systems, searches have no default memory limit.
 
 use crate::ProcessMemory;
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-/// The default memory limit, in quarters of the available memory. The rest is left for other
-/// processes, and for the batch of states that is in progress when the limit is hit.
+/// The default memory limit is this many quarters of the available memory. The rest is reserve: for
+/// other processes, and for the states that a search is still processing when it hits the limit.
 const DEFAULT_QUARTERS: u64 = 3;
 
 impl ProcessMemory {
@@ -45,9 +45,9 @@ fn available(root: &Path) -> Option<u64> {
     Some(groups.filter_map(|group| left_in(&group)).fold(machine, u64::min))
 }
 
-/// The folders of a control group and all its ancestors; empty if `line` names no memory
-/// controller. `line` is `0::/a/b` for cgroup v2 and `4:memory:/a/b` for v1. In a container some of
-/// these folders may be missing, and then set no limit.
+/// Returns the folders of a control group (cgroup) and of all its ancestors. `line` is `0::/a/b`
+/// for cgroup v2 and `4:memory:/a/b` for v1. The result is empty if `line` is not about the memory
+/// controller. In a container, some folders may be missing; a missing folder sets no limit.
 fn folders(root: &Path, line: &str) -> Vec<PathBuf> {
     let mut parts = line.splitn(3, ':').skip(1);
     let (Some(controllers), Some(path)) = (parts.next(), parts.next()) else { return Vec::new() };

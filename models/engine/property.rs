@@ -94,14 +94,14 @@ impl FromIterator<Property> for Violated {
     }
 }
 
-/// Whether a state meets the goal that liveness and reachability properties refer to. Each state
-/// space defines exactly one such goal.
+/// Whether a state meets the goal, such as "all replicas agree". Each state space defines one goal,
+/// which all its liveness and reachability properties use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// Not a goal state.
     Missed,
-    /// The state meets the goal only trivially, because nothing has happened yet. Verdicts treat it
-    /// like `Met`; only the statistics count it separately.
+    /// The state meets the goal trivially, because nothing has happened yet. For verdicts this is
+    /// the same as `Met`, but the statistics count it separately.
     Vacuous,
     /// A goal state.
     Met,

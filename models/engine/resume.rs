@@ -9,16 +9,16 @@ use std::{iter, mem};
 
 pub(crate) enum Halt {
     Interrupted,
-    /// A saved state is no longer a successor of its parent, so the checkpoint does not match the
-    /// model.
+    /// Replaying the saved action does not give the saved state. The checkpoint therefore does not
+    /// match the model.
     LeadsElsewhere,
 }
 
-/// Rebuilds the frontier. Stops if `goes_on` returns false.
+/// Rebuilds the unexpanded states (the frontier) of a saved search. Stops if `goes_on` returns
+/// false.
 ///
-/// States are numbered in the order in which their parents were expanded. So this function rebuilds
-/// them layer by layer, and needs no more whole states at a time than the search did. It rebuilds
-/// only the frontier and the ancestors of its states.
+/// The function replays actions layer by layer, but only for the frontier and its ancestors. It
+/// therefore stores no more whole states at a time than the original search did.
 pub(crate) fn waiting<S: Space>(
     space: &S,
     ledger: &Ledger,
@@ -55,7 +55,8 @@ pub(crate) fn waiting<S: Space>(
     Ok(Waiting { layer, next })
 }
 
-/// For each state, whether it belongs to the frontier or is an ancestor of a state in the frontier.
+/// Returns, for each state, whether it must be rebuilt: the state or one of its descendants is not
+/// expanded yet.
 fn needed(ledger: &Ledger) -> Vec<bool> {
     let all = 0..ledger.visited.len();
     let mut needed: Vec<bool> = all.clone().map(|index| index >= ledger.expanded).collect();

@@ -60,13 +60,14 @@ mod private {
         pub(crate) only_invariants: bool,
     }
 
-    /// One search of one space.
+    /// One search of one state space. A query may need several such passes.
     pub struct Pass<'a, S> {
         pub(crate) space: &'a S,
         pub(crate) asked: &'a [Property],
         pub(crate) limits: Limits,
         pub(crate) report: &'a mut dyn FnMut(&Progress) -> bool,
-        /// Distinguishes this pass's files from those of the query's other passes.
+        /// The name of this search. It is part of file names, because one query may run several
+        /// searches.
         pub(crate) name: &'a str,
     }
 }
@@ -120,8 +121,8 @@ impl<'a, Q: Query> Search<'a, Q> {
         Search { query, limits: Limits::default(), report: Box::new(|_| true) }
     }
 
-    /// Sets the limits and the number of threads. By default there is no limit, and a thread for
-    /// each core.
+    /// Sets the limits and the number of threads. By default, the search has no limits and uses one
+    /// thread for each core.
     pub fn limits(self, limits: Limits) -> Self {
         Search { limits, ..self }
     }
@@ -158,7 +159,7 @@ impl<'a, Q: Query> Search<'a, Q> {
 
     /// Searches breadth-first, and writes checkpoints from time to time and at the end. A later
     /// call resumes from the checkpoint, and gives the same result as an uninterrupted search. The
-    /// time limit applies to each call, and starts once the frontier is rebuilt.
+    /// time limit applies to each call separately, and excludes the time to load the checkpoint.
     pub fn with_checkpoint(self, checkpoint: &Checkpoint) -> Result<Q::Answer, CheckpointError> {
         self.run(false, |pass| {
             let checkpoint = checkpoint.part(pass.name);
@@ -166,17 +167,17 @@ impl<'a, Q: Query> Search<'a, Q> {
         })
     }
 
-    /// Searches breadth-first, with the visited states on disk and a worker for each thread. A
-    /// later call with the same number of threads resumes at the level where this one stopped. The
-    /// state limit is checked once for each level.
+    /// Searches breadth-first, and stores the visited states on disk. A later call with the same
+    /// number of threads resumes at the depth where this call stopped. The state limit is checked
+    /// only once for each depth, so the search may exceed it.
     pub fn on_disk(self, spill: &Spill) -> Result<Q::Answer, SpillError> {
         self.run(false, |Pass { space, asked, limits, report, name }| {
             spill::explore_in_threads(space, asked, limits, &spill.part(name), report)
         })
     }
 
-    /// Runs one worker of a distributed [`Search::on_disk`]. All workers of the team must start the
-    /// same search, and all get the same result. If one hits a limit, all stop.
+    /// Runs one worker of a distributed [`Search::on_disk`]. All workers in `team` must start the
+    /// same search, and all get the same result. If one worker hits a limit, all workers stop.
     pub fn in_team(self, spill: &Spill, team: &mut dyn Team) -> Result<Q::Answer, SpillError> {
         self.run(false, |Pass { space, asked, limits, report, name }| {
             spill::explore_in_team(space, asked, limits, &spill.part(name), team, report)

@@ -7,8 +7,8 @@ use crate::property::{Goal, Property, Spent, Violated};
 use serde::{Deserialize, Serialize};
 use std::hash::Hash;
 
-/// A state space with one initial state. Only `initial`, `actions`, `step` and `violated` are
-/// required.
+/// A state space with one initial state. An implementation must define `initial`, `actions`, `step`
+/// and `violated`. The other methods have defaults.
 pub trait Space: Sync {
     /// A state. States with equal hashes count as the same state.
     type State: Clone + Hash + Send + Sync;
@@ -20,14 +20,16 @@ pub trait Space: Sync {
     /// All actions that are possible at a state. The order must be the same at each call:
     /// checkpoints contain indexes into this list, and counterexamples depend on the order.
     fn actions(&self, state: &Self::State) -> Vec<Self::Action>;
-    /// Returns the state after `action`. Also sets the coverage flags in `marks` for the parts of
-    /// the model that the step has used.
+    /// Returns the state after `action`. Also records in `marks` (coverage flags) which parts of
+    /// the model the step has used.
     fn step(&self, state: &Self::State, action: &Self::Action, marks: &mut Marks) -> Self::State;
 
-    /// Like [`Space::step`], but writes the successor into `after`. That is a state left from an
-    /// earlier step, so its equal parts need not be copied. This method may skip derived data that
-    /// is not in the fingerprint, and let [`Space::judge`] compute it later. That saves time,
-    /// because most successors were visited before and never need that data.
+    /// Like [`Space::step`], but overwrites `after` with the successor. `after` is a leftover
+    /// state, so parts that are already equal need no copying.
+    ///
+    /// This method may omit derived data that is not part of the fingerprint. [`Space::judge`] then
+    /// computes that data, for new states only. That saves time, because most successors are not
+    /// new.
     fn step_into(
         &self,
         after: &mut Self::State,
@@ -56,8 +58,8 @@ pub trait Space: Sync {
         }
     }
 
-    /// The hash by which a state is remembered. It must be the same on every machine. A search in
-    /// memory keeps its lower 64 bits.
+    /// Returns the hash by which a search recognises a visited state. It must be the same on every
+    /// machine. A search in memory stores only the lower 64 bits.
     fn fingerprint(&self, state: &Self::State) -> u128 {
         long_fingerprint(state)
     }
@@ -69,9 +71,9 @@ pub trait Space: Sync {
     /// The invariants that are false at a state.
     fn violated(&self, state: &Self::State) -> Violated;
 
-    /// Checks the properties that depend on what can happen after this state, and returns the
-    /// violated ones among `open`. The implementation runs its own nested search from the state,
-    /// and caches the results in `known`.
+    /// Checks the properties that depend on the future of this state, and returns those in `open`
+    /// that are violated. An implementation runs its own (nested) search from the state, and caches
+    /// the results in `known`.
     fn violated_ahead(
         &self,
         _state: &Self::State,
@@ -81,8 +83,8 @@ pub trait Space: Sync {
         Violated::default()
     }
 
-    /// The coverage flags that the search must see before it may stop early. The search keeps
-    /// looking for these flags even if every property is already refuted.
+    /// Returns the coverage flags that the search must look for. The search does not stop early
+    /// until steps have set all these flags, even if every property is already refuted.
     fn wanted(&self) -> Marks {
         Marks::default()
     }
@@ -99,15 +101,15 @@ pub trait Space: Sync {
         false
     }
 
-    /// Returns the fairness duty that `action` fulfils. A duty is something that must eventually
-    /// happen in a fair run. Return `None` for a fault. Also return `None` for an optional action
-    /// that cannot repeat for ever. By default, each kind of action is one duty.
+    /// Returns the fairness constraint (duty) that `action` fulfils. A fair run must eventually
+    /// fulfil each duty. Return `None` for a fault, and for an optional action that cannot repeat
+    /// for ever. By default, each kind of action is one duty.
     fn duty(&self, _state: &Self::State, action: &Self::Action) -> Option<Duty> {
         (!self.is_fault(action)).then(|| Duty::Recurring(self.kind(action).into()))
     }
 
-    /// Returns the fairness duties that are pending in a state, but whose actions are not enabled
-    /// there.
+    /// Returns the fairness constraints (duties) that wait to be fulfilled in this state, although
+    /// their actions are not enabled here.
     fn held_back(&self, _state: &Self::State) -> Vec<Duty> {
         Vec::new()
     }
@@ -117,7 +119,7 @@ pub trait Space: Sync {
         0
     }
 
-    /// The memory that the space itself takes, for example for caches.
+    /// The number of bytes that the space itself uses, for example for caches.
     fn bytes(&self) -> u64 {
         0
     }
@@ -136,8 +138,8 @@ pub trait Space: Sync {
     }
 }
 
-/// Coverage flags: the parts of a model that steps have exercised, as a bit set. They show that a
-/// verdict is not vacuous. The space defines the bits.
+/// A bit set of coverage flags. Each bit records that a step has used some part of the model, and
+/// the state space defines which part. The flags show that a verdict is not vacuous.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Marks(pub u32);
 

@@ -11,8 +11,8 @@ use std::ops::RangeInclusive;
 pub(crate) struct Visited {
     fingerprints: Vec<u64>,
     parents: Vec<u32>,
-    /// For each state, the index of its parent's action that led to it. Kept only if checkpoints
-    /// are written.
+    /// For each state, the index of the action that led to it, among the actions of its parent.
+    /// `None` if the search writes no checkpoints.
     actions: Option<Vec<u8>>,
     /// The state number for each fingerprint. Not written to checkpoints: [`Visited::find_places`]
     /// rebuilds the table.
@@ -20,8 +20,8 @@ pub(crate) struct Visited {
     places: HashTable<u32>,
 }
 
-/// The vectors grow by 1/`GROWTH` of their length at a time. Doubling them would waste memory, and
-/// the hash table doubles already.
+/// The vectors grow by 1/`GROWTH` of their length at a time, because doubling them would waste
+/// memory. Only the hash table doubles.
 const GROWTH: usize = 32;
 
 impl Visited {
@@ -86,9 +86,9 @@ impl Visited {
     }
 
     /// Returns the fingerprint of the state `index`, and the indexes of its parent's actions that
-    /// may lead to it. Normally that is exactly one index. It is the full range if no index was
-    /// stored, because actions are not recorded or the index (255 or more) does not fit into a
-    /// byte.
+    /// may lead to it. Normally the range has exactly one index. If no index was stored, the range
+    /// includes all actions. That happens if actions are not recorded, or if the index is 255 or
+    /// more.
     pub(crate) fn way_to(&self, index: u32) -> (u64, RangeInclusive<usize>) {
         let index = index as usize;
         let place = self.actions.as_ref().map_or(u8::MAX, |actions| actions[index]);
@@ -109,8 +109,8 @@ impl Visited {
         path
     }
 
-    /// Whether the 32-bit state numbers are about to run out. A batch must still fit, so 2²⁴
-    /// numbers are left free.
+    /// Whether the 32-bit state numbers are about to run out. The last 2²⁴ numbers are a reserve
+    /// for the states that are being processed.
     pub(crate) fn is_full(&self) -> bool {
         self.fingerprints.len() as u64 + (1 << 24) > u64::from(u32::MAX)
     }

@@ -13,7 +13,7 @@ const LONGEST: u64 = 128;
 /// The number of walks between two checks of the limits.
 const LOOK_EVERY: u64 = 256;
 
-/// Takes random walks until they have `steps` steps in total. Properties that need a nested search
+/// Takes random walks until they have `steps` steps in total. Properties about a state's future
 /// (`Space::violated_ahead`) are checked only in the last state of each walk.
 pub(crate) fn explore<S: Space>(
     space: &S,

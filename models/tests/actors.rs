@@ -1,5 +1,6 @@
-//! Tests that the actor encoding has the same runs and verdicts as the cluster model. Also tests
-//! that `Check` accepts user-defined protocol variants and properties.
+//! Tests that two models of the protocol have the same runs and verdicts: the one with Stateright
+//! actors, and our own cluster model. Also tests that `Check` accepts user-defined protocol
+//! variants and properties.
 
 use crate::{SCENARIOS, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
@@ -26,8 +27,8 @@ fn as_actors(scenario: &Scenario) -> Report {
     Check::new(scenario).encoding(Encoding::Actor).run().unwrap()
 }
 
-/// Compares the two encodings along seeded random runs of every scenario, however large. Together,
-/// the runs take every kind of action.
+/// Compares the Stateright actor model with the cluster model, step by step, along seeded random
+/// runs of every scenario. Together, the runs take every kind of action.
 #[test]
 fn the_actors_take_the_steps_of_the_cluster_model() {
     let (mut random, mut kinds) = (Xoshiro256PlusPlus::seed_from_u64(0), BTreeSet::new());
@@ -77,7 +78,8 @@ fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
     assert!(compared > 40, "only {compared}");
 }
 
-/// On the actors, Stateright's `LinearizabilityTester` decides `linearizable`.
+/// The actor model and the cluster model must give the same verdicts. In the actor model,
+/// Stateright's `LinearizabilityTester` decides `linearizable`.
 #[test]
 fn both_encodings_give_the_same_verdicts_and_lengths() {
     let mut seen = BTreeSet::new();
@@ -125,8 +127,8 @@ fn each_demanded_mechanism_is_a_sometimes_property() {
     assert_eq!(as_actors(&scenario).unreached().count(), 2);
 }
 
-/// A protocol variant that ignores each peer message that belongs to no client request, such as a
-/// repair or a handoff.
+/// A protocol variant that ignores background messages from peers, such as repairs and handoffs. It
+/// handles only the messages of client requests.
 fn deaf(node: &mut Node<Disk>, input: Input) -> Effects {
     match &input {
         Input::Peer { message, .. } if message.request().is_none() => Effects::default(),
@@ -204,7 +206,8 @@ fn own_properties_are_inconclusive_if_a_variant_forgets() {
     assert_eq!((status("only-merges"), status("true")), (Status::Refuted, Status::Inconclusive));
 }
 
-/// A get may miss a tombstone only if the tombstone was reaped (garbage-collected).
+/// Stateright's linearizability tester must notice a get that misses a tombstone. Such a get is
+/// correct only after the tombstone was garbage-collected.
 #[test]
 fn the_linearizability_tester_notices_a_lost_tombstone() {
     let scenario = |faults| {

@@ -5,8 +5,8 @@ use dynamo_models::world::{Action, ClusterModel, State};
 use dynamo_protocol::door::Effect;
 use std::collections::HashSet;
 
-/// Explores a scenario until one step gives `wanted` answers. After each step, every client that
-/// was answered must have received its answer.
+/// Explores a scenario until one step gives `wanted` answers. Asserts after each step that every
+/// answer has reached its client.
 fn walk(cluster: &str, membership: &str, clients: &[&str], wanted: usize) {
     let mut text =
         format!("format = 1\ntitle = \"t\"\n[cluster]\n{cluster}\n[membership]\n{membership}\n");
@@ -46,6 +46,6 @@ fn a_step_that_answers_two_clients_answers_both() {
     let cluster = "nodes = 2\nn = 1\nr = 1\nw = 1\nquorum = \"strict\"\nread-repair = \"off\"\n\
                    anti-entropy = \"off\"\npartitions = 64";
     let membership = "founders = 2\noperators = [[\"leave 0@1\"]]\ngossips = [\"1-0\"]";
-    // n1 becomes the owner of the key while both gets wait for n0.
+    // Both gets wait for n0, and then n1 becomes the key's owner. One step then answers both gets.
     walk(cluster, membership, &["get a@1", "get a@1"], 2);
 }

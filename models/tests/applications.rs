@@ -55,8 +55,9 @@ fn a_cart_that_cannot_be_checked_is_refused() {
     assert!(refusal(without_cart).contains("no step changes a cart"));
 }
 
-/// A cart that merges by union keeps an item that a client removed and then added again. Only the
-/// history can distinguish this case from a removed item that wrongly comes back.
+/// A client removes an item from a cart and adds it again. The item's presence is then correct, and
+/// must not be reported as a removed item that came back. Only the history of operations can tell
+/// the two cases apart.
 #[test]
 fn an_item_that_is_added_again_has_not_returned() {
     let steps = ["add a to k@0", "get k@0", "remove a from k@0", "get k@0", "add a to k@0"];

@@ -1,5 +1,5 @@
-//! An exploration that resumes from a checkpoint gives the same result as one without interruption.
-//! Damaged or foreign checkpoints are refused.
+//! Tests that a search which resumes from a checkpoint gives the same result as an uninterrupted
+//! search. Also tests that a damaged checkpoint, or one of a different search, is refused.
 
 use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::clock::Instant;
@@ -40,15 +40,15 @@ fn passes(scenario: &Scenario) -> impl Iterator<Item = ClusterModel> {
     both.into_iter().filter(|model| model.asked().next().is_some())
 }
 
-/// Formats the parts of a result that an interruption must not change: all but the memory use.
+/// Formats a search's result without its memory use. An interruption must not change this text.
 fn told<A: Debug>(found: &Exploration<A>) -> String {
     let Exploration { progress, stopped, refuted, marks, coverage, .. } = found;
     let progress = Progress { memory_bytes: 0, visited_bytes: 0, ..*progress };
     format!("{progress:?} {stopped:?} {refuted:?} {marks:?} {coverage:?}")
 }
 
-/// Explores until the search has reported its progress `looks` times. If `before` is not 0, asserts
-/// that the first report shows `before` states.
+/// Runs the search from `checkpoint`, and interrupts it at its progress report number `looks`. If
+/// `before` is not 0, asserts that the search resumes with `before` states.
 fn a_while(
     model: &ClusterModel,
     checkpoint: &Checkpoint,
@@ -82,8 +82,9 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
             let whole = explore(&model, &asked, Limits::default(), &mut |_| true);
             let folder = TempDir::new().expect("a folder");
             let checkpoint = Checkpoint::new(folder.path(), name);
-            // Resuming from a checkpoint uses up about one progress report for each layer of the
-            // search. Each attempt is therefore allowed more reports than the previous one.
+            // Allow each attempt more progress reports than the previous one. Loading a checkpoint
+            // already causes about one report for each breadth-first layer, and the layers become
+            // more.
             let (mut looks, mut before) = (3, 0);
             let found = loop {
                 let found = a_while(&model, &checkpoint, looks, 1 + looks as usize % 3, before);
@@ -96,7 +97,7 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
                 before = found.progress.unique;
             };
             assert_eq!(told(&found), told(&whole), "{name}");
-            // A finished exploration returns its result at once, and writes no new checkpoint.
+            // Resuming a finished search returns its result at once, and writes no new checkpoint.
             let file = only_file(folder.path());
             let written = fs::metadata(&file).and_then(|it| it.modified()).expect("a time");
             let again = a_while(&model, &checkpoint, 1, 2, 0);
@@ -238,23 +239,26 @@ fn it_is_kept_on_the_way() {
     explore_kept(&model, &asked, Limits::default(), &seldom, &mut count).expect("nothing yet");
 }
 
-/// A state space that is a tree of numbers. Numbers above 20,000 are states of agreement. [`LOST`]
-/// and [`WRONG`] violate a property, and [`LONG`] has a long look-ahead search.
+/// A state space that is a tree of numbers. Numbers above 20,000 are goal states. The states
+/// [`LOST`] and [`WRONG`] violate a property. Checking the state [`LONG`] needs a long search of
+/// its future.
 struct Tree {
-    /// The states with a slow look-ahead search. Each of these searches visits `long`
-    /// configurations, unless its answer is already known. The search of any other state visits
-    /// ten.
+    /// The states for which the search of their future (look-ahead) is slow. Such a search visits
+    /// `long` states, unless its result is cached. For any other state, it visits ten.
     slow: RangeInclusive<u32>,
     long: usize,
 }
 
-/// A state of the test tree that has a long look-ahead search. It lies in the middle of its layer.
+/// A state of the test tree whose check needs a long search of its future (look-ahead). It lies in
+/// the middle of its breadth-first layer.
 const LONG: u32 = 14_000;
 
-/// A state that violates `no-lost-write`. It is explored in the same batch as [`LONG`].
+/// A state that violates `no-lost-write`. The engine processes it together with [`LONG`], in one
+/// batch of states.
 const LOST: u32 = 13_000;
 
-/// A state that violates `available-writes`. It is explored in a later batch than `LONG`.
+/// A state that violates `available-writes`. The engine processes it in a later batch of states
+/// than `LONG`.
 const WRONG: u32 = 20_000;
 
 /// Set when the look-ahead search of [`LONG`] begins.
@@ -305,9 +309,9 @@ impl Space for Tree {
     }
 }
 
-/// If a limit stops a look-ahead search, its batch does not count and is explored again after
-/// resuming. The answers of finished searches are kept, and violations found in the batch are still
-/// reported.
+/// A limit interrupts the look-ahead search of one state. The engine then undoes that state's whole
+/// batch, and explores the batch again after resuming. It keeps the results of finished look-ahead
+/// searches, and reports the violations that it found in the batch.
 #[test]
 fn what_a_limit_cuts_short_is_done_again() {
     let asked = [Property::Converges, Property::AvailableWrites, Property::NoLostWrite];

@@ -4,7 +4,8 @@ use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::scenario::Scenario;
 
 /// A client keeps the context of its first get when its second get fails. Otherwise its next put
-/// would be blind, and the history checker would blame the store for the two siblings.
+/// would replace nothing and create a sibling. The history checker would report that sibling as a
+/// bug of the store.
 #[test]
 fn a_get_that_fails_leaves_the_context_of_the_one_before() {
     let text = r#"

@@ -1,5 +1,6 @@
-//! The properties about the future of a state (`can-converge`, `available-writes` and
-//! `available-reads`): what refutes each of them, and a comparison with independent naive searches.
+//! Tests the properties about the future of a state: `can-converge`, `available-writes` and
+//! `available-reads`. The tests show how each can be refuted, and compare the engine with
+//! independent naive searches.
 
 use dynamo_models::check::{Options, Outcome, Verdict, check};
 use dynamo_models::clock::Instant;
@@ -103,8 +104,8 @@ fn the_first_state_that_is_cut_off_is_found() {
         assert_eq!(trace.map(<[_]>::len), first, "{cluster}");
         refuted += usize::from(first.is_some());
     }
-    // The other scenarios converge, because a get that reads both replicas repairs the copy that a
-    // dropped message left stale.
+    // Exactly two scenarios are refuted. In the others, a get reads both replicas and repairs the
+    // stale copy.
     assert_eq!(refuted, 2);
 }
 
@@ -131,7 +132,7 @@ fn as_many_nodes_may_be_down_as_the_quorums_spare() {
     let spare = scenario("nodes=4 n=2 r=1 w=2", &["put k@2"], 1, "timeouts=1");
     assert_eq!(judged(&spare, AvailableWrites), Some(0));
     assert_eq!(judged(&spare, AvailableReads), None);
-    // Sloppy W=1 is only refused when every node is unreachable (paper §4.6).
+    // With sloppy quorums and W=1, a request fails only if all nodes are unreachable (paper §4.6).
     for (quorum, f, expected) in
         [("sloppy", 3, None), ("sloppy", 4, Some(0)), ("strict", 3, Some(0)), ("strict", 2, None)]
     {
@@ -165,7 +166,7 @@ fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
     assert_eq!(verdicts.collect::<Vec<_>>(), ["refuted", "refuted", "holds"]);
 }
 
-/// A scenario with long look-ahead searches.
+/// A scenario in which checking availability needs a long (look-ahead) search from each state.
 fn long() -> Scenario {
     let cluster = "nodes=4 n=3 r=2 w=1 anti-entropy=\"on\" reap=\"on\"";
     let scripts = ["delete k sloppy", "put k@1|put k@3", "put k@1|put k@3"];
@@ -179,8 +180,8 @@ fn long() -> Scenario {
     scenario
 }
 
-/// The look-ahead search of a single state can take longer than the rest of the exploration. A
-/// limit stops it, and the property is not reported as `holds`.
+/// Checking availability needs a search from each state, and one such search can take longer than
+/// all the rest. A limit must stop that search, and the verdict must then not be `holds`.
 #[test]
 fn a_limit_ends_a_search_ahead() {
     let model = ClusterModel::new(&long()).expect("a model");
@@ -214,8 +215,8 @@ fn what_was_given_up_is_not_known() {
         let mut known = Known::default();
         known.keep_to(limits, Instant::now());
         let unanswered = model.unanswered(&state, &[Property::AvailableReads], &mut known);
-        // If the search gave up, it must report no failure and cache nothing. With f = 0, there is
-        // only one set of down nodes to try: the empty set.
+        // If the search gave up, it must report no failure and cache nothing. The cache can stay
+        // empty because f = 0 needs just one search, the one with all nodes up.
         assert!(known.gave_up().is_none() || unanswered.is_empty() && known.is_empty());
         given_up += usize::from(known.gave_up().is_some());
     }
@@ -223,8 +224,9 @@ fn what_was_given_up_is_not_known() {
     assert!(given_up > 0);
 }
 
-/// A state that can answer reads may still refuse writes. The cache of look-ahead searches must not
-/// confuse the two, so a repeated query for both properties must give the same result.
+/// A state that can answer reads may still refuse writes. The cache of availability results must
+/// keep the two apart. Asking for both properties a second time, with the cache filled, must give
+/// the same result.
 #[test]
 fn what_answers_one_question_is_not_known_to_answer_both() {
     let scenario = scenario("nodes=3 n=3 r=1 w=3", &["put k@0"], 1, "");
@@ -249,8 +251,8 @@ fn an_exploration_can_be_stopped() {
     assert_eq!(found.stopped, Some(Stopped::Interrupted));
 }
 
-/// A trace that refutes a property about the future of a state says why, can be printed in every
-/// format, and can be replayed.
+/// Tests the counterexamples to properties about the future of a state, such as availability. Each
+/// must explain the violation, print in every format, and replay.
 #[test]
 fn traces_of_continuations_are_told_and_replayed() {
     let cluster = "nodes=2 n=2 r=1 w=2 read-repair=\"off\"";
@@ -281,8 +283,8 @@ fn traces_of_continuations_are_told_and_replayed() {
 }
 
 /// An independent check of `available-writes` and `available-reads`. Its scenario has an extra
-/// client, which sends the probe (the "fresh" request) once to each node. The scenario also allows
-/// enough crashes to take the required nodes down.
+/// client, which sends a new request (the probe) to each node. The scenario also allows enough
+/// crashes to take the required nodes down.
 struct Oracle {
     model: ClusterModel,
     fresh: usize,
@@ -290,8 +292,7 @@ struct Oracle {
 }
 
 impl Oracle {
-    /// Returns the first set of down nodes with which the extra client's probe request is never
-    /// answered.
+    /// Returns the first set of nodes whose failure leaves the extra client's request unanswered.
     fn unanswered(&self, state: &State) -> Option<Vec<NodeId>> {
         let nodes = state.nodes.len() as u64;
         let is_up = |node: u64| state.up(NodeId(node)).is_some();

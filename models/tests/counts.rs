@@ -9,7 +9,8 @@ use dynamo_models::world::{ClusterModel, Violated};
 use std::num::NonZero;
 use std::time::Duration;
 
-/// The test scenarios. Each entry has a name, cluster settings, client scripts and fault budgets.
+/// The test scenarios. Each entry has a name, cluster settings, each client's requests and fault
+/// budgets.
 const SCENARIOS: &[(&str, &str, &[&str], &str)] = &[
     ("crash", "nodes=2 n=2 r=1 w=2", &["put k@0", "get k@1"], "crashes=1"),
     ("drop", "nodes=2 n=2 r=2 w=1", &["put k@0|get k@0", "get k@1"], "drops=1"),
@@ -75,8 +76,8 @@ fn asked(model: &ClusterModel) -> Vec<Property> {
     model.asked().collect()
 }
 
-/// The engine (fingerprints in its own hash table), an exact search (whole states compared by `Eq`)
-/// and Stateright (its own search and hashes) count the same number of states.
+/// Three searches must count the same number of states. Our engine compares fingerprints, an exact
+/// search compares whole states, and Stateright uses its own hashes.
 #[test]
 fn three_explorers_count_the_same_states() {
     for (name, model) in models() {
@@ -103,7 +104,7 @@ fn traces_are_the_shortest() {
     let mut refuted = Vec::new();
     for (name, model) in models() {
         let exact = explore_exactly(&model);
-        // `tests/continuations.rs` tests the properties about the future of a state.
+        // Skip the properties about the future of a state. `tests/continuations.rs` tests them.
         for property in asked(&model).into_iter().filter(|p| !p.is_about_continuations()) {
             let ours = model.search(&[property], Limits::default(), &mut |_| true);
             let trace = ours.trace(property);
@@ -151,7 +152,7 @@ fn the_number_of_threads_changes_nothing() {
 
 /// A state space that is a grid of points. It starts at (0, 0), and each step goes one to the right
 /// or up. `no-lost-write` is false from x = 2 on, so the shortest counterexample has two steps.
-/// Stateright 0.31 reports one of 40 steps (`stateright_defects.rs`).
+/// Stateright 0.31 reports a counterexample with 40 steps (`stateright_defects.rs`).
 struct Grid {
     size: u32,
 }

@@ -15,11 +15,12 @@ use dynamo_protocol::node::Node;
 use stateright::{Checker, Model};
 use std::collections::HashSet;
 
-/// The part of a state that both encodings have: the nodes, and the answers to each client.
+/// The part of a state that the cluster model and the actor model have in common: the nodes, and
+/// the answers to each client.
 type Projection = (Vec<Node<Disk>>, Vec<Vec<Answer>>);
 
-/// The cluster model with a record of all answers. It leaves out the final reads, which scripted
-/// actors do not make.
+/// The cluster model, extended to record all answers to clients. It omits the extra gets at the end
+/// of a run (final reads), because the actor model has none.
 struct Recorded(ClusterModel);
 
 impl Space for Recorded {
@@ -96,8 +97,8 @@ fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
     Scenario::parse(&text, "test.toml").unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-/// The test scenarios. Each entry has a name, cluster settings, client scripts, and a different W
-/// with which the scenario reaches different states.
+/// The test scenarios, each as (name, cluster settings, the clients' requests, another W). With the
+/// other W, the scenario must reach different states.
 const WORLDS: &[(&str, &str, &[&str], &str)] = &[
     (
         "strict quorums",
@@ -170,8 +171,8 @@ fn timers_reach_more() {
     assert!(without.len() < with.len() && without.is_subset(&with));
 }
 
-/// Both encodings refute the same observable properties. `w=1` and `r=1` break the guarantees of
-/// sessions, and plain vector clocks lose writes.
+/// The cluster model and the actor model refute the same properties, among those that clients can
+/// observe. `w=1` and `r=1` break the session guarantees, and plain vector clocks lose writes.
 #[test]
 fn both_encodings_judge_alike() {
     let mut refuted = Vec::new();
@@ -232,7 +233,8 @@ fn crashed_actors_come_back_with_what_they_saved() {
     assert_eq!(exact.states.len(), checker.unique_state_count());
 }
 
-/// The Explorer's path for a counterexample leads to the violation.
+/// A counterexample is converted to a path for Stateright's Explorer (a web UI). That path must
+/// lead to the violation.
 #[test]
 fn explorer_paths_name_the_places_of_actions() {
     let world = scenario("nodes=2 n=2 r=1 w=1 read-repair=\"off\"", &["put k@0|get k@1"], "");

@@ -1,6 +1,6 @@
-//! Our engine and both of Stateright's checkers agree on all small scenarios of the suite: equal
-//! counts, verdicts and mechanisms. Other tests here check the coverage and the limits of our
-//! engines.
+//! Tests that our engine and Stateright's two checkers agree on all small scenarios of the suite.
+//! They must count the same states, give the same verdicts, and see the same protocol mechanisms
+//! occur. Other tests here check the coverage counts and the limits of our engines.
 
 use crate::suite_up_to;
 use dynamo_models::check::{Verdict, can_judge_depth_first, check_depth_first};
@@ -65,8 +65,8 @@ fn every_fault_is_an_action() {
     }
 }
 
-/// The coverage of an exploration that ends early adds up too, and does not depend on the number of
-/// threads.
+/// The coverage counts are consistent even if a search stops early, and do not depend on the number
+/// of threads.
 #[test]
 fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
     let file = format!("{}/scenarios/disks/disk-322-read.toml", env!("CARGO_MANIFEST_DIR"));
@@ -89,8 +89,8 @@ fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
     }
 }
 
-/// The depth-first engine finds the same states and steps in another order: equal counts, equal
-/// verdicts, and traces that lead to a violation. It needs at most 24 bytes for each state.
+/// The depth-first search must give the same counts and verdicts as the breadth-first search, and
+/// its traces must lead to a violation. It may use at most 24 bytes for each state.
 #[test]
 fn depth_first_finds_what_breadth_first_finds() {
     let (mut refuted, mut held, mut longer) = (0, 0, 0);

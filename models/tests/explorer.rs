@@ -1,5 +1,5 @@
-//! The Explorer as a library: it reports every failure. `tests/explore_cli.rs` and `tests/browser/`
-//! test its page.
+//! Tests that the library behind `dynamo explore` reports every failure. `tests/explore_cli.rs` and
+//! `tests/browser/` test the web page.
 
 use dynamo_models::check::Check;
 use dynamo_models::explore::{Marks, Space};

@@ -65,7 +65,8 @@ impl Graph {
         layers
     }
 
-    /// Whether each state can reach agreement without faults: the least fixpoint of the definition.
+    /// Returns, for each state, whether a path without faults leads from it to a state in which the
+    /// replicas agree. Computes the least fixpoint naively.
     fn can_agree(&self) -> Vec<bool> {
         let mut can: Vec<bool> = self.0.iter().map(|(_, agreed)| *agreed).collect();
         for _ in 0..=self.0.len() {
@@ -134,16 +135,17 @@ fn known_graphs() {
         (&["*"], None),
         (&[""], Some(0)),
         (&["1", "2", "*"], None),
-        // A path to agreement does not count if it needs a fault. But a state that is reached by a
-        // fault must itself be able to reach agreement.
+        // A path to a goal state (`*`) does not count if it needs a fault (`!`). But the goal must
+        // also be reachable from states that a fault leads to.
         (&["!1", "*"], Some(0)),
         (&["!1 2", "", "*"], Some(1)),
         (&["1 2", "3", "*", "0"], None),
         // A cycle from which no step leads out.
         (&["1 2", "3", "*", "1"], Some(1)),
-        // The graph leaves agreement and cannot return to it.
+        // A run leaves the goal states (`*`), and cannot return to them.
         (&["1 *", "2 *", "3", "2"], Some(2)),
-        // Two paths to one state, the same step twice, a step to the same state.
+        // This graph has two paths to one state, a duplicated step, and a step from a state to
+        // itself.
         (&["0 1 1 2", "1 3", "3 !4", "*", "4"], Some(2)),
     ];
     for (states, expected) in cases {

@@ -1,6 +1,5 @@
-//! Compares the history checker with the model checker. The history checker must find each
-//! violation that the model checker finds, if clients can see it. It must report nothing in runs in
-//! which the model checker finds no violation.
+//! Compares the history checker with the model checker. Both must find the same violations, except
+//! for those that clients cannot observe.
 
 use dynamo_judge::clients::{Judge, Store, Verdict};
 use dynamo_models::explore::Limits;
@@ -12,12 +11,13 @@ use std::collections::BTreeMap;
 const MUSEUM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/museum");
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
 
-/// The maximum number of steps from the end of a counterexample to the final read.
+/// After a counterexample, the run continues with a last get of a key. At most this many steps may
+/// come before that get.
 const MOST_STEPS: usize = 300;
 
-/// Returns the property that clients see violated when `property` is violated. Returns `None` if
-/// clients cannot see the violation: an answer comes from a quorum, so it shows neither a single
-/// replica's copy nor what could happen later.
+/// Maps a violated `property` to the violation that clients observe. Returns `None` if clients
+/// observe nothing. They see only the answers of quorums, and not the copy of a single replica or
+/// the possible future of a state.
 fn shows_as(property: Property) -> Option<Property> {
     match property {
         Property::ReadYourWrites
@@ -55,8 +55,8 @@ fn refuted(trace: &Trace, is_final: bool) -> Vec<Property> {
     findings.filter(|it| it.verdict == Verdict::Refuted).map(|it| it.property).collect()
 }
 
-/// Continues `trace` without new faults until the scripts end. Returns one run for each possible
-/// final read, that is, for each choice of key and coordinator.
+/// Continues `trace` without new faults until all clients have finished, and then adds one more
+/// get. Returns one run for each choice of that get's key and coordinator.
 fn with_final_reads(trace: &Trace) -> Vec<Trace> {
     let mut trace = trace.clone();
     let is_read = |action: &Action| matches!(action, Action::FinalRead { .. });
@@ -72,7 +72,7 @@ fn with_final_reads(trace: &Trace) -> Vec<Trace> {
     vec![]
 }
 
-/// Appends the final read `read` to `trace`, and continues the run until the read is answered.
+/// Appends the get `read` to `trace`, and continues the run until the get is answered.
 fn answered(mut trace: Trace, read: Action) -> Trace {
     let reader = trace.model.plan().clients();
     let waits = |state: &State| state.run.clients[reader].done == 0;
@@ -99,14 +99,15 @@ fn next(actions: Vec<Action>) -> Option<Action> {
     actions.into_iter().filter(|action| !action.is_fault()).min_by_key(rank)
 }
 
-/// Whether the history checker sees the bug of a counterexample, at its end or in a final read.
+/// Whether the history checker detects the bug of a counterexample, either in the trace itself or
+/// after one more get.
 fn is_seen(trace: &Trace, property: Property) -> bool {
     refuted(trace, false).contains(&property)
         || with_final_reads(trace).iter().any(|trace| refuted(trace, true).contains(&property))
 }
 
-/// Explains why the clients in `trace` do not observe the violation. For example, a write that no
-/// disk holds can still come back with a message in flight.
+/// Explains why the clients in `trace` do not observe the violation. For example, a write may be
+/// missing from all disks, but a message in flight still delivers it later.
 fn why_unseen(trace: &Trace) -> &'static str {
     let reads = with_final_reads(trace);
     let is_lost = |trace: &Trace| !trace.model.lost(trace.last(), 0).is_empty();
@@ -118,7 +119,8 @@ fn why_unseen(trace: &Trace) -> &'static str {
     }
 }
 
-/// Scenarios that break a property: those of the museum, and those of the suite.
+/// Returns the scenarios that violate a property, from the museum of known bugs and from the
+/// default suite.
 fn broken() -> Vec<(String, Scenario, Property)> {
     let museum = Museum::load(MUSEUM).expect("a museum").worlds.into_iter();
     let mut all: Vec<_> =
@@ -150,8 +152,8 @@ fn clients_see_the_bugs_that_the_checker_finds() {
     assert_eq!(unseen, UNSEEN);
 }
 
-/// The bugs that clients see neither at the end of the counterexample nor in a final read, each
-/// with the reason.
+/// The bugs that clients do not observe, even with one more get after the counterexample. Each
+/// entry gives the reason.
 const UNSEEN: &[&str] = &[
     "B1 no-lost-write: no final read shows the loss",
     "B12 no-resurrection: at the end nothing is lost",

@@ -15,7 +15,8 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// A step: its target, and its fairness obligation (duty). Duty 0 marks a fault.
+/// A step of the graph: (target state, id of the fairness constraint that the step fulfils). The id
+/// 0 marks a fault.
 type Step = (usize, u64);
 
 #[derive(Clone, Debug)]
@@ -190,8 +191,8 @@ fn every_format_shows_the_cycle_of_a_livelock() {
     assert!(replay_on_core(&file).is_err());
 }
 
-/// A trace file may end at the run's point of no return, as files from earlier versions do. Such a
-/// file must still replay as a counterexample.
+/// A trace file may end at the step after which the violation is unavoidable (the point of no
+/// return). Earlier versions wrote such files, and they must still replay as counterexamples.
 #[test]
 fn a_run_that_ends_apart_has_a_point_of_no_return_and_replays_from_there() {
     let mut trace = lasso_of("commit-crash-send-exchange-off");
@@ -217,8 +218,8 @@ fn the_final_read_counts_only_without_anti_entropy() {
     assert!(!fairness("commit-crash-send").contains("the final read"));
 }
 
-/// A node that an audit restores from a journal checkpoint must refuse the same tombstones as the
-/// real node did.
+/// An audit restores a node from a checkpoint in its journal. The restored node must remember which
+/// tombstones the real node had removed, and must refuse them too.
 #[test]
 fn a_recalled_node_remembers_the_tombstones_that_it_has_removed() {
     let model = ClusterModel::new(&named("reap-two-keys")).expect("a model");

@@ -55,12 +55,12 @@ fn is_whole() -> bool {
     std::env::var_os("WHOLE").is_some()
 }
 
-/// The sampling interval: `n`, or 1 if all scenarios are tested.
+/// Returns `n` if the tests use a sample of every `n`-th scenario, and 1 if they use all scenarios.
 fn stride(n: usize) -> usize {
     if is_whole() { 1 } else { n }
 }
 
-/// Every `n`-th of many scenarios.
+/// Returns every `n`-th scenario of `worlds`, or all of them if `WHOLE` is set.
 fn sampled<T>(worlds: impl IntoIterator<Item = T>, n: usize) -> impl Iterator<Item = T> {
     worlds.into_iter().step_by(stride(n))
 }

@@ -1,4 +1,5 @@
-//! Tests that the copies of a key on real nodes become the initial state (`past`) of a scenario.
+//! Tests the conversion of a key's copies on real nodes into the initial state (`past`) of a
+//! scenario.
 
 use dynamo_models::moment::Moment;
 use dynamo_protocol::config::Config;
@@ -84,8 +85,8 @@ fn take(
     moment.take(NodeId(node), &input, &Effects(effects), &writes).unwrap();
 }
 
-/// If the last write was never acknowledged, the acknowledged write before it must still not be
-/// lost.
+/// An acknowledged write must survive until another acknowledged write replaces it. A later write
+/// without an acknowledgement does not end this obligation.
 #[test]
 fn a_promised_write_stays_until_a_promised_one_replaces_it() {
     let mut run = Run::new();

@@ -1,6 +1,6 @@
-//! Tests that the museum has an exhibit for every bug of the catalogue, or says why it has none.
-//! Each bug must have a counterexample within the exhibit's stated length, and the property must
-//! hold with the bug fixed.
+//! Tests the museum of known bugs. Every bug in the catalogue needs a scenario that shows it (an
+//! exhibit), or a reason why it has none. The bug's counterexample must not exceed the stated
+//! length. With the bug fixed, the property must hold.
 
 use dynamo_models::check::Outcome;
 use dynamo_models::explore::Limits;
@@ -17,7 +17,8 @@ fn museum() -> Museum {
     Museum::load(FOLDER).unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// The exhibits that are small enough for a test. Only `dynamo museum` runs the others.
+/// Returns the scenarios of known bugs (exhibits) that are small enough for a test. `dynamo museum`
+/// also runs the larger ones.
 pub(crate) fn short() -> Vec<Exhibit> {
     let is_short = |exhibit: &Exhibit| exhibit.safe.tier == Tier::Default;
     let short: Vec<Exhibit> = museum().worlds.into_iter().filter(is_short).collect();
@@ -98,8 +99,8 @@ fn what_is_no_exhibit_is_refused() {
     }
 }
 
-/// An exhibit needs each of its changes to the protocol: if any one is undone, the bug does not
-/// show.
+/// The scenario of a known bug (an exhibit) may make several changes to the protocol. Each change
+/// must be necessary: without it, the bug must disappear.
 #[test]
 fn no_change_of_an_exhibit_is_for_nothing() {
     let mut tried = 0;
@@ -119,8 +120,8 @@ fn no_change_of_an_exhibit_is_for_nothing() {
     assert!(tried > 5, "{tried} changes tried");
 }
 
-/// Whether some run without further faults from `state` finishes all scripts without a violation. A
-/// naive search: it compares whole states and starts again for each state.
+/// Whether all clients can finish their requests from `state`, without a violation and without
+/// further faults. This naive search compares whole states and caches nothing between calls.
 fn can_be_avoided(trace: &Trace, state: &State) -> bool {
     let property = trace.property.expect("a counterexample has one");
     let mut seen = HashSet::from([state.clone()]);

@@ -42,8 +42,8 @@ struct State {
     /// The puts that each owner holds.
     copies: Vec<Set>,
     down: Set,
-    /// The refill of an owner that lost its disk: the owner, the nodes that it has copied from, and
-    /// the pages in flight.
+    /// Set while an owner that lost its disk fetches its data again. The fields are that owner, the
+    /// nodes that it has copied from, and the copies in flight to it.
     refill: Option<(usize, Set, Vec<Option<Set>>)>,
     is_faulty: bool,
     puts: Vec<Put>,
@@ -59,7 +59,8 @@ struct Put {
     /// The put's coordinator. `None` once the coordinator has forgotten the put.
     by: Option<usize>,
     has_begun: bool,
-    /// The owners to which the put is in flight, and those that have stored it.
+    /// `to` is the set of owners to which the put is in flight. `stored` is the set of owners that
+    /// have stored it.
     to: Set,
     stored: Set,
     /// The operations that had ended before this put began.
@@ -210,8 +211,8 @@ impl World {
         }
     }
 
-    /// Delivers an owner's answer to the coordinator of a get. The answer is the owner's copy or,
-    /// during blocking read repair, a confirmation that the owner holds the merged result.
+    /// Delivers an owner's answer to the coordinator of a get. Normally the answer is the owner's
+    /// copy. During blocking read repair, it confirms that the owner has stored the merged result.
     fn hear(&self, state: &mut State, reader: usize, node: usize) {
         let is_whole = state.refill.as_ref().is_none_or(|(lost, ..)| *lost != node);
         let copy = state.copies[node];
@@ -261,8 +262,9 @@ impl World {
         state.acknowledged & !left.fold(0, |all, node| all | state.copies[node])
     }
 
-    /// Returns whether one total order of all operations explains the results of the gets. Puts
-    /// without a context replace nothing, so the key's value is a set that only grows.
+    /// Returns whether the gets are linearizable: one total order of all operations explains their
+    /// results. The key's value is a set that only grows, because the puts have no context and
+    /// replace nothing.
     fn has_order(&self, state: &State, placed: Set, held: Set) -> bool {
         let gets = state.readers.iter().enumerate().flat_map(|(reader, it)| {
             let first = self.puts + self.gets[..reader].iter().sum::<u8>() as usize;
@@ -284,8 +286,8 @@ impl World {
     }
 }
 
-/// Takes one step in the refill of the owner `lost`. Without a `page`, `lost` asks the owner `from`
-/// for its copy. With a `page`, `lost` receives that copy.
+/// Takes one step in which the owner `lost` fetches its data after a disk loss. If `page` is
+/// `None`, `lost` asks the owner `from` for its copy. Otherwise `lost` receives that copy.
 fn refill(state: &mut State, lost: usize, from: usize, page: Option<Set>) {
     let copy = state.copies[from];
     let Some((_, heard, pages)) = &mut state.refill else { return };
@@ -315,8 +317,9 @@ type Violation = fn(&World, &State) -> bool;
 fn question(promise: Promise) -> (&'static [Clients], Violation) {
     fn stale(state: &State) -> bool {
         let open = state.readers.iter().flat_map(|reader| &reader.returned);
-        // A get is stale if the put ended before the get began (`after`), but the get did not
-        // return the put. The only put is bit 0 in both sets.
+        // A get is stale if it began after the put had ended, but did not return the put. The
+        // scenario has a single put. Bit 0 of `after` says that this put had ended, and bit 0 of
+        // `returned` says that the get returned it.
         open.into_iter().any(|(returned, after)| after & 1 & !returned != 0)
     }
     match promise {
@@ -337,8 +340,9 @@ fn question(promise: Promise) -> (&'static [Clients], Violation) {
     }
 }
 
-/// Compares the oracle with `dynamo promises` for one N, R and W. The cluster has N nodes, or N+1
-/// with `has_bystander`. Returns the number of answers compared, and the number refuted.
+/// Compares this file's own search with `dynamo promises` for one N, R and W. The cluster has N
+/// nodes, or N+1 if `has_bystander` is true. Returns how many answers were compared, and how many
+/// of them say that a guarantee is broken.
 fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
     let (mut compared, mut broken, mut known) = (0, 0, HashMap::new());
     for &read_repair in ReadRepair::ALL {
@@ -360,8 +364,8 @@ fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
             let ways = answer.broken_by.expect("there is no limit");
             for fault in [None, Some(Fault::Crash), Some(Fault::DiskLoss)] {
                 let (worlds, is_broken) = question(promise);
-                // Skip scenarios that have both two writers and a fault. The standard scenarios
-                // skip them too.
+                // Skip the combination of two writers and a fault, because `dynamo promises` does
+                // not search it either.
                 let is_small = worlds[0].0 == 1;
                 if fault.is_some() && !is_small {
                     continue;

@@ -1,5 +1,5 @@
-//! Scenarios with a `past`: the nodes start with the copies that the scenario lists, and properties
-//! are checked as after a real run.
+//! Tests scenarios whose nodes start with stored copies (the field `past`). Properties are checked
+//! as if a real run had written those copies.
 
 use dynamo_models::check::{Judgement, Options, Verdict, check};
 use dynamo_models::explore::Limits;
@@ -7,7 +7,8 @@ use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{Found, TraceFile, copies, counterexample, replay_on_core};
 use dynamo_models::world::ClusterModel;
 
-/// Four nodes with N=3, R=W=2 and sloppy quorums. `head` comes before the first table.
+/// Builds a scenario of four nodes with N=3, R=W=2 and sloppy quorums. The text `head` is inserted
+/// before the file's first TOML table.
 fn scenario(head: &str, steps: &str, tables: &str) -> Scenario {
     let text = format!(
         r#"

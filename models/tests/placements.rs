@@ -1,4 +1,5 @@
-//! A scenario with zones or weights is checked in every placement of its key.
+//! Tests that a scenario with zones or weights is checked for every possible choice of its key's
+//! owners (placement).
 
 use crate::verdicts::scenario;
 use dynamo_models::check::{Options, Outcome, Report, Verdict, check, check_depth_first};

@@ -1,5 +1,5 @@
-//! Compares the answers of `dynamo promises` with the table of theorems, with explorations, and
-//! with less restricted scenarios.
+//! Compares the answers of `dynamo promises` with three sources: the precomputed table of search
+//! results, new searches, and larger scenarios.
 
 use crate::{is_whole, sampled};
 use dynamo_models::check::{Strategy, decide};
@@ -220,8 +220,9 @@ fn other_versions_keep_their_promises_to_one_writer_at_a_time() {
     }
 }
 
-/// A guarantee that holds in the standard scenarios must also hold with more client requests and
-/// one more node. The largest of these scenarios are only partly searched.
+/// `dynamo promises` searches small standard scenarios. A guarantee that holds there must also hold
+/// with more requests and one more node. The test searches the largest of these scenarios only in
+/// part.
 #[test]
 fn freer_worlds_break_no_more() {
     let (put, get) = (|| Step::at(Op::Put, None), || Step::at(Op::Get, None));
@@ -292,8 +293,8 @@ fn advice_comes_from_the_neighbours() {
     );
     assert_eq!(advice("322-strict-async", Promise::DurableF), [("w=3".into(), whole)]);
     assert_eq!(advice("322-sloppy-async", Promise::Regular), [("quorum=strict".into(), whole)]);
-    // There is no advice here. This cluster has a node that is not an owner, so even a change to
-    // strict quorums would not make reads monotonic.
+    // Expect no advice. Strict quorums would not make reads monotonic here, because a node that is
+    // not an owner can coordinate a get.
     assert_eq!(advice("313-sloppy-blocking", Promise::MonotonicReads), []);
 }
 

@@ -1,5 +1,5 @@
-//! Tests that the core refines the proved abstract model, and that the refinement check detects the
-//! museum's bugs.
+//! Tests that every step of the protocol core is allowed by the proved abstract model (refinement).
+//! Also tests that this check detects known bugs from the museum.
 
 use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
@@ -35,8 +35,8 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     }
 }
 
-/// The museum bugs that the refinement check does not detect, grouped by the reason. The proved
-/// model covers their scenarios, but no theorem forbids what goes wrong in them.
+/// The known bugs that the comparison with the proved model does not detect, grouped by the reason.
+/// The model describes their scenarios, but its theorems do not forbid the faulty behaviour.
 const ALLOWED: [(&str, &[&str]); 4] = [
     ("one request has two coordinators, which make two writes", &["A10"]),
     ("a put that was refused takes effect", &["C2"]),

@@ -1,4 +1,5 @@
-//! Scenarios with a setup: every trace begins with it, and can be replayed on the core.
+//! Tests scenarios that have a setup: fixed steps that come before the search. Every trace must
+//! begin with these steps, and must replay on the protocol core.
 
 use dynamo_models::check::{Options, check};
 use dynamo_models::explore::Limits;
@@ -63,8 +64,8 @@ fn a_setup_is_printed_as_it_is_read_and_named_with_the_verdict() {
 
 #[test]
 fn a_setup_that_cannot_happen_is_refused() {
-    // This setup is refused: the put can still be answered, so its timeout would be a premature
-    // one, which is a fault.
+    // This setup must be refused. Its put times out although it could still be answered. Such a
+    // timeout counts as a fault.
     let premature = "\"call 0 late 1\", \"request-timeout 0\"";
     for (setup, step) in [
         ("\"moving\"", "moving"),

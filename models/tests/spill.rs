@@ -55,7 +55,7 @@ impl Graph {
     fn of(seed: u64, states: usize) -> Graph {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(seed);
         let state = |_| {
-            // Give a few states no successors, so that some runs can never reach agreement.
+            // Give a few states no successors, so that some runs can never reach a goal state.
             let steps = 0..if random.random_ratio(1, 200) { 0 } else { random.random_range(2..6) };
             (steps.map(|_| random.random_range(0..states)).collect(), random.random())
         };
@@ -162,8 +162,8 @@ fn a_search_that_is_interrupted_again_and_again_has_the_same_end() {
     }
 }
 
-/// One of two workers in a distributed search that is made to fail. Worker 1 fails at message
-/// exchange number `last`, and worker 0 notices the failure at the next exchange.
+/// A worker that fails on purpose, in a distributed search with two workers. Worker 1 fails in
+/// round `last` of sending messages. Worker 0 notices the failure one round later.
 struct Doomed<'a> {
     index: usize,
     exchanges: usize,
@@ -195,8 +195,8 @@ impl Team for Doomed<'_> {
     }
 }
 
-/// Makes worker 1 fail at each message exchange in turn. Worker 0 runs one exchange longer, so its
-/// checkpoint is sometimes newer than that of worker 1.
+/// Repeats a search, and makes worker 1 fail in a different round of messages each time. Worker 0
+/// runs one round longer, so its checkpoint is sometimes newer than that of worker 1.
 #[test]
 fn a_worker_can_be_lost_at_any_exchange() {
     let (graph, folder) = (Graph::of(6, 100), tempfile::tempdir().unwrap());

@@ -1,4 +1,4 @@
-//! The defects in the actors of Stateright 0.31 that shaped this project.
+//! Demonstrates the defects in the actor model of Stateright 0.31 that this project works around.
 //!
 //! As in `stateright_defects.rs`, every test asserts the *defective* behaviour.
 
@@ -51,8 +51,9 @@ fn clocks(count: usize, clock: Clock) -> ActorModel<Clock> {
     )
 }
 
-/// Stateright defect: with a periodic timer every run is a cycle, so every `eventually` property
-/// holds vacuously. We avoid the defect by using only `always` properties.
+/// Stateright defect: a periodic timer makes every run infinite, and Stateright checks `eventually`
+/// only on runs that end. Every `eventually` property then holds vacuously. We avoid the defect by
+/// using only `always` properties.
 #[test]
 fn eventually_is_vacuous_with_a_periodic_timer() {
     let found = clocks(1, Clock::Periodic).checker().spawn_bfs().join();
@@ -78,8 +79,8 @@ fn timers_are_hashed_without_their_owner() {
 
 // Defects in messages and crashes.
 
-/// A door that is shut until its timer fires. It answers a knock if it is open, and ignores it if
-/// it is shut.
+/// A test actor: a door that opens when its timer fires. An open door answers a knock, and a shut
+/// door ignores it.
 #[derive(Clone)]
 struct Door;
 
@@ -125,7 +126,8 @@ fn knock() -> Envelope<()> {
     Envelope { src: door(), dst: door(), msg: () }
 }
 
-/// One door and one knock. The history records whether the knock was delivered.
+/// Builds a model with one door actor and one message (the knock). The model's history records
+/// whether the knock was delivered.
 fn door_model(network: fn([Envelope<()>; 1]) -> Network<()>) -> DoorModel {
     ActorModel::new((), false)
         .actor(Door)
@@ -142,7 +144,7 @@ fn can(model: DoorModel, property: &'static str) -> bool {
     checker.discovery(property).is_some()
 }
 
-/// The state after some actions. The model must not ignore any of them.
+/// Returns the state after `actions`. Panics if the model ignores one of them.
 fn after(model: &DoorModel, actions: impl IntoIterator<Item = DoorAction>) -> DoorState {
     let init = model.init_states().remove(0);
     let step = |state, action| model.next_state(&state, action).expect("a possible action");
@@ -159,8 +161,8 @@ fn ignored_messages_stay_in_the_network() {
 }
 
 /// In Stateright, a message to a crashed actor waits until the actor is back, unless the network is
-/// lossy. Our model may lose such a message without counting a fault, because hinted handoff exists
-/// for exactly this case.
+/// lossy. Our model can lose such a message, and does not count the loss as a fault. Hinted handoff
+/// exists for exactly this case.
 #[test]
 fn messages_to_a_crashed_actor_are_held() {
     let model = door_model(Network::new_unordered_nonduplicating).max_crashes(1);

@@ -1,4 +1,4 @@
-//! The defects in the search and the hashes of Stateright 0.31 that shaped this project.
+//! Demonstrates the defects in Stateright 0.31's search and hashing that this project works around.
 //!
 //! Every test asserts the *defective* behaviour. If a test fails after an upgrade, the defect is
 //! gone. Then reconsider the workaround that its comment names.
@@ -109,7 +109,7 @@ fn breadth_first_search_ignores_symmetry() {
 
 // Defects in `eventually` properties.
 
-/// A graph that is walked from 0. Every walk should reach `goal`.
+/// A test model that walks through a graph, starting at vertex 0. Every walk should reach `goal`.
 struct Walk {
     edges: &'static [(u8, u8)],
     goal: u8,
@@ -169,8 +169,8 @@ fn eventually_depends_on_the_order_of_actions() {
 }
 
 /// Stateright defect: a state whose successors are all beyond the search boundary counts as final,
-/// so `eventually` fails wrongly. Our models need no boundary: scripts and fault budgets are
-/// finite, and the state counts the faults used.
+/// so `eventually` fails wrongly. Our models need no boundary: a scenario has finitely many
+/// requests and faults, and the state counts the faults so far.
 #[test]
 fn eventually_is_violated_at_the_boundary() {
     let edges = &[(0, 1), (1, 2)];

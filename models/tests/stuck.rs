@@ -1,12 +1,13 @@
-//! No client waits for ever: in every state each script can continue without another fault.
+//! Tests that no client waits for ever. In every state, an unfinished client must be able to
+//! continue without another fault.
 
 use dynamo_models::explore::{Limits, Marks, Space, explore};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::world::{Action, ClusterModel, State, Violated};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The cluster model. It counts the states in which a client is not finished and only faults are
-/// possible.
+/// Wraps the cluster model, and counts the stuck states. In a stuck state, a client is unfinished
+/// and every possible action is a fault.
 struct Watched {
     model: ClusterModel,
     stuck: AtomicUsize,

@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// State counts are compared only for scenarios with at most this many states. The larger scenarios
-/// hold six sevenths of all states, and `dynamo check` covers them.
+/// The test compares state counts for scenarios with up to this many states. It skips the larger
+/// ones, which have six sevenths of all states. `dynamo check` runs those.
 const MOST_STATES: u64 = 32_000;
 
 fn scenarios() -> Vec<(String, Scenario)> {
@@ -107,8 +107,8 @@ fn every_property_but_unique_dots_is_refuted_by_some_scenario_and_holds_in_anoth
         let judged = |(_, s): &(String, Scenario)| s.expect.contains(&(property, Some(verdict)));
         scenarios.iter().any(judged)
     };
-    // No scenario of the suite refutes `unique-dots`. A canary in `tests/canaries/restored.rs`
-    // does: there a node keeps its old incarnation on a restored disk.
+    // Skip `unique-dots`, because no scenario of the suite refutes it. A test in
+    // `tests/canaries/restored.rs` refutes it, with a node that does not notice its restored disk.
     for &property in Property::ALL.iter().filter(|&&p| p != Property::UniqueDots) {
         assert!(expects(property, Expectation::Refuted), "{property} can fail");
         assert!(expects(property, Expectation::Holds), "{property} can hold");

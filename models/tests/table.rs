@@ -119,8 +119,8 @@ fn the_report_shows_the_table() {
     assert!(report == rendered, "reports/theorems.md is out of date: run this test with UPDATE=1");
 }
 
-/// A node prints which guarantees its settings give. It must not claim a guarantee that the table
-/// of theorems refutes.
+/// A node prints the guarantees that its settings give. The precomputed table of search results
+/// must not refute any of them.
 #[test]
 fn no_sentence_guarantees_what_was_refuted() {
     for row in rows() {

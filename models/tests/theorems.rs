@@ -48,7 +48,8 @@ fn checked(configuration: &Configuration, set: FaultCounts) -> Vec<(Property, Op
     report.judgements.iter().map(|one| (one.property, length(&one.verdict))).collect()
 }
 
-/// One exploration for all sets of faults gives the same results as one check for each set.
+/// A single search for all minimal sets of faults must agree with separate checks, one for each set
+/// of faults.
 #[test]
 fn a_set_of_faults_breaks_a_property_exactly_if_it_has_a_minimal_one_within() {
     assert_eq!(sets().len(), 28);
@@ -102,8 +103,8 @@ fn a_limit_leaves_what_fewer_faults_do() {
         let found: Vec<_> = some.ways.iter().map(size).collect();
         assert_eq!(found, few, "{}", all.property);
     }
-    // At least three properties must have been searched with fewer than `MOST` faults. The search
-    // of a property stops if the property is violated even with no fault.
+    // Make sure that the state limit had an effect. For at least three properties, the search must
+    // have stopped before it had explored all sets of `MOST` faults.
     assert!(short >= 3, "{short}");
 }
 
@@ -123,8 +124,8 @@ fn configurations_have_names() {
     }
 }
 
-/// The standard scenario has only two gets. A larger scenario, with three concurrent gets, must be
-/// broken by the same sets of faults.
+/// The standard scenario of `dynamo promises` has two gets. A third concurrent get must not change
+/// which sets of faults violate a property.
 #[test]
 fn two_gets_together_are_as_good_as_three() {
     let found = |configuration: &Configuration, gets| {

@@ -7,8 +7,9 @@ use dynamo_models::promises::words::{Answer, down};
 use dynamo_models::promises::{Condition, Promise};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
 
-/// A scenario from lines that are separated by spaces, and scripts such as `put k,get k|get k`.
-/// Quorums are strict and anti-entropy is off, unless `cluster` says otherwise.
+/// Builds a scenario from a short notation. Spaces separate the lines of the file. `scripts` lists
+/// each client's requests, as in `put k,get k|get k`. Quorums are strict and anti-entropy is off,
+/// unless `cluster` says otherwise.
 pub(crate) fn scenario(top: &str, cluster: &str, scripts: &str, rest: &str) -> Scenario {
     let lines = |words: &str| words.replace(' ', "\n");
     let mut text = format!("format=1\ntitle='t'\n{}\n[cluster]\n{}\n", lines(top), lines(cluster));
@@ -21,8 +22,8 @@ pub(crate) fn scenario(top: &str, cluster: &str, scripts: &str, rest: &str) -> S
     Scenario::parse(&(text + &lines(rest)), "test.toml").unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// Checks the scenario, and returns the answer of `promises` for each of its properties that
-/// `promises` covers.
+/// Checks the scenario. Returns the answer of `dynamo promises` and the expected verdict for each
+/// property of the scenario that this command can answer.
 fn answers(scenario: &Scenario) -> Vec<(Answer, Expectation)> {
     let report = check(scenario, &Options::default(), &mut |_| true).expect("a cluster");
     assert_eq!(report.outcome(), Outcome::AsExpected, "{}", scenario.to_toml());
@@ -36,8 +37,8 @@ fn answers(scenario: &Scenario) -> Vec<(Answer, Expectation)> {
     scenario.expect.iter().filter_map(answer).collect()
 }
 
-/// Scenarios with known violations. Each entry has cluster settings, client scripts, a fault
-/// budget, and the properties that are refuted.
+/// Scenarios with known violations. Each entry has cluster settings, the clients' requests, the
+/// allowed faults, and the properties that are refuted.
 const REFUTED: [(&str, &str, &str, &str); 11] = [
     (
         "nodes=2 n=2 r=1 w=2 read-repair='off'",
@@ -92,7 +93,7 @@ const REFUTED: [(&str, &str, &str, &str); 11] = [
         "crashes=1",
         "converges",
     ),
-    // The write is lost after the get before the second put returns a stale value.
+    // The get before the second put returns a stale value, and a write is lost as a result.
     (
         "nodes=3 n=3 r=1 w=2 read-repair='off' versioning='vector-clock'",
         "get k@0,put k@0,get k,put k@0",

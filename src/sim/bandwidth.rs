@@ -5,10 +5,10 @@
 use super::places::Place;
 use super::queue::Time;
 
-/// The headers of Ethernet, IPv4 and UDP.
+/// The combined size of the Ethernet, IPv4 and UDP headers of a datagram.
 const HEADER_BYTES: usize = 42;
 
-/// The capacity of a link's queue, as the time that the link needs to empty it.
+/// A link's queue can store as many bytes as the link sends in this many milliseconds.
 const QUEUE_MS: f64 = 50.0;
 
 /// The minimum capacity of a link's queue, which applies to slow links.

@@ -1,4 +1,4 @@
-//! Checks a setup, and converts it for the protocol core.
+//! Validates a simulation's setup file, and converts it to a configuration of the protocol core.
 
 use super::judge::{Judgement, judgement};
 use super::setup::{Choice, Event, Mix, Property, Setup};
@@ -15,7 +15,8 @@ use std::fmt::Display;
 use std::path::Path;
 
 impl Setup {
-    /// The default setup: five nodes, and all faults that N=3 with R=W=2 must survive.
+    /// Returns the default setup of a simulation. It has five nodes with N=3 and R=W=2, and all
+    /// faults that such a cluster must survive.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn usual() -> Setup {
         let text = include_str!("faults.toml");
@@ -33,13 +34,13 @@ impl Setup {
         Ok(setup)
     }
 
-    /// The setup as the text of a file.
+    /// Formats this setup as a TOML file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn to_toml(&self) -> Result<String> {
         Ok(toml::to_string(self)?)
     }
 
-    /// Checks everything except the distributions of delays, which are checked when a run begins.
+    /// Validates the setup. The distributions of delays are validated later, when a run begins.
     pub fn check(&self) -> Result<()> {
         let (load, network) = (&self.load, &self.network);
         within("nodes", self.nodes, 1, MAX_NODES)?;
@@ -121,8 +122,8 @@ impl Setup {
 
     /// Whether a violation of this property fails the simulation.
     pub fn must_hold(&self, property: Property) -> bool {
-        // Check `unique-dots` only with dotted version vectors, because other versioning schemes
-        // have no dots.
+        // `unique-dots` applies only to dotted version vectors. The other versioning schemes have
+        // no dots (write ids).
         let is_judged =
             property != Property::UniqueDots || self.cluster.versioning == Versioning::Dotted;
         let is_demanded = judgement(property) == Judgement::Demanded;
@@ -149,8 +150,8 @@ impl Setup {
 }
 
 impl Event {
-    /// Returns the nodes that this event's fault affects. Returns `None` if the event has no fault,
-    /// or more than one.
+    /// Returns the nodes that this event's fault affects. Returns `None` unless the event specifies
+    /// exactly one fault.
     fn nodes(&self) -> Option<Vec<u32>> {
         let one = |node: &Option<u32>| node.map(|node| vec![node]);
         let named = [

@@ -13,8 +13,8 @@ use dynamo_protocol::versions::Context;
 use dynamo_shell::wire::codec::Frame;
 use std::collections::BTreeMap;
 
-/// A client needs at least a microsecond between two requests. Without it, requests that take no
-/// time would repeat for ever at one point in time.
+/// The minimum time between two requests of a client: one microsecond. If requests take no time and
+/// there is no pause, simulated time would never advance.
 const LEAST_THINKING_MS: f64 = 0.001;
 
 #[derive(Debug, Default)]
@@ -32,7 +32,8 @@ struct Waiting {
     key: u32,
     task: Task,
     called: Time,
-    /// The time of the key's latest acknowledged write, as it was when this request was sent.
+    /// When the key's latest write was acknowledged. Writes acknowledged after this request was
+    /// sent are ignored.
     acknowledged: Option<Time>,
     asks: Asks,
 }
@@ -49,8 +50,9 @@ struct Memory {
     /// when the session uses the context for a write.
     context: Option<(Context, Vec<Write>)>,
     read: Vec<Write>,
-    /// The session's acknowledged writes that its latest read returned, or that a returned write
-    /// replaced. Its other acknowledged writes are in `own`.
+    /// The session's acknowledged writes that its latest read has confirmed: the read returned the
+    /// write, or a newer write that replaced it. The session's other acknowledged writes are in
+    /// `own`.
     read_own: Vec<Write>,
     own: Vec<Write>,
 }
@@ -187,8 +189,8 @@ impl World {
         }
     }
 
-    /// Sends the get of a staleness probe, in a new session. Called some time after the probe's put
-    /// was acknowledged.
+    /// Sends a get that measures staleness (a probe), in a new session. It is called a chosen time
+    /// after the put of the same key was acknowledged.
     pub(super) fn probe(&mut self, client: u32, key: u32, probe: usize) {
         if !self.has_ended {
             self.begin_session(client);
@@ -209,9 +211,9 @@ impl World {
         self.outcome.get_ms.record(self.now.ms() - waiting.called.ms());
         let memory = self.clients[client as usize].memory.entry(key).or_default();
         let history = &self.judge.history;
-        // `read_own` holds the session's writes that the previous read covered. If the new read
-        // covers the previous read, it covers those writes too. Otherwise move them back to `own`,
-        // so that each is checked again.
+        // The writes in `read_own` were confirmed by the session's previous read. If the new read
+        // is at least as recent, it confirms them too. Otherwise move them back to `own`, so that
+        // each is checked again.
         if !history.covers(key, &returned, &memory.read) {
             memory.own.append(&mut memory.read_own);
         }
@@ -222,7 +224,8 @@ impl World {
         }
         if let Task::Probe(probe) = waiting.task {
             self.outcome.probe(self.setup.load.probes_ms[probe], probe, is_regular);
-            // Record how many of the replicas that answered this get already had the probe's value.
+            // This get measures staleness. Record how many of the replicas that answered it already
+            // had the new value.
             let is_fresh = |node: &&NodeId| self.fresh.get(&(waiting.id, **node)) == Some(&true);
             self.outcome.fresh_copies.record(replicas.primaries.iter().filter(is_fresh).count());
         }
@@ -280,8 +283,8 @@ impl World {
         self.queue.push(self.now.after_ms(ms.max(LEAST_THINKING_MS)), Happening::Begin { client });
     }
 
-    /// Starts the next request of an open-loop load, and schedules the one after it. The request is
-    /// dropped if no client is free.
+    /// Starts the next request of a load with a fixed rate (open loop), and schedules the following
+    /// one. The request is dropped if all clients are busy.
     pub(super) fn arrive(&mut self) {
         let Some(gap) = self.load.gap(&mut self.random.load).filter(|_| !self.has_ended) else {
             return;

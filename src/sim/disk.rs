@@ -1,5 +1,5 @@
-//! A simulated disk. It distinguishes uncommitted, buffered and durable records, so that a crash
-//! can lose the right ones. It also logs every change of an object for the history checker.
+//! A simulated disk. It tracks whether each write is uncommitted, buffered or durable, because a
+//! crash loses the first two kinds. It also logs every change of an object for the history checker.
 
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -14,12 +14,13 @@ pub(super) struct Disk {
     /// For each buffered write, the record that is still on disk (`None` if there is none). A crash
     /// restores these.
     durable: BTreeMap<RecordKey, Option<Record>>,
-    /// An undo log for uncommitted writes. For each record written since the last commit, it holds
-    /// the record's entries in `visible` and `durable` at that commit.
+    /// An undo log for uncommitted writes. For each record written since the last commit, it stores
+    /// the old entries from the maps `visible` and `durable`.
     committed: BTreeMap<RecordKey, (Option<Record>, Option<Option<Record>>)>,
-    /// Whether any uncommitted write changes a record other than a rollback counter.
+    /// Whether there is an uncommitted write. Writes of the counters that detect a restored backup
+    /// (rollback counters) are ignored.
     has_news: bool,
-    /// Whether the next commit has a durable write.
+    /// Whether the next commit must sync the disk, because one of its writes has to be durable.
     pub(super) must_sync: bool,
     /// The changes of objects since the last call of [`Disk::take_changes`]. The simulator collects
     /// them at each commit.
@@ -27,10 +28,11 @@ pub(super) struct Disk {
     /// If true, a crash undoes all writes since the last flush, even durable ones. This simulates
     /// restoring the disk from a backup.
     goes_back: bool,
-    /// Whether a replay has marked the disk as full. A crash clears this.
+    /// Whether the disk counts as full. The replay of a trace sets this flag, and a crash clears
+    /// it.
     pub(super) is_full: bool,
-    /// The inputs that the node has handled since the last refinement check, with their effects.
-    /// `None` if this node is not being compared with the proved model.
+    /// The node's inputs and their effects, recorded for the next comparison with the proved model.
+    /// `None` if this node is not compared with that model.
     pub(super) steps: Option<Box<Steps>>,
 }
 
@@ -42,9 +44,9 @@ pub(super) struct Steps(pub(super) Vec<(Input, Effects)>);
 pub(super) struct Change {
     pub(super) key: Key,
     pub(super) home: Option<NodeId>,
-    /// The writes that the object's siblings came from, before the change.
+    /// The ids of the writes that were the object's siblings before the change.
     pub(super) before: Vec<RequestId>,
-    /// The ids of the writes that the object holds as siblings after the change.
+    /// The ids of the writes that are the object's siblings after the change.
     pub(super) after: Vec<RequestId>,
     pub(super) dots: Vec<(Dot, RequestId)>,
     pub(super) removed: Option<Object>,
@@ -96,17 +98,19 @@ impl Disk {
         (self.has_news, self.must_sync) = (false, false);
     }
 
-    /// The writes since the last commit; `None` is a removal.
+    /// Returns the writes since the last commit. A value of `None` means that the record was
+    /// removed.
     pub(super) fn uncommitted(&self) -> impl Iterator<Item = (&RecordKey, Option<&Record>)> {
         self.committed.keys().map(|name| (name, self.visible.get(name)))
     }
 
-    /// A record as the last commit left it.
+    /// Returns a record as it was at the last commit, ignoring uncommitted writes.
     pub(super) fn committed(&self, name: &RecordKey) -> Option<&Record> {
         self.committed.get(name).map_or_else(|| self.visible.get(name), |it| it.0.as_ref())
     }
 
-    /// The records whose last write a crash would undo, even after a commit.
+    /// Returns the records whose latest write is only buffered. A crash undoes such a write even if
+    /// it was committed.
     pub(super) fn buffered(&self) -> impl Iterator<Item = &RecordKey> {
         self.durable.keys()
     }
@@ -132,7 +136,8 @@ impl Disk {
             }
             self.set(name, record);
         }
-        // Drop the changes of uncommitted writes: no other node has seen them.
+        // Forget the object changes that uncommitted writes made. The history checker need not see
+        // them, because no other node has seen them.
         self.changes.clear();
         (self.has_news, self.must_sync, self.is_full) = (false, false, false);
         for (name, record) in std::mem::take(&mut self.durable) {

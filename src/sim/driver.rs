@@ -1,4 +1,5 @@
-//! The [`Driver`] of a simulated node: its clock, network and commits are those of the [`World`].
+//! Implements [`Driver`] for a simulated node. The node's clock, network and disk commits come from
+//! the simulation ([`World`]).
 
 use super::host::Host;
 use super::places::Place;
@@ -28,8 +29,8 @@ impl Machine<'_> {
         &self.world.hosts[self.node as usize]
     }
 
-    /// Passes datagrams to the shell. As in the UDP node, answers that depend on no write do not
-    /// wait for the commit.
+    /// Makes the node handle `datagrams`. As on a real node, an answer that does not depend on a
+    /// write is sent before the commit.
     pub(super) fn receive(&mut self, datagrams: &[(SocketAddr, Vec<u8>)]) {
         datagrams.iter().for_each(|(from, datagram)| self.shell().receive(*from, datagram));
         if !self.host().node().store().has_uncommitted() {

@@ -1,5 +1,5 @@
-//! Generates all faults of a run from its seed, before the run begins. The list can therefore be
-//! printed, and the shrinker can remove parts of it.
+//! Generates all faults of a run from its seed, before the run begins. The faults then form a list
+//! that can be printed, or shortened to find a smaller failing run.
 
 use super::load::exponential;
 use super::network::{pick, uniform};
@@ -90,8 +90,8 @@ fn random_crashes(
     plan
 }
 
-/// The times at which a random fault begins while clients send requests. The gaps are exponential
-/// with the mean `every_ms`.
+/// Draws the start times of a repeating fault, within the period in which clients send requests.
+/// The gaps are exponentially distributed, with the mean `every_ms`.
 fn times(setup: &Setup, every_ms: f64, random: &mut Xoshiro256PlusPlus) -> Vec<f64> {
     let end = setup.load.duration_ms as f64;
     let next = |at: &f64, random: &mut Xoshiro256PlusPlus| at + exponential(every_ms, random);
@@ -111,8 +111,8 @@ fn pair(nodes: u32, random: &mut Xoshiro256PlusPlus) -> (u32, u32) {
 }
 
 impl Event {
-    /// Creates an event with a start time and a duration, but no fault. The caller must set one of
-    /// the optional fields.
+    /// Creates an event with a start time and a duration, but no fault. The caller must choose the
+    /// fault by setting one of the optional fields.
     pub fn at(at_ms: f64, for_ms: f64) -> Event {
         Event { at_ms, for_ms, ..Event::default() }
     }

@@ -39,11 +39,12 @@ const MAX_BATCH_DATAGRAMS: usize = 256;
 const MAX_WAITING: usize = 4096;
 
 pub(super) struct Host {
-    /// The node. While the node is down, only the disk inside this value is used.
+    /// The simulated node. While the node is down, this value only keeps its disk.
     pub(super) shell: Shell<WithTrees<Disk>>,
     log: Option<SimulatedLog>,
     pub(super) faults: u32,
-    /// Number of crashes. Events of an earlier process are ignored.
+    /// The number of times that the node has crashed. The simulator uses it to ignore events that
+    /// were scheduled before a crash.
     pub(super) process: u32,
     /// Datagrams that have arrived, with their senders.
     pub(super) inbox: VecDeque<(SocketAddr, Vec<u8>)>,
@@ -60,7 +61,7 @@ pub(super) struct Host {
     is_flushing: bool,
 }
 
-/// Added to all clocks, so that a clock that is behind never shows a negative time.
+/// The simulator adds this offset to all clocks, so that a slow clock never shows a negative time.
 const BEGINNING_US: i64 = 1_000 * MAX_SKEW_MS as i64;
 
 /// Each node process has its own stream of random numbers. The ids of these streams start at this
@@ -94,7 +95,8 @@ impl Host {
         self.faults == 0
     }
 
-    /// Ends one of the faults that keep the node down. Returns whether it was the last one.
+    /// Records that one of the faults that keep the node down has ended. Returns true if no such
+    /// fault is left.
     pub(super) fn recovers(&mut self) -> bool {
         self.faults -= 1;
         self.faults == 0
@@ -141,7 +143,7 @@ impl World {
         self.verify(node, incarnation);
     }
 
-    /// Starts a process of a node on its disk.
+    /// Starts a new process of a node, with the data on the node's disk.
     fn start(
         &mut self,
         node: u32,
@@ -324,7 +326,7 @@ impl World {
     }
 
     /// If the datagram asks this node to read a key, records whether the node already has a value
-    /// for that key. Staleness probes use this record.
+    /// for that key. The measurement of stale reads uses this record.
     fn record_freshness(&mut self, node: u32, datagram: &[u8]) {
         let frames = Header::parse(datagram).and_then(|(_, piece)| decode_all(piece));
         for frame in frames.unwrap_or_default() {
@@ -336,15 +338,15 @@ impl World {
                 } => (id, key),
                 _ => continue,
             };
-            // Each probe writes its own key only once. So if the node has any object for the key,
-            // it has the probe's value.
+            // A measurement of staleness (a probe) writes a new key exactly once. Any object for
+            // that key therefore contains the probe's value.
             let core = self.hosts[node as usize].node();
             self.fresh.entry((id, core.id())).or_insert(core.store().object(&key).is_some());
         }
     }
 
-    /// Passes the latest changes on a node's disk to the history checker. `reaps` says whether they
-    /// come from the removal of a tombstone.
+    /// Passes the latest changes on a node's disk to the history checker. `reaps` is true if the
+    /// removal of a tombstone caused these changes.
     fn look_at_disk(&mut self, node: u32, reaps: bool) {
         let changes = self.hosts[node as usize].disk_mut().take_changes();
         self.written += changes.len() as u64;

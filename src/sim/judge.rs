@@ -27,8 +27,8 @@ use std::collections::{BTreeMap, HashMap};
 pub enum Judgement {
     /// The property must hold, unless the setup says that it may fail.
     Demanded,
-    /// Violations are counted, but do not fail the simulation. Whether the property holds depends
-    /// on quorums, sessions and read repair.
+    /// Violations are counted, but do not fail the simulation. Some valid choices of quorums,
+    /// sessions and read repair violate such a property.
     Counted,
     /// The simulator does not check the property.
     Unjudged,
@@ -65,13 +65,14 @@ pub const fn judgement(property: Property) -> Judgement {
 #[derive(Debug)]
 pub(super) struct Judge {
     pub(super) history: History,
-    /// The write of each request, by session and sequence number. Both count from 1.
+    /// Maps each request to its write, if it has one. The indexes are the session number and the
+    /// sequence number, which both count from 1.
     writes: Vec<Vec<Option<Write>>>,
-    /// The first write that was seen with each dot of each key. Never iterate over this map: its
-    /// order is random, and runs must be deterministic.
+    /// Maps (key, dot) to the first write seen with that dot (write id). Never iterate over this
+    /// map: its order is random, and runs must be deterministic.
     dots: HashMap<(u32, Dot), RequestId>,
-    /// Whether a put replaces everything that was acknowledged before it, as under
-    /// last-writer-wins.
+    /// Whether the key behaves as a register, as under last-writer-wins. A put then replaces all
+    /// writes that were acknowledged before it.
     is_register: bool,
     pub(super) wrongs: BTreeMap<Property, Violation>,
 }
@@ -113,7 +114,7 @@ impl Judge {
         by.into_iter().filter_map(|id| self.write(id)).collect()
     }
 
-    /// The writes in `all` that are not in `known`, each once.
+    /// Returns the writes that are in `all` but not in `known`, without duplicates.
     fn writes_beyond(&self, known: &[RequestId], all: &[RequestId]) -> Vec<Write> {
         let mut writes = self.writes(all.iter().filter(|id| !known.contains(id)).copied());
         writes.sort_unstable();
@@ -126,9 +127,9 @@ impl Judge {
         *session.get(sequence.checked_sub(1)? as usize)?
     }
 
-    /// Checks a change on a node's disk. `reaps` says whether the change comes from the removal of
-    /// a tombstone. Returns the changed key if the caller must also check the merge of all its
-    /// copies.
+    /// Checks one change on a node's disk. `reaps` is true if the removal of a tombstone caused the
+    /// change. Returns the changed key if the caller must also merge all copies of that key and
+    /// check the result.
     pub(super) fn changed(&mut self, change: &Change, reaps: bool, now: Time) -> Option<u32> {
         let key = number_of(&change.key)?;
         if let Some(object) = change.removed.as_ref().filter(|_| reaps) {
@@ -188,9 +189,9 @@ impl Judge {
         }
     }
 
-    /// Checks the writes that a get `returned` against three properties. `monotonic-reads` compares
-    /// them with `read`, the session's previous read. `read-your-writes` compares them with `own`,
-    /// the session's acknowledged writes. Returns whether the third property, `regular`, holds.
+    /// Checks `returned`, the writes that a get has returned. For `monotonic-reads`, compares them
+    /// with `read`, the session's previous read. For `read-your-writes`, compares them with `own`,
+    /// the session's acknowledged writes. Also checks `regular`, and returns whether it holds.
     pub(super) fn answered(
         &mut self,
         (key, begun): (u32, &Begun),
@@ -234,8 +235,8 @@ mod tests {
     use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::versions::{Actor, Epoch, Incarnation};
 
-    /// Tests the `unique-dots` check directly, because no simulation setup makes a node use a dot
-    /// twice. Only the model checker can inject such a bug into the core.
+    /// Calls the `unique-dots` check directly, with two writes that have the same id (dot). No
+    /// simulation setup can cause this bug. Only the model checker can inject it.
     #[test]
     fn a_dot_that_names_two_writes_is_reported() {
         let (client, node) = (ClientId(1), NodeId(0));

@@ -69,8 +69,8 @@ pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {
     Ok(Prepared::new(setup)?.run(seed))
 }
 
-/// Simulates one run in which the nodes follow `policy`, for example with a museum bug. Compares
-/// each step with the proved model.
+/// Simulates one run with a variant of the protocol (`policy`), such as a known bug from the
+/// museum. Compares each step of a node with the proved model.
 #[doc(hidden)]
 pub fn run_with_policy(setup: &Setup, seed: u64, policy: Policy) -> Result<(Outcome, Refinement)> {
     let (outcome, steps) = Prepared::new(setup)?.with_policy(policy).run_refining(seed, u64::MAX);

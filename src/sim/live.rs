@@ -23,8 +23,8 @@ pub use super::world::Finished;
 
 const BY_HAND: usize = usize::MAX;
 
-/// The maximum number of events that wait for a paused node. Further messages are lost, as with a
-/// full socket buffer.
+/// The simulator keeps at most this many events for a paused node. Further messages are lost, as
+/// with a full socket buffer.
 const MAX_HELD: usize = 4096;
 
 pub struct Live {
@@ -32,19 +32,19 @@ pub struct Live {
     paused: BTreeMap<u32, Vec<Happening>>,
     far: Vec<bool>,
     ring: LatestRing,
-    /// Caches whether all copies were equal (second value), with the number of disk changes at that
-    /// time (first value). The cache is valid until a disk changes again.
+    /// A cache of the comparison of all copies: (number of disk changes so far, whether the copies
+    /// were equal). It is valid until a disk changes again.
     equal: (u64, bool),
 }
 
-/// The ring of the newest layout that any node has known. It is cached, because placing all
-/// partitions is slow.
+/// The hash ring of the newest membership that any node has seen. It is cached, because assigning
+/// all partitions to nodes is slow.
 #[derive(Clone, Debug, Default)]
 pub struct LatestRing(Option<(u64, Arc<Ring>)>);
 
 impl LatestRing {
-    /// Updates the cached ring from the memberships that the nodes know now, and returns the ring.
-    /// Returns `None` if no node has known a membership yet.
+    /// Updates the cached hash ring from the nodes' current views of the membership, and returns
+    /// the ring. Returns `None` if no node has had such a view yet.
     pub fn look<'a>(
         &mut self,
         known: impl IntoIterator<Item = &'a Arc<Membership>>,
@@ -81,7 +81,8 @@ pub struct Flight {
     pub to: u32,
     /// How far the message has travelled, from 0 (just sent) to 1 (arrived).
     pub progress: f64,
-    /// Whether the message is a write, an acknowledgement, a read or a response; `None` for pings.
+    /// The kind of the message: a write, an acknowledgement, a read or a response. `None` for
+    /// pings.
     pub leg: Option<Leg>,
 }
 
@@ -121,7 +122,8 @@ impl Live {
         let Some((now, happening)) = self.world.queue.pop_until(end) else { return false };
         self.world.now = now;
         match happening.node().and_then(|node| self.paused.get_mut(&node)) {
-            // Drop the wake-up: the node's timers are set again when it resumes.
+            // Discard the timer event of a paused node. The node's timers are set again when it
+            // resumes.
             Some(_) if matches!(happening, Happening::Wake { .. }) => {}
             Some(held) if held.len() < MAX_HELD => held.push(happening),
             Some(_) => {}
@@ -159,7 +161,8 @@ impl Live {
         }
     }
 
-    /// Moves a node to the other side of the partition. Messages between the sides are lost.
+    /// Puts a node on the far side of a network partition if `is_far` is true, and on the near side
+    /// otherwise. Messages between the sides are lost.
     pub fn cut_off(&mut self, node: u32, is_far: bool) {
         self.far[node as usize] = is_far;
         self.world.network.heal(BY_HAND);
@@ -245,7 +248,7 @@ impl Live {
         }
     }
 
-    /// Stages and commits a membership change, as an operator would. The commands go to the first
+    /// Proposes and commits a membership change, as an operator would. The commands go to the first
     /// member that is up and not paused.
     fn commit(&mut self, step: Step) -> Result<(), String> {
         let hosts = (0..).zip(&self.world.hosts);
@@ -293,7 +296,7 @@ impl Live {
         self.world.hosts[node as usize].is_up()
     }
 
-    /// The first `most` messages in flight.
+    /// Returns up to `most` of the messages that are in flight.
     pub fn flights(&self, most: usize) -> Vec<Flight> {
         let now = self.world.now.ms();
         let flight = |(arrives, happening): (Time, &Happening)| match happening {
@@ -311,8 +314,8 @@ impl Live {
         self.world.queue.waiting().filter_map(flight).take(most).collect()
     }
 
-    /// Whether the owners of every key have equal copies, no hint is left and no request is
-    /// pending.
+    /// Whether the cluster has converged: the owners of each key have equal copies, no hint is
+    /// left, and no request is pending.
     pub fn agree(&mut self) -> bool {
         let is_quiet = |host: &Host| host.node().hints() == 0 && !host.node().is_refilling();
         if self.world.are_waiting() || !self.world.hosts.iter().all(is_quiet) {
@@ -340,7 +343,7 @@ impl Live {
     }
 }
 
-/// The memberships that running nodes know.
+/// Returns each running node's view of the membership.
 fn known(world: &World) -> impl Iterator<Item = &Arc<Membership>> {
     world.hosts.iter().filter(|host| host.is_up()).filter_map(|host| host.node().membership())
 }

@@ -1,4 +1,5 @@
-//! Random choices of clients: task, key, node, and the time between requests.
+//! The random choices of simulated clients: the operation, the key, the node, and the time between
+//! requests.
 
 use super::network::{pick, uniform};
 use super::setup::{Choice, Setup};
@@ -13,13 +14,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Contact {
-    /// Any node, as behind a load balancer (paper §6.4, server-driven).
+    /// A random node, as if a load balancer chose it (paper §6.4, server-driven coordination).
     Random,
-    /// A random owner of the key, like a partition-aware client (client-driven).
+    /// A random owner of the key, as if the client knew the ring (client-driven coordination).
     Owner,
     /// The first node of the key's preference list.
     First,
-    /// Always this node.
+    /// Always the node with this number.
     Node(u32),
 }
 
@@ -31,8 +32,8 @@ pub(super) enum Task {
     Update,
     Blind,
     Delete,
-    /// A staleness probe: a put of a new key, then a get of that key after a delay. The number is
-    /// the delay's index in `probes_ms`.
+    /// A measurement of staleness: a put of a new key, and then a get of that key after a delay.
+    /// The number is the delay's index in `probes_ms`.
     Probe(usize),
 }
 
@@ -47,7 +48,8 @@ pub(super) struct Load {
     contact: Contact,
     nodes: u32,
     think: Draws,
-    /// Mean time between two requests of an open loop, in milliseconds.
+    /// The mean time between two requests, in milliseconds. `None` unless the load has a fixed rate
+    /// (open loop).
     gap: Option<f64>,
     probes: usize,
 }
@@ -67,7 +69,7 @@ impl Keys {
         Ok(Keys { load: Load::new(setup)?, random: latency::stream(seed, stream) })
     }
 
-    /// The number of the next key.
+    /// Draws a random key, and returns its number.
     pub fn draw(&mut self) -> u32 {
         self.load.key(&mut self.random)
     }
@@ -132,7 +134,7 @@ impl Load {
         }
     }
 
-    /// The time that a client waits between two requests in a closed loop, in milliseconds.
+    /// Draws the time that a client waits between an answer and its next request, in milliseconds.
     pub(super) fn think(&mut self, random: &mut Xoshiro256PlusPlus) -> f64 {
         self.think.next(random)
     }
@@ -141,7 +143,8 @@ impl Load {
         self.gap.is_some()
     }
 
-    /// The time until the next request of an open loop, in milliseconds. Exponentially distributed.
+    /// Draws the time until the next request, in milliseconds, from an exponential distribution.
+    /// Returns `None` unless the load has a fixed rate (open loop).
     pub(super) fn gap(&self, random: &mut Xoshiro256PlusPlus) -> Option<f64> {
         self.gap.map(|mean| exponential(mean, random))
     }
@@ -165,7 +168,8 @@ fn cumulated(weights: impl Iterator<Item = f64>) -> Vec<f64> {
 
 fn chosen(shares: &[f64], random: &mut Xoshiro256PlusPlus) -> usize {
     let at = uniform(random);
-    // An entry with weight 0 has the same cumulated share as the one before, so it is never chosen.
+    // An entry with weight 0 is never chosen, because its cumulative share equals that of the
+    // previous entry.
     shares.partition_point(|share| *share <= at).min(shares.len() - 1)
 }
 
@@ -181,7 +185,7 @@ mod tests {
         Load::new(&setup).unwrap()
     }
 
-    /// The share of each key in 100,000 draws.
+    /// Draws 100,000 keys, and returns each key's share of the draws.
     fn keys(text: &str) -> Vec<f64> {
         let (load, mut random) = (load(text), stream(1, 1));
         let mut counts = vec![0.0; load.keys as usize];

@@ -1,6 +1,6 @@
-//! The node's real log on simulated files (`log = true` in `[machines]`).
+//! Runs the node's real write-ahead log on simulated files (`log = true` in `[machines]`).
 //!
-//! Every commit goes to the log. A crash tears the pages that were not synced, and the node
+//! Every commit goes to the log. A crash may destroy pages that were not synced, and the node
 //! restarts with the records that the log recovers. Between crashes the node reads its records from
 //! memory (`disk.rs`).
 
@@ -40,7 +40,7 @@ impl SimulatedLog {
         SimulatedLog { log: Log::open(folder.clone(), None).expect(NEVER_FAILS).log, folder }
     }
 
-    /// Appends the uncommitted writes of `disk` as one batch.
+    /// Appends all uncommitted writes of `disk` to the log, as one atomic entry.
     pub(super) fn commit(&mut self, disk: &Disk, syncs: bool) {
         for (name, record) in disk.uncommitted() {
             match record {

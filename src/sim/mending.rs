@@ -1,4 +1,5 @@
-//! Begins and ends faults, and checks after the last one whether the replicas have converged.
+//! Starts and ends the simulated faults. After the last fault, checks whether the replicas have
+//! converged.
 
 use super::host::Host;
 use super::judge::name_of;
@@ -57,7 +58,7 @@ impl World {
         }
     }
 
-    /// Ends all faults for good, and starts the nodes that are down.
+    /// Ends all faults permanently, and restarts the nodes that are down.
     pub(super) fn mend(&mut self) {
         self.network.mend();
         if !self.setup.network.stays_lossy {
@@ -74,7 +75,7 @@ impl World {
     }
 
     /// Whether the cluster has converged: no request is pending, no hint is left, no node is
-    /// refilling, and the owners of every key have equal copies.
+    /// fetching lost data, and the owners of every key have equal copies.
     pub(super) fn agree(&self) -> bool {
         let is_whole = |host: &Host| !host.node().is_refilling();
         !self.are_waiting()
@@ -83,8 +84,9 @@ impl World {
             && self.differing().next().is_none()
     }
 
-    /// Whether no node suspects another, and every node has finished checking whether its disk is
-    /// an old backup. Until then, nodes may drop messages even if the network loses none.
+    /// Whether all nodes are ready to talk to each other. That is so if no node suspects a peer,
+    /// and every node has verified that its disk is not an old backup. Before then, nodes may drop
+    /// messages even on a reliable network.
     pub(super) fn are_in_touch(&self) -> bool {
         let mut nodes = self.hosts.iter().map(Host::node);
         nodes.all(|node| node.suspects().next().is_none() && !node.is_checking())

@@ -1,4 +1,5 @@
-//! The simulated network: latency, loss, duplicates, partitions and clogged links.
+//! The simulated network: latency, loss, duplicates, partitions, and links that delay all messages
+//! for a while (clogs).
 
 use super::queue::Time;
 use super::setup::{Link, Setup};
@@ -17,7 +18,8 @@ pub(super) struct Network {
     /// The longest time that a message may take, in milliseconds.
     longest: f64,
     cuts: Vec<Cut>,
-    /// The clogged links, as (sender, receiver). Each holds back its messages until the given time.
+    /// The links that are blocked for a while (clogged), as ((sender, receiver), end time).
+    /// Messages on such a link are delayed until the end time.
     clogs: Vec<((u32, u32), Time)>,
 }
 
@@ -27,7 +29,8 @@ struct Class {
     loss: f64,
 }
 
-/// Cuts the connections between two sides, in one or both directions.
+/// A network partition. It blocks the messages between two groups of nodes, in one or both
+/// directions.
 #[derive(Clone, Debug)]
 struct Cut {
     name: usize,
@@ -76,8 +79,8 @@ impl Network {
             Some((_, class)) => class,
             None => &mut self.usual,
         };
-        // Draw the same random numbers whether the message is lost or not. Then removing one fault
-        // does not change everything that follows, and the shrinker can find smaller runs.
+        // Draw the same random numbers whether the message is lost or not. Removing one fault then
+        // does not change all later random choices. That helps to shrink a failing run.
         let clogged = self.clogs.iter().filter(|(link, _)| *link == (from, to));
         let free = clogged.map(|(_, until)| *until).max().unwrap_or(now);
         let mut copy = |chance: f64| {

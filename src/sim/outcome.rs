@@ -1,5 +1,4 @@
-//! Results of runs. They contain only counts, so the sum over many runs does not depend on their
-//! order.
+//! The results of simulated runs. They consist of counts, so results can be added in any order.
 
 use super::setup::Property;
 use crate::pbs::Histogram;
@@ -30,17 +29,18 @@ pub struct Outcome {
     pub put_ms: Histogram,
     /// Number of siblings in each answered get.
     pub siblings: Tally,
-    /// Number of actors in the context of each key, after convergence.
+    /// A histogram of the size of each key's version vector (its number of actors), after
+    /// convergence.
     #[serde(default)]
     pub actors: Tally,
-    /// For each staleness probe, the number of replicas that had the new value, among those that
-    /// the probe's get read.
+    /// A histogram over the gets that measure staleness (probes): how many of the replicas that
+    /// answered already had the new value.
     #[serde(default)]
     pub fresh_copies: Tally,
     /// The numbers of all gets and of stale gets, grouped by the time since the key's latest
     /// acknowledged write.
     pub staleness: Staleness,
-    /// The results for each entry of `probes-ms`.
+    /// The measured staleness for each delay in the setting `probes-ms`.
     pub probes: Vec<Probe>,
     /// Named counters of answers to clients, of events that the protocol core reports, and of
     /// faults.
@@ -49,7 +49,7 @@ pub struct Outcome {
     pub violations: BTreeMap<Property, Violation>,
 }
 
-/// Results of the gets that came a certain time after the put was acknowledged.
+/// Counts how many gets returned a put's value, a fixed time after that put was acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Probe {
@@ -71,9 +71,9 @@ pub struct Violation {
     pub times: u64,
     /// The lowest seed with a violation.
     pub seed: u64,
-    /// When the first violation of that run happened, in simulated milliseconds.
+    /// The time of the first violation in the run with `seed`, in simulated milliseconds.
     pub at_ms: f64,
-    /// A description of that violation.
+    /// A description of the first violation in the run with `seed`.
     pub what: String,
 }
 
@@ -95,8 +95,9 @@ impl Tally {
     }
 }
 
-/// The upper bounds of the age buckets of [`Staleness`], in milliseconds. One more bucket holds all
-/// greater ages.
+/// The upper bounds of the buckets of [`Staleness`], in milliseconds. A get's bucket depends on its
+/// age: the time since the key's latest write was acknowledged. An extra bucket counts all greater
+/// ages.
 pub const AGES_MS: [f64; 16] = [
     0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1_000.0, 2_000.0, 5_000.0,
     10_000.0,
@@ -107,9 +108,10 @@ pub const AGES_MS: [f64; 16] = [
 /// `regular`. Gets of keys without an acknowledged write are not counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Staleness {
-    /// The number of gets in each age bucket of [`AGES_MS`].
+    /// The number of gets, grouped by the time since the key's latest write. [`AGES_MS`] defines
+    /// the groups.
     pub gets: [u64; AGES_MS.len() + 1],
-    /// The number of gets that violated `regular`, in each age bucket.
+    /// The number of stale gets (those that violate `regular`), in the same groups as `gets`.
     pub stale: [u64; AGES_MS.len() + 1],
 }
 
@@ -135,7 +137,7 @@ pub enum FaultKind {
 }
 
 impl FaultKind {
-    /// The key in [`Outcome::counts`].
+    /// Returns the name under which [`Outcome::counts`] counts this kind of fault.
     pub(super) fn counter(self) -> &'static str {
         match self {
             FaultKind::Crash => "faults-crashes",

@@ -31,7 +31,8 @@ impl Place {
         SocketAddr::new(Ipv4Addr::new(first, b, c, d).into(), 7400)
     }
 
-    /// The node or client with this address. The simulation has no other addresses.
+    /// Returns the node or client that has this address. In a simulation, every address belongs to
+    /// one of them.
     pub(super) fn of(address: SocketAddr) -> Place {
         let IpAddr::V4(ip) = address.ip() else { return Place::Client(NO_CLIENT) };
         let [first, b, c, d] = ip.octets();
@@ -59,7 +60,8 @@ pub(super) fn secrets(roles: &[Role]) -> Secrets {
     Secrets::new(all.collect()).expect("one of each role")
 }
 
-/// The seed for a process's encryption state. It is not secret, but differs for each process.
+/// Returns the random seed for the encryption of one simulated process. It is not secret, but
+/// differs for each process.
 pub(super) fn seed_of(sender: u64, process: u32) -> [u8; 32] {
     let bytes = (u128::from(sender) << 32 | u128::from(process)).to_le_bytes();
     std::array::from_fn(|place| bytes[place % bytes.len()])
@@ -95,7 +97,7 @@ impl World {
         id
     }
 
-    /// A datagram reaches a client.
+    /// Delivers a datagram to a simulated client.
     pub(super) fn arrive_at_client(&mut self, client: u32, from: SocketAddr, datagram: &[u8]) {
         let now = self.now.since_start();
         let frames = self.line(client).endpoint.receive(from, datagram, now);

@@ -47,7 +47,8 @@ impl Add<Duration> for Time {
 #[derive(Debug)]
 pub(super) struct Queue<E> {
     order: BinaryHeap<Reverse<(Time, u64, u32)>>,
-    /// The events themselves. The heap only moves their indexes.
+    /// The events themselves. The heap contains only indexes into this vector, which are cheaper to
+    /// move.
     events: Vec<Option<E>>,
     free: Vec<u32>,
     /// A FIFO queue for events that are pushed in time order, such as timeouts. Keeping these
@@ -82,7 +83,7 @@ impl<E> Queue<E> {
         self.pushed += 1;
     }
 
-    /// The events that wait, with their times, in no useful order.
+    /// Returns all scheduled events with their times, in no particular order.
     pub(super) fn waiting(&self) -> impl Iterator<Item = (Time, &E)> {
         let of_heap = self.order.iter().filter_map(|Reverse((time, _, place))| {
             Some((*time, self.events[*place as usize].as_ref()?))

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 named! {
-    /// The steps of a sweep that are compared with the proved model.
+    /// Selects which node steps are compared with the proved model, when many runs are simulated.
     pub enum Refine: "choice of steps" {
         /// No step.
         Off = "off",
@@ -29,7 +29,8 @@ named! {
 }
 
 impl Refine {
-    /// Returns how many steps to check in run number `run` of a sweep. Runs are numbered from 0.
+    /// Returns how many node steps to compare with the proved model in run number `run`. The runs
+    /// of a simulation are numbered from 0.
     pub(super) fn steps_of(self, run: u64) -> u64 {
         match self {
             Refine::Sample if run.is_multiple_of(100) => 20_000,
@@ -39,7 +40,7 @@ impl Refine {
     }
 }
 
-/// Whether the checked steps of a sweep are steps of the proved model.
+/// The result of comparing the steps of simulated nodes with the proved model.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Refinement {
@@ -61,7 +62,7 @@ pub struct Deviation {
     pub at_ms: u64,
     /// The name of the node.
     pub node: String,
-    /// What the model forbids.
+    /// A description of what the node did, and why the model forbids it.
     pub what: String,
 }
 
@@ -81,8 +82,9 @@ impl Refiner {
         Refiner { config, seed, steps, max_steps, shadows, tally }
     }
 
-    /// Prepares the check for a node that is about to start on `disk`: creates a second copy of the
-    /// node (its shadow), and makes the disk record the node's inputs.
+    /// Prepares to compare a node with the proved model. Call this before the node starts on
+    /// `disk`. It creates a second copy of the node, and makes the disk record the node's inputs
+    /// for that copy.
     pub(super) fn starts(&mut self, id: NodeId, disk: &mut Disk) {
         disk.steps = None;
         if self.steps < self.max_steps {

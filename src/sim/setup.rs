@@ -11,7 +11,7 @@ use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
-/// The maximum number of nodes: the limit of a ring.
+/// The maximum number of nodes in a simulation. A hash ring cannot have more members.
 pub const MAX_NODES: u32 = dynamo_protocol::ring::MAX_MEMBERS as u32;
 
 /// The maximum number of clients of a simulation.
@@ -30,7 +30,7 @@ pub const MAX_MS: u64 = 7 * 24 * 3_600_000;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Setup {
-    /// A title in one line.
+    /// A one-line title for the simulation.
     #[serde(default)]
     pub title: String,
     /// Number of nodes.
@@ -58,13 +58,15 @@ pub struct Setup {
     /// How long the cluster may take to converge after the last fault has ended.
     #[serde(default = "settle_ms")]
     pub settle_ms: u64,
-    /// Additional properties that must hold.
+    /// Properties that must hold in this simulation, in addition to those that must hold by
+    /// default.
     #[serde(default)]
     pub holds: Vec<Property>,
-    /// Properties that may fail, although they must hold by default.
+    /// Properties whose violation does not fail this simulation, although it would by default.
     #[serde(default)]
     pub may_fail: Vec<Property>,
-    /// The base folder for relative paths to files of measured delays.
+    /// The folder against which relative paths are resolved. Such paths name files with measured
+    /// delays.
     #[serde(skip)]
     pub folder: PathBuf,
 }
@@ -83,7 +85,7 @@ pub struct Network {
     pub stays_lossy: bool,
     /// The probability that a message arrives twice, with independent latencies.
     pub duplicate: f64,
-    /// The bandwidth of a node in each direction, in Mbit/s. Without it there is no limit.
+    /// The bandwidth of a node in each direction, in Mbit/s. `None` means no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mbit: Option<f64>,
     /// The one-way latency between a client and a node, for requests and for answers.
@@ -94,7 +96,7 @@ pub struct Network {
     pub links: Vec<Link>,
 }
 
-/// The links from some nodes to others.
+/// The latency and loss of the links from one group of nodes to another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Link {
@@ -128,8 +130,8 @@ pub struct Machines {
     pub queue_kib: usize,
     /// The longest time until a buffered write is on disk.
     pub flush_ms: u64,
-    /// Whether nodes run the real write-ahead log on simulated files. A crash then tears pages that
-    /// were not synced.
+    /// Whether nodes run the real write-ahead log on simulated files. A crash may then destroy
+    /// pages that were not synced.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub log: bool,
 }
@@ -140,11 +142,13 @@ pub struct Machines {
 pub struct Load {
     /// Number of clients. Each has one request at a time.
     pub clients: u32,
-    /// The number of requests per second, each sent by any free client (open loop). If `None`, each
-    /// client continues as soon as its request is answered (closed loop).
+    /// The total number of requests per second (open loop). Any free client sends the next request.
+    /// If this is `None`, each client continues when its previous request is answered (closed
+    /// loop).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<f64>,
-    /// How long a client waits between two requests, in a closed loop.
+    /// How long a client waits between an answer and its next request. It applies only if `rate` is
+    /// not set.
     pub think: Spec,
     /// Whether all clients wait for each other before each request.
     pub batches: bool,
@@ -159,15 +163,15 @@ pub struct Load {
     pub choice: Choice,
     /// How clients choose a node.
     pub contact: Contact,
-    /// The timeout of a request. After it, the client continues as a new session.
+    /// How long a client waits for an answer. After a timeout, the client starts a new session.
     pub timeout_ms: u64,
     /// Length of a value in bytes.
     pub value_bytes: u32,
     /// How clients choose an operation.
     pub mix: Mix,
-    /// The delays of staleness probes, for comparison with the PBS model. If the list is not empty,
-    /// clients run probes and ignore `mix`. In a probe, a client puts a new key, waits for one of
-    /// these delays after the acknowledgement, and gets the key.
+    /// Delays at which to measure staleness. If the list is not empty, clients ignore `mix` and
+    /// repeat one task. They put a new key, wait for one of these delays after the acknowledgement,
+    /// and get the key. The results can be compared with the PBS staleness model.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub probes_ms: Vec<f64>,
 }
@@ -178,7 +182,7 @@ pub struct Load {
 pub enum Choice {
     /// All keys with the same probability.
     Uniform,
-    /// The first `keys` keys get this share of the requests.
+    /// A few popular keys receive a fixed share of the requests. They are the first `keys` keys.
     Hotspot {
         /// Number of popular keys.
         keys: u32,
@@ -194,20 +198,22 @@ pub enum Choice {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Mix {
-    /// A get.
+    /// The relative frequency of gets.
     #[serde(default)]
     pub get: f64,
-    /// The weight of puts that replace the values that the session last read from the key, if any.
+    /// The relative frequency of puts. Such a put replaces the values that the session last read
+    /// from the key, if any.
     #[serde(default)]
     pub put: f64,
-    /// A get, then a put that replaces its result, like the shopping cart of the paper's §4.4.
+    /// The relative frequency of updates. An update is a get and then a put that replaces the get's
+    /// result, as with the shopping cart in the paper's §4.4.
     #[serde(default)]
     pub update: f64,
-    /// A put without a context.
+    /// The relative frequency of puts without a context, which replace nothing.
     #[serde(default)]
     pub blind: f64,
-    /// The weight of deletes, which remove the values that the session last read from the key, if
-    /// any.
+    /// The relative frequency of deletes. A delete removes the values that the session last read
+    /// from the key, if any.
     #[serde(default)]
     pub delete: f64,
 }
@@ -295,10 +301,10 @@ pub struct Event {
     pub at_ms: f64,
     /// How long the fault lasts.
     pub for_ms: f64,
-    /// This node crashes, and starts again at the end.
+    /// This node crashes, and restarts when the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crash: Option<u32>,
-    /// This node crashes and loses its disk, and starts again at the end.
+    /// This node crashes and loses its disk. It restarts when the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erase: Option<u32>,
     /// Messages from these nodes to the others are lost.
@@ -313,13 +319,14 @@ pub struct Event {
     /// Messages from the first node to the second wait until the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clog: Option<(u32, u32)>,
-    /// This node needs this many extra milliseconds for each input.
+    /// A slow node, as (node, extra milliseconds for each input).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow: Option<(u32, f64)>,
 }
 
 impl Faults {
-    /// The random faults that repeat: the mean time between two of them, and how long each lasts.
+    /// Returns one entry for each kind of repeating random fault: the mean time between two faults,
+    /// and the distribution of their duration.
     pub(super) fn repeated(&self) -> [Option<(f64, &Spec)>; 4] {
         [
             self.crashes.as_ref().map(|fault| (fault.every_ms, &fault.lasts)),

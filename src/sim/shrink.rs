@@ -5,8 +5,8 @@ use super::world::Prepared;
 use anyhow::Result;
 use dynamo_shell::latency::Spec;
 
-/// How many seeds are tried for each smaller setup. Changing the setup alters all random choices,
-/// so the same seed rarely fails again.
+/// Each smaller setup is tried with this many seeds. One seed is not enough: a change of the setup
+/// alters all random choices, so the original seed rarely fails again.
 const SEEDS: u64 = 64;
 
 type Case = (Setup, u64);
@@ -47,7 +47,8 @@ pub fn shrink(
                 has_shrunk = true;
             }
         }
-        // Leave out half of the faults at a time, then quarters, and finally single ones.
+        // Try to remove half of the faults at a time, then a quarter, and so on down to single
+        // faults.
         let mut size = best.0.faults.events.len().div_ceil(2);
         while size > 0 {
             let mut from = 0;
@@ -65,7 +66,7 @@ pub fn shrink(
     }
 }
 
-/// The first of these seeds with which `setup` violates `property`.
+/// Tries the given seeds, and returns the first with which `setup` violates `property`.
 fn failing(
     setup: &Setup,
     seeds: impl IntoIterator<Item = u64>,
@@ -83,10 +84,10 @@ fn without(setup: &Setup, from: usize, size: usize) -> Setup {
     smaller
 }
 
-/// A way to make a setup smaller; `None` if it cannot be applied any more.
+/// A function that returns a smaller setup, or `None` if it cannot shrink the setup further.
 type Change = dyn Fn(&Setup) -> Option<Setup>;
 
-/// All changes that are tried, the most effective ones first.
+/// The ways to make a setup smaller, with the most effective ones first.
 const CHANGES: [&Change; 14] = [
     &|s| load(s, |l| l.duration_ms /= 2),
     &|s| load(s, |l| l.duration_ms = l.duration_ms * 9 / 10),

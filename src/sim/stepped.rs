@@ -30,12 +30,13 @@ pub struct Stepped {
     nodes: Vec<Result<Box<Shell<Disk>>, Disk>>,
     /// The protocol endpoints of all peers and clients, by address.
     ends: BTreeMap<SocketAddr, Endpoint>,
-    /// What the nodes have sent, the oldest first.
+    /// The messages that the nodes have sent, oldest first.
     pub messages: VecDeque<Sent>,
     pub answers: VecDeque<(RequestId, Answer)>,
 }
 
-/// A message that a node has sent: sender, receiver, the sender's view, and the message.
+/// A message that a node has sent, as (sender, receiver, the sender's view of the membership,
+/// message).
 pub type Sent = (NodeId, NodeId, View, Message);
 
 /// The address of all clients.
@@ -88,7 +89,8 @@ impl Stepped {
         self.exchange(node)
     }
 
-    /// Stops a node. It loses what it has not flushed, and with `erases` its whole disk.
+    /// Crashes a node. The node loses all writes that it has not flushed. If `erases` is true, it
+    /// loses its whole disk.
     pub fn crash(&mut self, node: NodeId, erases: bool) {
         let machine = &mut self.nodes[node.0 as usize];
         if let Ok(shell) = machine {
@@ -115,7 +117,7 @@ impl Stepped {
         }
     }
 
-    /// The digest of a node, or of its disk while it is down.
+    /// Returns a hash of a node's state, or of its disk while the node is down.
     pub fn digest(&self, node: NodeId) -> [u8; 32] {
         match &self.nodes[node.0 as usize] {
             Ok(shell) => shell.node().digest(),

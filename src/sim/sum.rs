@@ -1,5 +1,5 @@
-//! The file format of a sweep's results: setup, seeds and outcome. `dynamo merge` combines the
-//! files of the shards of one sweep.
+//! The file format for the results of a sweep, which is a simulation with many seeds. A sweep can
+//! be split into parts (shards), and `dynamo merge` combines their files.
 
 use super::outcome::{Outcome, Violation};
 use super::refinement::{Deviation, Refinement};
@@ -9,22 +9,22 @@ use anyhow::{Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The number of the file format.
+/// The version of the file format.
 pub const FORMAT: u32 = 2;
 
-/// The results of a sweep, or of some of its shards.
+/// The results of a sweep (one simulation with many seeds), or of some of its parts (shards).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Sum {
     /// Always [`FORMAT`].
     pub format: u32,
-    /// What was simulated.
+    /// The setup that was simulated.
     pub setup: Setup,
-    /// The first seed of the whole sweep.
+    /// The first seed of the whole simulation, over all shards.
     pub seed: u64,
-    /// The number of seeds of the whole sweep.
+    /// The number of runs of the whole simulation, over all shards. Each run has its own seed.
     pub runs: u64,
-    /// Number of shards of the whole sweep.
+    /// The number of parts (shards) into which the simulation was split.
     pub of: u64,
     /// The shards that these results include.
     pub shards: BTreeSet<u64>,
@@ -32,7 +32,8 @@ pub struct Sum {
     pub is_complete: bool,
     /// The sum of the results of all runs in these shards.
     pub outcome: Outcome,
-    /// The comparison of the nodes' steps with the proved model, if the sweep made one.
+    /// The result of comparing the nodes' steps with the proved model. `None` if they were not
+    /// compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refinement: Option<Refinement>,
 }
@@ -45,7 +46,7 @@ impl Sum {
         Sum { format: FORMAT, setup, seed, runs, of, shards, is_complete, outcome, refinement }
     }
 
-    /// Checks the format and the seeds, after the file was read.
+    /// Validates the format version and the seeds. Call this after reading a file.
     pub fn check(&self) -> Result<()> {
         let format = self.format;
         ensure!(
@@ -55,8 +56,8 @@ impl Sum {
         Seeds { seed: self.seed, runs: self.runs, shard: Shard::WHOLE }.check()
     }
 
-    /// Adds the results of other shards of the same sweep. Fails if `other` belongs to a different
-    /// sweep, or contains a shard that is already included.
+    /// Adds the results of other parts (shards) of the same simulation. Fails if `other` belongs to
+    /// a different simulation, or contains a shard that is already included.
     pub fn merge(&mut self, other: &Sum) -> Result<()> {
         ensure!(self.setup == other.setup, "it has another setup; merge only files of one sweep");
         let sweep = |sum: &Sum| (sum.seed, sum.runs, sum.of);
@@ -81,12 +82,12 @@ impl Sum {
         Ok(())
     }
 
-    /// The shards that are not included.
+    /// Returns the numbers of the shards whose results are still missing.
     pub fn missing(&self) -> impl Iterator<Item = u64> {
         (0..self.of).filter(|shard| !self.shards.contains(shard))
     }
 
-    /// Whether the results cover every seed of the sweep.
+    /// Whether these results include the run of every seed.
     pub fn is_whole(&self) -> bool {
         self.is_complete && self.missing().next().is_none()
     }

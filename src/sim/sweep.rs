@@ -11,21 +11,21 @@ use std::str::FromStr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// The maximum number of runs of a sweep.
+/// The maximum number of runs (seeds) in one simulation.
 pub const MAX_RUNS: u64 = 1_000_000_000;
 
-/// The seeds of a sweep (a batch of simulated runs), and the shard that this process runs.
+/// The range of seeds to simulate, and the part of that range (the shard) that this process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seeds {
     /// The first seed.
     pub seed: u64,
     /// Number of seeds in all shards together.
     pub runs: u64,
-    /// The shard that runs here.
+    /// The part of the seeds that this process runs.
     pub shard: Shard,
 }
 
-/// One of several equal parts of a sweep.
+/// One of several equal parts of a range of seeds. Different machines can simulate different parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
     /// The number of this shard, from 0.
@@ -35,11 +35,11 @@ pub struct Shard {
 }
 
 impl Shard {
-    /// The only shard of an undivided sweep.
+    /// The shard that contains all seeds, for a simulation that is not split.
     pub const WHOLE: Shard = Shard { index: 0, of: 1 };
 }
 
-/// Parses `0/4` to `3/4`, as on the command line.
+/// Parses `INDEX/COUNT`, as on the command line. For example, four shards are `0/4` to `3/4`.
 impl FromStr for Shard {
     type Err = String;
 
@@ -66,7 +66,7 @@ impl Seeds {
         Ok(())
     }
 
-    /// Returns the seeds of this shard. If the sweep has `n` shards, each gets every `n`-th seed.
+    /// Returns the seeds of this shard. If there are `n` shards, each shard gets every `n`-th seed.
     pub fn here(self) -> impl Iterator<Item = u64> {
         let Seeds { seed, runs, shard } = self;
         (seed.saturating_add(shard.index)..seed + runs)

@@ -34,7 +34,8 @@ const LOOK_EVERY_MS: f64 = 250.0;
 /// The stream of random numbers that the faults are drawn from.
 const FAULTS: u64 = 3;
 
-/// A setup with everything that all its runs share: the ring, and distributions read from files.
+/// A setup, together with the data that all its runs share: the hash ring, and the delay
+/// distributions that were read from files.
 pub(super) struct Prepared {
     setup: Arc<Setup>,
     config: Arc<Config>,
@@ -58,8 +59,8 @@ pub(super) struct World {
     pub(super) clients: Vec<Client>,
     /// The client of each session. Sessions are numbered from 1.
     pub(super) sessions: Vec<u32>,
-    /// The clients that have nothing to do. They wait for the next request of an open-loop load, or
-    /// for the next batch.
+    /// The idle clients. With a fixed request rate, they wait until the next request is due. With
+    /// the setting `batches`, they wait until all other clients are idle too.
     pub(super) idle: Vec<u32>,
     pub(super) load: Load,
     pub(super) judge: Judge,
@@ -73,11 +74,12 @@ pub(super) struct World {
     pub(super) hints: BTreeSet<(u32, u32, NodeId)>,
     /// When the latest write of each key was acknowledged.
     pub(super) acknowledged: Vec<Option<Time>>,
-    /// For staleness probes: whether a node already had the probe's value when the probe's get
-    /// first read from that node. The map's key is (get, node).
+    /// For the gets that measure staleness: maps (get, node) to whether the node already had the
+    /// new value when the get first reached it.
     pub(super) fresh: BTreeMap<(RequestId, NodeId), bool>,
     pub(super) asked: u64,
-    /// The number of tasks after which the clients stop.
+    /// The clients stop after this many tasks. A task is one request, or a pair such as a get and a
+    /// put.
     pub(super) requests: Option<u64>,
     pub(super) has_ended: bool,
     /// The last incarnation number that was assigned.
@@ -91,9 +93,9 @@ pub(super) struct World {
     /// The endpoint for requests that belong to no simulated client, such as those of the web
     /// page's user (`live.rs`).
     pub(super) console: Line,
-    /// The answers to the requests of `console`.
+    /// The answers to the requests that were sent through `console`, and not by a simulated client.
     pub(super) by_hand: Vec<(RequestId, Answer)>,
-    /// The number of changes of all disks.
+    /// The total number of changes on all disks so far.
     pub(super) written: u64,
     /// A log of all finished client requests; `None` if this run keeps no such log.
     pub(super) finished: Option<Vec<Finished>>,
@@ -118,8 +120,8 @@ pub struct Finished {
 /// [`World::by_hand`].
 pub(super) const NO_CLIENT: u32 = (1 << 24) - 1;
 
-/// A separate stream of random numbers for each purpose. Then a change in one part, such as one
-/// fault less, does not alter the choices of the others.
+/// One stream of random numbers for each purpose. With separate streams, a change in one part of
+/// the setup, such as one fault less, does not alter the random choices in the other parts.
 pub(super) struct Randoms {
     pub(super) load: Xoshiro256PlusPlus,
     pub(super) network: Xoshiro256PlusPlus,
@@ -129,7 +131,7 @@ pub(super) struct Randoms {
 /// An event in the simulator's queue. `Worked` means that a node has spent the processing time for
 /// `count` datagrams. `Committed` means that the writes of a node's event-loop iteration are on
 /// disk. `Wake` means that one of a node's timers may be due. `Probe` means that a client must send
-/// the get of a staleness probe. An event is ignored if its node has crashed since it was
+/// a get that measures staleness. An event is ignored if its node has crashed since it was
 /// scheduled.
 #[derive(Debug)]
 pub(super) enum Happening {
@@ -163,8 +165,7 @@ impl Happening {
         }
     }
 
-    /// Returns the node that scheduled this event, and the number of that node's process. The
-    /// number changes at each crash.
+    /// Returns the node that scheduled this event, and how often that node had crashed by then.
     fn process(&self) -> Option<(u32, u32)> {
         match self {
             Happening::Worked { node, process, .. }
@@ -245,7 +246,8 @@ impl World {
             acknowledged: vec![None; asks.keys as usize],
             fresh: BTreeMap::new(),
             asked: 0,
-            // Each probe needs a key of its own.
+            // Each measurement of staleness (probe) writes a new key, so there can be at most as
+            // many probes as keys.
             requests: match asks.probes_ms.is_empty() {
                 true => asks.requests,
                 false => Some(asks.requests.unwrap_or(u64::MAX).min(asks.keys.into())),

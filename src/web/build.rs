@@ -1,5 +1,5 @@
-//! Finds the scenarios that the page embeds. They are in the package `dynamo-models`, wherever
-//! Cargo has put it.
+//! Finds the folder of the scenarios that the web page embeds. The folder is in the package
+//! `dynamo-models`, whose location depends on Cargo.
 
 fn main() {
     let models = std::env::var("DEP_DYNAMO_MODELS_FOLDER").expect("dynamo-models announces it");

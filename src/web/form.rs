@@ -1,4 +1,4 @@
-//! Forms: their fields, and the form in which a user describes a cluster to the checker.
+//! Renders form fields, and the form in which a user describes a cluster to the checker.
 
 use crate::{Query, Refusal};
 use dynamo_models::promises::words::MOST_FAULTS;
@@ -17,7 +17,7 @@ pub(crate) struct Field<'a>(
 
 pub(crate) enum Control<'a> {
     Number(u32, u32),
-    /// A choice between names, each with a text that explains it.
+    /// A drop-down list. Each option is a pair of a name and its explanation.
     Choice(&'a [(&'a str, &'a str)]),
     /// A text of at most this many characters.
     Text(u32),
@@ -65,7 +65,8 @@ impl Field<'_> {
     }
 }
 
-/// The settings in the form, with their labels. Other settings do not affect any guarantee.
+/// The cluster settings that the form shows, with their labels. The form omits the settings that
+/// affect no guarantee.
 const FIELDS: &[(&str, &str)] = &[
     ("n", "N: copies of a key"),
     ("r", "R: copies that a read waits for"),
@@ -92,7 +93,7 @@ pub(crate) fn setting(key: &str, cluster: &Cluster) -> Markup {
     Field(key, label, control, "").show(&value)
 }
 
-/// The fields that describe the cluster, the number of faults and the delays.
+/// Renders the form fields for the cluster's settings, the number of faults and the message delays.
 pub(crate) fn fields(cluster: &Cluster, faults: u8, delays: &str) -> Markup {
     let known: Vec<String> = (0..=MOST_FAULTS).map(|faults| faults.to_string()).collect();
     let known: Vec<(&str, &str)> = known.iter().map(|faults| (faults.as_str(), "")).collect();
@@ -107,7 +108,7 @@ pub(crate) fn fields(cluster: &Cluster, faults: u8, delays: &str) -> Markup {
     }
 }
 
-/// Where the delays of a distribution were measured.
+/// Describes the system in which the delay distribution `name` was measured.
 fn measured_at(name: &str) -> &'static str {
     match name {
         "lnkd-ssd" => "LinkedIn's store, solid-state disks.",

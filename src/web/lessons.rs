@@ -1,6 +1,7 @@
-//! Lessons, in which the user breaks a guarantee and then restores it, and exercises, in which the
-//! user finds the cheapest settings that keep some guarantees. The checker evaluates both, with
-//! every single fault and every order of events. `lessons.toml` has their texts and tasks.
+//! The page's lessons and exercises. In a lesson, the user breaks a guarantee and then restores it.
+//! In an exercise, the user finds the cheapest settings that keep some guarantees. The checker
+//! tests the user's settings with every single fault and every order of events. The texts and tasks
+//! are in `lessons.toml`.
 
 use crate::form::{Control, Field, setting};
 use crate::promises::{covered, item};
@@ -54,8 +55,8 @@ static COURSE: LazyLock<Course> = LazyLock::new(|| {
 /// The name of the form field in the lesson about deletes.
 const DELETE: &str = "a-delete-leaves";
 
-/// The choices in the lesson about deletes, as (value, description, (museum bug, is fixed)). Each
-/// choice runs that bug's scenario, either with the bug or with its fix.
+/// The choices in the lesson about deletes, as (form value, description, (bug id, is fixed)). Each
+/// choice runs the scenario of a known bug from the museum, either with the bug or with its fix.
 const DELETES: [(&str, &str, (&str, bool)); 3] = [
     ("nothing", "Each replica removes its copy", ("B11", false)),
     ("tombstone-for-a-time", "Each replica removes the tombstone when it likes", ("B4", false)),
@@ -144,8 +145,8 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// The result of checking a task: (is solved, fails only because of its cost, the findings as
-/// HTML).
+/// The result of checking a lesson's task. The fields say whether it is solved, whether the only
+/// problem is that the settings cost too much, and what the checker found (as HTML).
 type Judged = (bool, bool, Markup);
 
 /// Checks whether the user's settings solve the task, and renders the result.
@@ -208,7 +209,7 @@ fn promised(
     Ok((is_reached && is_cheap, is_reached && !is_cheap, findings))
 }
 
-/// Checks the lesson about deletes, with scenarios from the museum.
+/// Checks the user's choice in the lesson about deletes, by searching the scenario of a known bug.
 fn deleted(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, Refusal> {
     let chosen = query.get(DELETE).unwrap_or("tombstone");
     let known = DELETES.iter().find(|(value, ..)| *value == chosen);
@@ -235,7 +236,8 @@ fn deleted(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, R
     Ok((returns == Some(wanted), false, findings))
 }
 
-/// Checks the lesson about carts, with the scenario of the suite for the chosen merge.
+/// Checks the user's choice in the lesson about shopping carts. The suite has one scenario for each
+/// way to merge carts, and this function searches the chosen one.
 fn shopped(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, Refusal> {
     let merge = query.get(MERGE).map_or(Ok(Merge::Union), str::parse);
     let merge = merge.map_err(|_| Refusal::of(MERGE, "There is no such choice."))?;
@@ -272,7 +274,8 @@ fn shopped(query: &Query, wanted: bool, work: &mut Work<'_>) -> Result<Judged, R
 }
 
 impl Lesson {
-    /// The cluster of a lesson: the user chooses some settings, and the lesson fixes the others.
+    /// Builds the lesson's cluster. Some settings come from the user's `query`, and the lesson
+    /// defines the others.
     fn cluster(&self, query: &Query) -> Result<Cluster, Refusal> {
         let begin = Query::parse(&format!("?{}", self.begin));
         let chosen = self.fields.iter().filter_map(|key| Some((key, query.get(key)?)));

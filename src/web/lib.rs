@@ -42,11 +42,13 @@ use cluster::Clusters;
 use dynamo_models::explore::{Limits, Progress};
 use maud::{Markup, Render, html};
 
-/// The context of an answer: search limits, a progress callback, and the running clusters.
+/// The resources for answering one query: search limits, a progress callback, and the running
+/// clusters.
 pub struct Work<'a> {
     /// The limits of each search.
     pub limits: Limits,
-    /// Receives progress from time to time. It stops the work by returning false.
+    /// A callback that receives the search's progress from time to time. If it returns false, the
+    /// search stops.
     pub report: &'a mut dyn FnMut(&Progress) -> bool,
     /// The clusters that run for this page.
     pub clusters: &'a Clusters,
@@ -98,7 +100,7 @@ fn refused(refusal: &Refusal) -> Markup {
     html! { p.refusal role="alert" data-field=[refusal.field.as_deref()] { (refusal.message) } }
 }
 
-/// A verdict as an item of a list, with links to the next steps.
+/// Renders a verdict as a list item. `next` contains links to what the user can do next.
 fn verdict(class: &str, word: &str, text: impl Render, next: Markup) -> Markup {
     html! { li class=(class) { p { b { (word) } " " (text) } (next) } }
 }

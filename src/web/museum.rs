@@ -1,4 +1,5 @@
-//! The museum: bugs that stores like this one have had, each with a run that shows it.
+//! The page of the museum, a collection of known bugs of Dynamo-style stores. Each bug has a run
+//! that shows it.
 
 use crate::Query;
 use crate::scenarios::MUSEUM;
@@ -60,7 +61,7 @@ fn capital(sentence: &str) -> String {
     first.into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
-/// What a user loses when a property is broken, in one sentence.
+/// Returns one sentence that tells a user what goes wrong if `property` is violated.
 pub(crate) fn consequence(property: Property) -> &'static str {
     match property {
         Property::NoLostWrite => "a client was told that its write is stored, and it is lost.",

@@ -9,11 +9,11 @@ use dynamo_models::promises::{Promise, Remedy};
 use dynamo_models::scenario::Cluster;
 use maud::{Markup, html};
 
-/// The name of the default delay distribution for the staleness curve.
+/// The name of the default distribution of message delays. The plot of stale reads uses it.
 pub(crate) const DELAYS: &str = "lnkd-disk";
 
-/// The whole page: the form and the answers. The form keeps what the reader typed, so only the part
-/// `#answers` is replaced when a field changes.
+/// Renders the page of guarantees: the form and the answers. When a field changes, only the element
+/// `#answers` is replaced, so that the form keeps what the user has typed.
 pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
     let asked = query.cluster().and_then(|cluster| Ok((cluster, faults(query)?)));
     let shown = match &asked {
@@ -38,7 +38,7 @@ pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// The opening quiz, which most people answer wrongly.
+/// Renders the quiz at the top of the page. Most people answer it wrongly.
 fn riddle() -> Markup {
     let run = Query::new("run").with("n", 3).with("r", 2).with("w", 2).with("quorum", "strict");
     let run = run.with("promise", Promise::MonotonicReads);
@@ -100,7 +100,7 @@ fn answers(query: &Query, cluster: &Cluster, faults: u8) -> Markup {
     }
 }
 
-/// Renders a note on the bounds of the search: what the verdicts cover, and what they do not.
+/// Renders a note on the limits of the search. It says which situations the verdicts apply to.
 pub(crate) fn covered(faults: u8, notes: Markup) -> Markup {
     html! {
         details.small {
@@ -112,7 +112,7 @@ pub(crate) fn covered(faults: u8, notes: Markup) -> Markup {
     }
 }
 
-/// The placeholder text while an answer is being searched.
+/// Returns the text that the page shows for `promise` while the checker is still searching.
 fn question_of(promise: Promise) -> &'static str {
     match promise {
         Promise::NoLostWrite => "Does an acknowledged write survive a fault?",
@@ -132,7 +132,7 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     let promise: Option<Promise> = query.parsed("promise")?;
     let promise = promise.ok_or_else(|| Refusal::new("No promise is named."))?;
     let mut find = |promise| Answer::find(&cluster, promise, faults, work.limits, work.report);
-    // Show nothing for `durable-f` if `no-lost-write` is already violated. `durable-f` allows one
+    // Hide `durable-f` if `no-lost-write` is violated. `durable-f` demands the same even after one
     // more lost disk, so it is violated too.
     if promise == Promise::DurableF && find(Promise::NoLostWrite)?.holds() == Some(false) {
         return Ok(html! {});
@@ -142,7 +142,8 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     Ok(item(&cluster, &answer, &remedies.collect::<Vec<_>>()))
 }
 
-/// An answer as an item of a list, with a link to the run that breaks the promise.
+/// Renders the answer about one guarantee as a list item. If the guarantee is violated, the item
+/// links to a run that shows the violation.
 pub(crate) fn item(cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Markup {
     let (class, word) = match answer.holds() {
         Some(true) => ("kept", "Yes"),

@@ -1,4 +1,5 @@
-//! Queries in the syntax of links: `promise?n=3&r=2&promise=regular`.
+//! Parses and prints the page's queries. A query has the syntax of a link, such as
+//! `promise?n=3&r=2&promise=regular`.
 
 use dynamo_models::promises::enough_nodes;
 use dynamo_models::scenario::{Cluster, MAX_NODES, Settings};
@@ -8,7 +9,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-/// A query: its subject and its fields. It prints in the syntax of a link.
+/// A request for one view of the page, such as `promise?n=3&r=2`. It has a subject (before the `?`)
+/// and fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Query {
     about: String,
@@ -25,12 +27,12 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// A refusal that concerns no single field.
+    /// Creates an error that is not about a particular form field.
     pub fn new(message: impl Into<String>) -> Refusal {
         Refusal { field: None, message: message.into() }
     }
 
-    /// A refusal that blames this field of the form.
+    /// Creates an error about the form field `field`.
     pub fn of(field: &str, message: impl fmt::Display) -> Refusal {
         Refusal { field: Some(field.into()), message: message.to_string() }
     }
@@ -46,19 +48,19 @@ impl<E: std::error::Error> From<E> for Refusal {
     }
 }
 
-/// `text` with one full stop at its end.
+/// Returns `text` with exactly one full stop at its end.
 fn sentence(text: &str) -> String {
     format!("{}.", text.trim_end_matches('.'))
 }
 
 impl Query {
-    /// A query about this subject, without fields.
+    /// Creates a query without fields. `about` is its subject, the part before the `?`.
     pub fn new(about: &str) -> Query {
         Query { about: about.into(), fields: BTreeMap::new() }
     }
 
-    /// Parses the part of a link behind `#`. Any text is a query; [`crate::answer`] refuses those
-    /// that it does not know.
+    /// Parses the part of a link after `#`. Parsing never fails, but [`crate::answer`] refuses a
+    /// query with an unknown subject.
     pub fn parse(text: &str) -> Query {
         let (about, fields) = text.split_once('?').unwrap_or((text, ""));
         let fields = form_urlencoded::parse(fields.as_bytes()).into_owned().collect();
@@ -114,9 +116,9 @@ impl Query {
         Query { about: about.into(), fields: self.fields.clone() }
     }
 
-    /// Returns the cluster that the fields describe. If the field `nodes` is missing, a cluster
-    /// with strict quorums has N nodes. A cluster with sloppy quorums then has enough extra nodes
-    /// to show what fallbacks do.
+    /// Returns the cluster that the fields describe. The field `nodes` is optional. With strict
+    /// quorums, its default is N. With sloppy quorums, the default includes extra nodes that can
+    /// act as fallbacks.
     pub fn cluster(&self) -> Result<Cluster, Refusal> {
         let nodes = self.number("nodes")?;
         if let Some(nodes) = nodes.filter(|nodes| !(1..=i64::from(MAX_NODES)).contains(nodes)) {

@@ -110,7 +110,8 @@ fn cell(row: &table::Row, promise: Promise, cluster: &Query) -> Markup {
         _ => format!("not after {all}"),
     };
     let run = cluster.ask("run").with("promise", promise).with("faults", fault_names(first));
-    // Turn anti-entropy off: the table was computed without it, and it would repair the divergence.
+    // Turn anti-entropy off, as it was when the table was computed. Otherwise it would repair the
+    // replicas, and the link would show no counterexample.
     let run = if promise == Promise::Converges { run.with("anti-entropy", "off") } else { run };
     html! { td.broken data-head=[heading] { a href={ "#" (run) } { (text) } } }
 }

@@ -1,5 +1,5 @@
-//! Embeds the scenarios of `dynamo check` and the museum's exhibits in the page, and renders the
-//! scenarios with their verdicts.
+//! Embeds the scenarios of `dynamo check` and of the known bugs (the museum) in the page. Also
+//! renders each scenario with its verdicts.
 
 use crate::run::reaching;
 use crate::{Query, Refusal, Work};
@@ -95,7 +95,7 @@ pub(crate) fn scenario(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// The verdicts, with the number of states that were explored.
+/// Checks the scenario in `query`, and renders its verdicts and the number of explored states.
 pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let name = query.get("scenario").unwrap_or_default();
     let report = check(find(name)?, &work.limits.into(), work.report)?;
@@ -129,8 +129,8 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
     })
 }
 
-/// Renders the mechanisms that a scenario requires to happen in some run (its *sometimes*
-/// properties). Each mechanism that was reached links to a shortest such run.
+/// Renders the protocol mechanisms that must occur in some run of a scenario (its *sometimes*
+/// properties). If a mechanism occurs, its name links to a shortest run with it.
 fn examples(name: &str, report: &Report) -> Markup {
     let demanded = &report.model.scenario().reaches;
     let link =

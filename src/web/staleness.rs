@@ -1,4 +1,4 @@
-//! How likely a read is to miss the latest write: the curve of probabilistically bounded staleness.
+//! Plots how likely a read is to miss the latest write (probabilistically bounded staleness).
 
 use crate::promises::DELAYS;
 use crate::{Query, Refusal};
@@ -54,8 +54,8 @@ pub(crate) fn curve(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// A sentence such as `A read finds the latest write in 43.7 % of cases if it follows at once, in
-/// 92.6 % after 10 ms.`
+/// Summarises the curve in one sentence, such as "A read finds the latest write in 43.7 % of cases
+/// if it follows at once, in 92.6 % after 10 ms."
 fn told(outcome: &Outcome) -> String {
     let mut shares = outcome.consistent().map(|(t, p)| match t {
         0.0 => format!("{:.1} % of cases if it follows at once", 100.0 * p.p),
@@ -66,8 +66,8 @@ fn told(outcome: &Outcome) -> String {
     format!("A read finds the latest write in {first}, in {}.", others.join(", in "))
 }
 
-/// The share of reads that are consistent, over the time since the write. The page's styles give it
-/// its colours.
+/// Plots the share of consistent reads against the time since the write. The colours come from the
+/// page's style sheet.
 fn plot(outcome: &Outcome) -> Markup {
     let end = outcome.visibility.quantile(0.999).ms.max(1e-3);
     let x = |t: f64| LEFT + t / end * (WIDTH - LEFT - 12.0);

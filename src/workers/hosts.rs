@@ -11,7 +11,7 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// `HOST:PORT` of each worker.
+/// The addresses of the workers, each as `HOST:PORT`.
 #[doc(hidden)]
 pub struct Hosts(pub(super) Vec<String>);
 
@@ -22,7 +22,7 @@ const FIRST_PORT: usize = 7500;
 /// How long a worker waits for the others to start.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// A connection counts as broken if its other end is silent for about twice this time.
+/// A connection counts as broken if the other worker does not respond for about twice this time.
 const SILENCE: Duration = Duration::from_secs(30);
 
 const PAUSE: Duration = Duration::from_millis(20);
@@ -31,7 +31,8 @@ const PAUSE: Duration = Duration::from_millis(20);
 const GREETING: &[u8; 12] = b"dynamo check";
 
 impl Hosts {
-    /// Reads a line for each worker: `HOST` or `HOST:PORT`. `#` begins a comment.
+    /// Reads the workers' addresses from `file`. Each line is `HOST` or `HOST:PORT`, and `#` begins
+    /// a comment.
     pub fn read(file: &Path) -> anyhow::Result<Hosts> {
         let text = dynamo_shell::text::read(file, 1 << 20)?;
         Hosts::parse(&text).with_context(|| file.display().to_string())
@@ -69,9 +70,9 @@ impl Hosts {
         Ok(Hosts(hosts))
     }
 
-    /// Listens as worker `index`, and connects to all other workers. While waiting for a worker,
-    /// this repeatedly calls `may_wait` with that worker's name, and gives up if `may_wait` returns
-    /// an error.
+    /// Listens as worker `index`, and connects to all other workers. While it waits for a worker,
+    /// the function repeatedly calls `may_wait` with that worker's name. It gives up if `may_wait`
+    /// returns an error.
     pub fn join(
         &self,
         index: usize,
@@ -112,7 +113,8 @@ impl Hosts {
             socket.set_nodelay(true)?;
             let keepalive = TcpKeepalive::new().with_time(SILENCE).with_interval(SILENCE / 9);
             SockRef::from(socket).set_tcp_keepalive(&keepalive)?;
-            // Keepalive alone does not end a connection that has unacknowledged data.
+            // Also set a timeout for unacknowledged data. TCP keepalive detects a dead peer only on
+            // an idle connection.
             #[cfg(target_os = "linux")]
             SockRef::from(socket).set_tcp_user_timeout(Some(2 * SILENCE))?;
         }

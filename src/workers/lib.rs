@@ -32,7 +32,8 @@ use timely::dataflow::operators::{Exchange, Input, Inspect, Probe};
 use timely::dataflow::{InputHandle, ProbeHandle};
 use timely::worker::Worker;
 
-/// A message between workers: (receiver, number of the exchange, sender, content).
+/// A message between workers, as (receiver, round, sender, content). In each round, every worker
+/// sends one message to every worker.
 type Parcel = (usize, u64, usize, ByteBuf);
 
 #[doc(hidden)]
@@ -46,7 +47,8 @@ pub struct Timely {
 struct Dataflow {
     input: InputHandle<u64, CapacityContainerBuilder<Vec<Parcel>>>,
     probe: ProbeHandle<u64>,
-    /// Received parcels. They can include some for the next exchange, from a worker that is ahead.
+    /// The received messages. Some may belong to the next round, if their sender is ahead of this
+    /// worker.
     arrived: Rc<RefCell<Vec<Parcel>>>,
     worker: Worker,
     threads: CommsGuard,
@@ -81,8 +83,8 @@ impl Timely {
         })
     }
 
-    /// Shuts down cleanly, once all workers have received everything. Without this call, the others
-    /// report this worker as lost.
+    /// Waits until all workers have received everything, and then shuts down. Without this call,
+    /// the other workers report this one as lost.
     pub fn finish(mut self) {
         let Some(Dataflow { input, mut worker, threads, .. }) = self.dataflow.take() else {
             return;
@@ -102,8 +104,8 @@ impl Timely {
     }
 }
 
-/// Leaks the dataflow, because timely's own clean-up could deadlock with workers that wait for this
-/// one. The connections close when the process exits.
+/// Leaks the dataflow on purpose. Timely's own clean-up could deadlock while other workers wait for
+/// this one. The connections close when the process exits.
 impl Drop for Timely {
     fn drop(&mut self) {
         std::mem::forget(self.dataflow.take());

@@ -19,8 +19,8 @@ const ADDRESSES: &str = "DYNAMO_WORKERS";
 pub struct Children(Vec<Child>);
 
 impl Children {
-    /// Starts workers 1 to `size - 1` with this process's arguments plus `more`, and joins them as
-    /// worker 0.
+    /// Starts workers 1 to `size - 1` as child processes, with this process's arguments plus
+    /// `more`. This process then connects to them as worker 0.
     pub fn start(size: usize, more: &[&OsStr]) -> anyhow::Result<(Timely, Children)> {
         let listeners = (0..size).map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)));
         let mut listeners = listeners.collect::<io::Result<Vec<_>>>().context("cannot listen")?;

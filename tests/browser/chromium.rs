@@ -1,6 +1,6 @@
-//! Drives a real browser over the Chrome DevTools protocol, through a pipe. The crates that do this
-//! generate the whole protocol, which takes minutes to compile; these tests need nine commands of
-//! it.
+//! Controls a real browser with the Chrome DevTools protocol, through a pipe. The tests need only
+//! nine commands. The existing crates generate code for the whole protocol, which takes minutes to
+//! compile.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -36,7 +36,7 @@ pub(crate) struct Page {
     _profile: TempDir,
 }
 
-/// How the page is shown.
+/// The browser's screen size and colour scheme.
 #[derive(Clone, Copy)]
 pub(crate) struct Look {
     pub(crate) width: u32,
@@ -58,7 +58,7 @@ impl Page {
     pub(crate) fn blank(look: Look) -> Page {
         let profile = tempfile::tempdir().unwrap();
         let binary = installed().expect("the test runs only if it is there");
-        // The browser reads commands from file 3 and answers on file 4.
+        // The browser reads commands from file descriptor 3, and answers on file descriptor 4.
         let mut command = Command::new("sh");
         command.args(["-c", r#"exec "$0" "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1"#]).arg(binary);
         command.args([
@@ -73,7 +73,7 @@ impl Page {
             "--disable-sync",
         ]);
         command.arg(format!("--user-data-dir={}", profile.path().display()));
-        // Without this, the browser does not start for root, as in many containers.
+        // The browser needs this flag to start as the user root, which is usual in containers.
         if rustix::process::getuid().is_root() {
             command.arg("--no-sandbox");
         }
@@ -89,12 +89,12 @@ impl Page {
         page
     }
 
-    /// Begins to load any address.
+    /// Starts to load `address`, and does not wait for the page.
     pub(crate) fn navigate(&mut self, address: &str) {
         self.command("Page.navigate", json!({ "url": address }));
     }
 
-    /// Changes the size and the colours.
+    /// Sets the browser's screen size and colour scheme.
     pub(crate) fn look(&mut self, look: Look) {
         let Look { width, height, is_dark } = look;
         let size = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600 });
@@ -105,7 +105,7 @@ impl Page {
         self.command("Emulation.setScrollbarsHidden", json!({ "hidden": true }));
     }
 
-    /// Cuts the network off.
+    /// Disconnects the browser from the network.
     pub(crate) fn go_offline(&mut self) {
         self.command("Network.enable", json!({}));
         let none = json!({ "offline": true, "latency": 0, "downloadThroughput": 0, "uploadThroughput": 0 });
@@ -124,13 +124,14 @@ impl Page {
         self.wait("location.hash.slice(1) === (shown ?? '')");
     }
 
-    /// Leaves the page, so that the next address loads it again.
+    /// Navigates away from the page, so that opening the next address reloads it.
     pub(crate) fn leave(&mut self) {
         self.navigate("about:blank");
         self.wait("typeof engine === 'undefined'");
     }
 
-    /// The value of an expression, which may be a promise.
+    /// Evaluates a JavaScript expression in the page. If the result is a JavaScript promise, waits
+    /// for its value.
     #[track_caller]
     pub(crate) fn value(&mut self, expression: &str) -> Value {
         let asked =
@@ -146,7 +147,7 @@ impl Page {
         value.as_str().unwrap_or_else(|| panic!("{expression} is {value}")).to_owned()
     }
 
-    /// Waits until a condition is true.
+    /// Waits until the JavaScript expression `condition` is true in the page.
     #[track_caller]
     pub(crate) fn wait(&mut self, condition: &str) {
         let deadline = Instant::now() + PATIENCE;
@@ -204,7 +205,8 @@ impl Page {
         }
     }
 
-    /// Sends a command, and waits for its answer. Events in between are skipped.
+    /// Sends a DevTools command to the browser, and waits for its answer. Ignores events that
+    /// arrive before the answer.
     #[track_caller]
     fn command(&mut self, method: &str, params: Value) -> Value {
         self.sent += 1;

@@ -74,8 +74,8 @@ pub(crate) fn actors() {
     expect_cycle(&mut page, "actor");
 }
 
-/// Opens the Explorer's start page for a scenario with a livelock, and checks that it shows the
-/// cycle. The node names must stay visible above the long diagram.
+/// Opens the Explorer's start page for a scenario with a livelock, and checks that the page shows
+/// the cycle. The node names must stay visible above the long diagram.
 fn expect_cycle(page: &mut Page, encoding: &str) {
     let explorer = Explorer::start("reap-livelock", encoding);
     explorer.show(page, explorer.link.split('#').next().unwrap());
@@ -134,7 +134,8 @@ fn line(property: &Value) -> String {
     }
 }
 
-/// The sentence above the diagram, the diagram and the list of actions all mark the violation.
+/// Asserts that the page marks the violation in three places: the sentence above the diagram, the
+/// diagram, and the list of actions.
 fn expect_violation(page: &mut Page, property: &str) {
     page.wait(&format!("inSight('#findings')?.innerText.startsWith('⚠ {property} is false here')"));
     page.wait(&format!(

@@ -13,8 +13,8 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::RwLock;
 
-/// One test measures how long the page is unresponsive. It takes this lock exclusively; the others
-/// share it.
+/// Lets one test run alone, because it measures how long the page is unresponsive. That test takes
+/// the write lock, and all others take the read lock.
 static MACHINE: RwLock<()> = RwLock::new(());
 
 fn main() {
@@ -50,7 +50,7 @@ fn main() {
     libtest_mimic::run(&arguments, trials).exit();
 }
 
-/// Whether the compiler can build for a web page.
+/// Whether the Rust compiler can build WebAssembly.
 fn has_target() -> bool {
     let mut rustc = Command::new("rustc");
     rustc.args(["--print", "target-libdir", "--target", "wasm32-unknown-unknown"]);

@@ -1,4 +1,4 @@
-//! The page as one file, without a server and without a network.
+//! Tests the offline version of the page: a single file that needs no server and no network.
 
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// Scenarios with more states are checked only if `WHOLE` is set, as in
+/// The test skips scenarios with more states than this, unless `WHOLE` is set, as in
 /// `WHOLE=1 cargo test --test browser`.
 const MOST_STATES: u64 = 2_000;
 
@@ -64,8 +64,8 @@ fn verdicts(page: &mut Page, root: &Path) {
     }
 }
 
-/// Returns the total number of unique states of both search passes. `counts` comes from a line of
-/// the golden file, such as `65/76/8 | -; no-lost-write 2`.
+/// Returns the total number of unique states in `counts`. That text is a line of expected results,
+/// such as `65/76/8 | -; no-lost-write 2`. It has counts for two searches, separated by `|`.
 fn states(counts: &str) -> u64 {
     let passes = counts.split("; ").next().unwrap_or_default().split(" | ");
     passes.filter_map(|pass| pass.split('/').next()?.parse::<u64>().ok()).sum()

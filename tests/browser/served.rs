@@ -43,8 +43,9 @@ pub(crate) fn tour() {
     tour::parts(&mut page, &served.address);
 }
 
-/// No task may block the page for 100 ms. Other programs on the machine can cause that too, so one
-/// of three attempts must pass.
+/// Tests that the page stays responsive with a large cluster: no JavaScript task may run for 100
+/// ms. Other programs on the machine can also cause delays, so it is enough if one of three
+/// attempts passes.
 pub(crate) fn large() {
     let _alone = crate::MACHINE.write();
     let served = Served::start();

@@ -3,7 +3,7 @@
 use crate::chromium::{DESKTOP, Look, PHONE, Page};
 
 /// Tests the page of guarantees: lowers R until a guarantee breaks, and opens the counterexample.
-/// Then steps through the run, branches off, and reopens the result from its link.
+/// Then steps through that run, takes a different step, and reopens the new run from its link.
 pub(crate) fn promises(page: &mut Page, address: &str) {
     page.go_to(&format!("{address}#promises?n=3&r=2&w=2&quorum=strict"));
     page.settle();
@@ -27,7 +27,7 @@ pub(crate) fn promises(page: &mut Page, address: &str) {
     run(page, address);
 }
 
-/// Plays the run that is open.
+/// Steps through the run that the page currently shows.
 fn run(page: &mut Page, address: &str) {
     let step = "document.querySelector('.controls output').textContent";
     assert!(page.text(step).starts_with("step 0 of "));
@@ -145,7 +145,8 @@ pub(crate) fn cluster(page: &mut Page, address: &str, nodes_are: &str) {
     page.wait("document.querySelector('[data-live=cluster]')");
 }
 
-/// Shows the details of a node, presses a button there, and waits until the node is in this state.
+/// Selects `node` in the page, presses `button` in its details, and waits until the page shows the
+/// node in `state`.
 fn change(page: &mut Page, node: usize, button: &str, state: &str) {
     page.click(&format!("[data-node='{node}']"), "");
     page.wait(&format!(
@@ -157,7 +158,8 @@ fn change(page: &mut Page, node: usize, button: &str, state: &str) {
     ));
 }
 
-/// Two blind writes of one key become siblings, which the reader merges by hand.
+/// Writes one key twice without a context, which creates siblings. Then merges the siblings in the
+/// page, as a user would.
 fn siblings(page: &mut Page) {
     for value in ["apples", "pears"] {
         page.fill("value", value);
@@ -180,7 +182,7 @@ fn siblings(page: &mut Page) {
 /// page.
 const AXE: &str = include_str!("axe.min.js");
 
-/// Checks what the page shows now with axe-core.
+/// Checks the accessibility of the current page with the tool axe-core.
 fn is_accessible(page: &mut Page, part: &str) {
     let found = page.text(
         "axe.run(document, { resultTypes: ['violations'] }).then((result) => result.violations.map((one) => \

@@ -110,9 +110,9 @@ fn readme_and_architecture_are_short() {
     }
 }
 
-/// Checks the counts that `docs/check.md` shows for the suite. Running the suite would take a
-/// minute, so the test counts the expected verdicts in the scenario files. Other tests check those
-/// verdicts.
+/// Checks the numbers of verdicts that `docs/check.md` shows for the default suite. Running the
+/// suite would take a minute, so the test counts the expected verdicts in the scenario files. Other
+/// tests check that those verdicts are right.
 #[test]
 fn the_manual_counts_the_suite() {
     let page = fs::read_to_string(root().join("docs/check.md")).unwrap();
@@ -206,7 +206,8 @@ fn every_key_of_a_scenario_is_explained() {
     assert!(keys.is_empty(), "docs/scenarios.md does not explain {keys:?}");
 }
 
-/// Checks links of the form `[text](target)`, and paths in backquotes: `path`, `path:name`.
+/// Checks that the targets of Markdown links exist. Also checks references in backquotes, of the
+/// form `path` or `path:name`.
 #[test]
 fn links_and_places_exist() {
     let read = |name: &str| (name.to_owned(), fs::read_to_string(root().join(name)).unwrap());

@@ -1,8 +1,9 @@
-//! Parses the blocks of a page, and compares the output of commands with them.
+//! Parses the code blocks of a documentation page, and compares them with the real output of their
+//! commands.
 
-/// A fenced block of a page.
+/// A fenced code block of a Markdown page.
 pub struct Block<'a> {
-    /// The line of its opening fence.
+    /// The line number of the block's opening fence.
     pub line: usize,
     pub language: &'a str,
     /// The HTML comments directly before the block.
@@ -35,7 +36,8 @@ pub fn blocks(page: &str) -> Vec<Block<'_>> {
 }
 
 impl<'a> Block<'a> {
-    /// The rest of the first comment that begins with `name`.
+    /// Finds the block's first HTML comment that begins with `name`, and returns the text after
+    /// `name`.
     pub fn mark(&self, name: &str) -> Option<&'a str> {
         self.marks.iter().find_map(|mark| mark.strip_prefix(name))
     }
@@ -71,7 +73,7 @@ impl Shown<'_> {
     }
 }
 
-/// Whether `lines` match what a page shows.
+/// Whether the real output `lines` matches the lines `shown` in the documentation.
 pub fn shows(shown: &[&str], lines: &[&str]) -> bool {
     match shown.split_first() {
         None => lines.is_empty(),
@@ -90,7 +92,8 @@ fn fits(pattern: &str, line: &str) -> bool {
     (0..=tail.len()).any(|at| tail.get(at..).is_some_and(|tail| fits(rest, tail)))
 }
 
-/// Replaces every number by `0`, and shortens every gap and rule of a table to one character.
+/// Replaces every number in `text` by `0`. Also shortens each run of spaces or of table border
+/// characters to one character, because column widths depend on the numbers.
 pub fn without_numbers(text: &str) -> String {
     let mut out = String::new();
     let mut chars = text.chars().peekable();

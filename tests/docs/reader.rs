@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// The environment of one page: a folder, a shell on a terminal, and commands in the background.
+/// The environment in which the commands of one documentation page run: a folder, a shell on a
+/// terminal, and the background commands.
 pub struct Reader {
     all: tempfile::TempDir,
     /// The first of ten free ports.
@@ -32,7 +33,8 @@ impl Reader {
         let all = tempfile::tempdir().unwrap();
         fs::create_dir(all.path().join("folder")).unwrap();
         let port = ten_free_ports();
-        // `dynamo get` prints readable values only on a terminal.
+        // Run the shell on a terminal, because `dynamo get` formats its output for people only
+        // there.
         let (terminal, inside) = terminal();
         let errors = all.path().join("errors");
         let mut shell = command("sh", all.path(), port);
@@ -82,8 +84,8 @@ impl Reader {
     fn run(&mut self, command: &str, is_right: impl Fn(&str) -> bool) -> Result<(), String> {
         let mut command =
             command.replace("dynamo cluster", &format!("dynamo cluster --port {}", self.port));
-        // The commands in the background are not jobs of the shell, so translate `%1`, `%2` and so
-        // on here.
+        // Replace the job numbers `%1`, `%2` and so on by process ids. The shell cannot do that,
+        // because the test starts the background commands itself.
         for (job, child) in (1..).zip(&self.running) {
             command = command.replace(&format!("%{job}"), &child.id().to_string());
         }
@@ -143,7 +145,7 @@ fn command(program: &str, all: &Path, port: u16) -> Command {
     command
 }
 
-/// The two sides of a new terminal.
+/// Opens a pseudo-terminal, and returns its master and its slave side.
 fn terminal() -> (File, File) {
     let outer = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap();
     grantpt(&outer).unwrap();

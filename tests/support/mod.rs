@@ -37,7 +37,7 @@ pub struct Cluster {
     processes: Vec<Option<NodeProcess>>,
     folder: tempfile::TempDir,
     pub configs: Vec<NodeConfig>,
-    /// The program with which the next node starts.
+    /// The executable that is used when a node is started or restarted.
     pub program: PathBuf,
 }
 
@@ -52,14 +52,15 @@ impl Cluster {
         Cluster::start_plan(&Plan { nodes, cluster: settings, ..Plan::default() })
     }
 
-    /// Starts a new cluster as planned, but on free ports.
+    /// Starts a new cluster with the settings in `plan`, but on free ports.
     pub fn start_plan(plan: &Plan) -> Cluster {
         Cluster::start_changed(plan, &|_| ())
     }
 
     /// Starts a new cluster, after `change` has edited its configurations or its program.
     pub fn start_changed(plan: &Plan, change: &dyn Fn(&mut Cluster)) -> Cluster {
-        // Another process may take a port before the node does. Then try other ports.
+        // Retry with other ports if the start fails. Another process may take a free port before
+        // the node binds it.
         (0..10).find_map(|_| Cluster::try_start(plan, change)).expect("free ports")
     }
 
@@ -90,7 +91,7 @@ impl Cluster {
         (0..self.configs.len()).map(|node| self.address(node)).collect()
     }
 
-    /// A client that only asks `node`.
+    /// Returns a client that sends all its requests to `node`.
     pub fn client(&self, node: usize) -> Client {
         let client = Client::connect(&[self.address(node)]).unwrap();
         self.secrets().iter().fold(client, Client::with_secrets)
@@ -100,7 +101,8 @@ impl Cluster {
         self.configs[0].read_secrets().unwrap()
     }
 
-    /// Gives secrets to nodes that have not started yet.
+    /// Configures secrets, so that the nodes encrypt and authenticate their datagrams. Call this
+    /// before the nodes start.
     pub fn seal(&mut self) {
         self.succeeds("secrets .");
         let file = self.folder().join("member.secrets");
@@ -213,7 +215,7 @@ impl Cluster {
         *members.unwrap()
     }
 
-    /// Whether all of `nodes` use layout `version` and have finished the change.
+    /// Whether all of `nodes` have finished the membership change to layout `version`.
     pub fn are_in_layout(&self, nodes: &[usize], version: u64) -> bool {
         let all: Vec<Members> = nodes.iter().map(|node| self.members(*node)).collect();
         let digests: BTreeSet<_> = all.iter().map(|m| m.membership.digest()).collect();

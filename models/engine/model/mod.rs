@@ -1,8 +1,9 @@
 //! Searches of any [`stateright::Model`].
 //!
 //! One pass over the model's states checks up to 64 `always` and `sometimes` properties. Each
-//! `eventually` property needs a pass of its own. In that pass, a run ends as soon as the condition
-//! holds (`model/space.rs`). So any remaining cycle or dead end refutes the property.
+//! `eventually` property needs a pass of its own. That pass does not continue from states that meet
+//! the condition (`model/space.rs`). A cycle or dead end among the other states is a run that never
+//! meets the condition, so it refutes the property.
 
 mod report;
 mod space;
@@ -18,8 +19,8 @@ use space::{CROSSED_BOUNDARY, ModelSpace, Step};
 use stateright::{Expectation, Model};
 use std::hash::Hash;
 
-/// The engine's property for checking one Stateright `eventually` property. Each such property gets
-/// its own search, so the number is always 0.
+/// The engine's representation of a Stateright `eventually` property. Its number is always 0,
+/// because each `eventually` property is checked alone, in a separate search.
 const LIVENESS: Property = Property::new(0, PropertyKind::Liveness);
 
 /// A Stateright model with all its properties: see [`Search::model`].
@@ -77,7 +78,8 @@ where
             (0..all.len()).partition(|&place| all[place].expectation == Expectation::Eventually);
         let mut findings = Vec::from_iter(all.iter().map(Finding::undecided));
         let mut report = Report::empty();
-        // The first pass counts the states, so it is needed even without properties.
+        // Search at least once even if there is no such property, because this search counts the
+        // states.
         for places in others.chunks(MOST_PROPERTIES).chain(others.is_empty().then_some(&[][..])) {
             let checked = Vec::from_iter(places.iter().map(|&place| all[place].clone()));
             let name = format!(" {:?}", Vec::from_iter(checked.iter().map(|it| it.name)));

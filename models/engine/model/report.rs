@@ -11,8 +11,8 @@ use std::hash::Hash;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Report<State, Action> {
-    /// The counts of the search for `always` and `sometimes`. `unique` is Stateright's
-    /// `unique_state_count`, and `generated` its `state_count`.
+    /// The state counts of the search that checks the `always` and `sometimes` properties. `unique`
+    /// equals Stateright's `unique_state_count`, and `generated` equals its `state_count`.
     pub progress: Progress,
     /// Why the search for `always` and `sometimes` properties stopped early, if it did.
     pub stopped: Option<Stopped>,
@@ -32,7 +32,8 @@ pub struct Finding<State, Action> {
     pub expectation: Expectation,
     /// The verdict.
     pub verdict: Verdict,
-    /// The counterexample of an `always` or an `eventually`, or the example of a `sometimes`.
+    /// The run that supports the verdict: a counterexample to an `always` or `eventually` property,
+    /// or an example for a `sometimes` property.
     pub path: Option<Path<State, Action>>,
     /// Set if the counterexample of an `eventually` property ends in a cycle. The value is the
     /// number of actions before the cycle starts.
@@ -42,9 +43,11 @@ pub struct Finding<State, Action> {
 /// The verdict on a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The property holds. For a `sometimes`: some state meets the condition.
+    /// The property holds. For a `sometimes` property, this means that some state meets the
+    /// condition.
     Holds,
-    /// The property is violated. For a `sometimes`: no state meets the condition.
+    /// The property is violated. For a `sometimes` property, this means that no state meets the
+    /// condition.
     Refuted,
     /// The search could not decide the property. The text gives the reason.
     Inconclusive(&'static str),
@@ -61,7 +64,8 @@ impl<State, Action> Report<State, Action> {
         self.findings.iter().find(|finding| finding.name == name)
     }
 
-    /// Keeps the counts of the pass that has seen the most states.
+    /// Copies the counts of `found` into this report, unless an earlier search generated more
+    /// states.
     pub(super) fn count<A>(&mut self, found: &Exploration<A>) {
         if found.progress.generated >= self.progress.generated {
             (self.progress, self.stopped) = (found.progress, found.stopped);

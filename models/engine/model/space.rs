@@ -26,8 +26,9 @@ pub struct ModelSpace<'a, M: Model> {
 pub enum Node<S> {
     Root,
     State(S),
-    /// Stands for all states beyond the model's boundary, for `eventually` only. It counts as a
-    /// goal state: a run that the boundary cuts short is not a counterexample.
+    /// Represents all states outside `Model::within_boundary`. It is used only to check
+    /// `eventually` properties. It counts as a goal state, because a run that leaves the boundary
+    /// is not a counterexample.
     Outside,
 }
 
@@ -65,7 +66,8 @@ where
     M::State: Clone + Hash + PartialEq + Send + Sync,
     M::Action: Clone + PartialEq,
 {
-    /// The steps that the model lists for a state. Its `next_state` may still reject some of them.
+    /// Returns the steps that the model lists for a state. The model's `next_state` may still
+    /// reject some of these steps.
     fn offered(&self, node: &Node<M::State>) -> Vec<Step<M::Action>> {
         match node {
             Node::Root => (0..self.initial.len()).map(Step::Start).collect(),
@@ -78,7 +80,8 @@ where
         }
     }
 
-    /// The state after a step; `None` if the model rejects the step or its result.
+    /// Returns the state after a step, or `None` if the model rejects the step or the resulting
+    /// state.
     fn after(
         &self,
         node: &Node<M::State>,
@@ -168,8 +171,8 @@ where
         discovered.map(|(number, _)| Property::invariant(number)).collect()
     }
 
-    /// With weak fairness, each action is its own fairness duty. Otherwise all actions share one
-    /// duty, which only requires that a run continues while any action is enabled.
+    /// With weak fairness, each action has its own fairness constraint (duty). Otherwise all
+    /// actions share one constraint: a run must continue while any action is enabled.
     fn duty(&self, _: &Self::State, step: &Self::Action) -> Option<Duty> {
         Some(Duty::Recurring(match (step, self.fairness) {
             (Step::Take(action), Some(name)) => name(action),

@@ -16,8 +16,9 @@ use crate::{Goal, Marks, Space};
 use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow::{Break, Continue};
 
-/// The next layer to examine, and the direction. Both directions are needed, because steps lead to
-/// deeper and to shallower states.
+/// The position of the reachability check: the breadth-first layer to examine next, and the
+/// direction. The check goes both up and down, because steps lead to deeper and to shallower
+/// states.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Sweep {
     depth: usize,
@@ -40,9 +41,9 @@ impl Sweep {
     }
 }
 
-/// Takes one step of the reachability check: examines the next breadth-first layer in which more
-/// states may now be known to reach the goal. Ends the search if there is no such layer. If the
-/// step is interrupted, `ledger` stays unchanged.
+/// Examines one breadth-first layer for states that can reach the goal. Layers whose result cannot
+/// have changed are skipped, and the search ends when no layer is left. If this call is
+/// interrupted, `ledger` stays unchanged.
 pub(super) fn level<S: Space>(
     space: &S,
     worker: &mut Worker,
@@ -71,7 +72,7 @@ pub(super) fn level<S: Space>(
 }
 
 /// Finds the states at `depth` that are goal states, or have a successor that is known to reach the
-/// goal. Returns one flag for each state in each of this worker's chunks.
+/// goal. Returns one flag for each state that this worker stores, grouped by chunk.
 fn ask_for_successors<S: Space>(
     space: &S,
     worker: &mut Worker,
@@ -138,8 +139,8 @@ fn move_to_a_run<S: Space>(
     Ok(())
 }
 
-/// Ends the reachability check. Any state that is still in a layer cannot reach the goal. The first
-/// such state becomes the counterexample.
+/// Ends the reachability check. The check has removed every state that can reach the goal, so the
+/// remaining states cannot. The first remaining state becomes the counterexample.
 fn finish(worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
     if let Some(depth) = ledger.layers.iter().position(|layer| layer.states > 0) {
         let (layer, mut first) = (&ledger.layers[depth], None::<Path>);

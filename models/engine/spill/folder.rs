@@ -1,6 +1,6 @@
 //! Manages the files of one worker: data files (`segments.rs`), and the checkpoints (`ledger.rs`)
-//! that refer to them. Each combination of search, worker and team size has its own folder. So
-//! workers can use either one shared file system or separate ones.
+//! that refer to them. Each combination of search, worker and number of workers has its own folder.
+//! Workers therefore never use the same file, even on a shared file system.
 
 use super::SpillError;
 use super::ledger::Ledger;
@@ -25,10 +25,10 @@ pub struct Spill {
 pub(super) struct Sizes {
     /// The least time between two checkpoints.
     pub(super) pause: Duration,
-    /// The maximum size of a segment list in memory. A larger list is written to a file.
+    /// A list of data segments stays in memory up to this size. A larger list is written to a file.
     pub(super) in_memory_bytes: u64,
-    /// The memory limit for the fingerprints that wait for the duplicate check. Beyond it, they are
-    /// written to disk.
+    /// The memory limit for state fingerprints that wait to be compared with those of visited
+    /// states. Further fingerprints wait on disk.
     pub(super) inbox_bytes: u64,
     pub(super) chunk_states: u64,
     /// The number of fingerprint look-ups that a worker does between two checks of the search's
@@ -59,8 +59,8 @@ impl Spill {
         Spill { folder: folder.into(), key: key.into(), sizes: USUAL }
     }
 
-    /// For tests: makes a small search behave like a large one, with many chunks, real files, and a
-    /// checkpoint after each level.
+    /// For tests: makes a small search behave like a large one. It splits the states into many
+    /// chunks, uses real files, and writes a checkpoint after each breadth-first level.
     #[doc(hidden)]
     #[must_use]
     pub fn eager(self) -> Spill {
@@ -91,7 +91,7 @@ impl Folder {
         let lock = lock.map_err(io("write in", &spill.folder))?;
         match lock.try_lock() {
             Err(TryLockError::WouldBlock) => Err(SpillError::Taken(path)),
-            // Continue on other errors: some cluster file systems do not support locks.
+            // Ignore other locking errors, because some cluster file systems do not support locks.
             _ => Ok(Folder { path, sizes: spill.sizes, _lock: lock }),
         }
     }
@@ -107,8 +107,8 @@ impl Folder {
         names.map_err(io("read", &self.path))
     }
 
-    /// Lists the checkpoints in this folder. Each is identified by the number of levels that the
-    /// search had completed.
+    /// Lists the checkpoints in this folder. Each is identified by the number of breadth-first
+    /// levels that the search had completed.
     pub(super) fn checkpoints(&self) -> Result<Vec<u32>, SpillError> {
         let levels = |name: &String| name.strip_prefix(LEDGER)?.parse().ok();
         Ok(self.names()?.iter().filter_map(levels).collect())

@@ -1,5 +1,5 @@
-//! One level of the search on disk: evaluates and expands the states of one depth, and writes those
-//! of the next.
+//! Processes one breadth-first level of the search on disk. It checks the states of one depth,
+//! computes their successors, and writes the new ones to disk.
 
 use super::backward::Sweep;
 use super::ledger::{Counts, Findings, Layer, Ledger, Phase};
@@ -20,8 +20,8 @@ pub(super) struct Explorer<'a, S> {
     survey: Survey,
 }
 
-/// How many steps a worker collects before it filters them through the cache [`Recent`]. The filter
-/// drops each step whose successor the worker has recently seen.
+/// A worker collects this many steps before it looks up their target states in the cache
+/// [`Recent`]. It drops each step whose target it has seen recently.
 const STEPS_AT_A_TIME: usize = 256;
 
 /// The violations and counts from expanding one chunk of states.
@@ -31,8 +31,8 @@ struct ChunkResult {
     agreed: u64,
     agreed_on_something: u64,
     known: u64,
-    /// The states whose steps set a coverage flag for the first time in this chunk. Each entry
-    /// holds the flags so far, and the state's path.
+    /// One entry for each state of this chunk whose steps set a new coverage flag. An entry has all
+    /// flags set so far, and the path to the state.
     marks: Vec<(Marks, Path)>,
     refuted: Vec<(Property, Path)>,
     diverging: Option<Path>,
@@ -48,7 +48,8 @@ struct Level<'a> {
     last: Option<&'a [u16]>,
 }
 
-/// For each of this worker's chunks, the steps that were the first to reach a new state.
+/// For each chunk of states that this worker has expanded, the steps that were the first to reach a
+/// new state.
 type Winners = Vec<Vec<u32>>;
 
 impl<'a, S: Space> Explorer<'a, S> {
@@ -56,8 +57,8 @@ impl<'a, S: Space> Explorer<'a, S> {
         Explorer { space, known, recent: Recent::default(), survey: Survey::default() }
     }
 
-    /// Starts the search: writes the first layer of paths and the first file of fingerprints. Both
-    /// hold only the initial state.
+    /// Starts the search on disk by storing the initial state: its (empty) path, and its
+    /// fingerprint.
     pub(super) fn start(&self, worker: &mut Worker, ledger: &mut Ledger) -> Result<(), Halt> {
         let mut inbox = Inbox::new(worker, ledger.name("visited"));
         let (mut outbox, mut chunk) = (Outbox::new(worker.team.size()), Chunk::default());
@@ -76,8 +77,9 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// Expands the newest layer of states. `findings` is updated during the work. `ledger` is
-    /// updated only when the whole level is complete, so that it stays a valid checkpoint.
+    /// Computes the next breadth-first layer of states. `findings` changes during the work.
+    /// `ledger` changes only when the layer is complete, so that it is always valid as a
+    /// checkpoint.
     pub(super) fn level(
         &mut self,
         worker: &mut Worker,
@@ -93,7 +95,8 @@ impl<'a, S: Space> Explorer<'a, S> {
             ledger.finish(false);
             return Ok(());
         };
-        // Check the state limit here, where every counted state has also been evaluated.
+        // Check the state limit at this point, because the properties of all counted states have
+        // now been checked.
         worker.heed(worker.limits)?;
         let (run, winners) = sift(worker, ledger, depth, inbox, &mut counts)?;
         let next =
@@ -122,10 +125,10 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// Recounts the states after every property is refuted, so that the counts equal those of the
-    /// in-memory search. The in-memory search stops at the state whose steps find the last
-    /// violation or wanted coverage flag. The search on disk has already gone further. So this
-    /// function expands that state's level again, and stops at that state.
+    /// Corrects the state counts after every property is refuted, so that they equal those of the
+    /// search in memory. That search stops at the state whose steps find the last violation or the
+    /// last wanted coverage flag. The search on disk stops later. This function therefore repeats
+    /// that breadth-first level, up to that state.
     fn count_up_to_the_end(
         &mut self,
         worker: &mut Worker,
@@ -148,9 +151,10 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(counts)
     }
 
-    /// Phase 1 of a level: evaluates and expands the states, and sends each successor's fingerprint
-    /// to the worker that owns it. Returns the fingerprints that this worker received. Returns
-    /// `None` if every property is refuted before the level is finished.
+    /// Phase 1 of a breadth-first level: checks the states and computes their successors. Sends
+    /// each successor's fingerprint to the worker that is responsible for it, and returns the
+    /// fingerprints that this worker received. Returns `None` if every property is refuted before
+    /// the level ends.
     fn expand(
         &mut self,
         worker: &mut Worker,
@@ -232,8 +236,8 @@ impl<'a, S: Space> Explorer<'a, S> {
 }
 
 impl ChunkResult {
-    /// Adds a chunk's results to the totals. Call it in chunk order, so that the first violation is
-    /// the same as in the in-memory search.
+    /// Adds the results for one chunk of states to the totals. Call it in the order of the chunks,
+    /// so that the first violation is the same as in the search in memory.
     fn add_to(
         self,
         counts: &mut Counts,
@@ -265,8 +269,8 @@ impl ChunkResult {
     }
 }
 
-/// Phase 2 of a level: drops the successors that were visited before, and counts the new states.
-/// Returns the fingerprints of the new states, and the steps that found them.
+/// Phase 2 of a breadth-first level: drops the successors that were visited before, and counts the
+/// new states. Returns the fingerprints of the new states, and the steps that found them.
 fn sift(
     worker: &mut Worker,
     ledger: &Ledger,
@@ -284,8 +288,9 @@ fn sift(
     Ok((run, winners))
 }
 
-/// Phase 3 of a level: each worker builds the paths of the new states that it found first, and
-/// sends them to the workers that own their chunks.
+/// Phase 3 of a breadth-first level: stores the new states for the next level. Each worker builds
+/// the paths to the states that it found first, and sends each path to the worker that will store
+/// it.
 fn next_layer(
     worker: &mut Worker,
     ledger: &Ledger,

@@ -1,5 +1,5 @@
-//! A worker's progress between two levels of the search: everything that a checkpoint needs. All
-//! workers hold the same ledger, except for the references to their own data (`SegmentList`).
+//! The progress of a worker between two breadth-first levels: everything that a checkpoint needs.
+//! It is equal on all workers, except for the references to each worker's own data (`SegmentList`).
 
 use super::backward::Sweep;
 use super::owner::BUCKET_BITS;
@@ -16,11 +16,12 @@ pub(super) struct Ledger {
     /// number.
     pub(super) levels: u32,
     pub(super) phase: Phase,
-    /// The states at each depth. The paths of layers that are no longer needed are dropped.
+    /// The states at each depth, stored as paths from the initial state. A layer's paths are
+    /// dropped when the search no longer needs them.
     pub(super) layers: Vec<Layer>,
-    /// The fingerprints that this worker owns. Each list (a *run*) has one segment for each hash
-    /// bucket. In the forward phase, there is one run for the states of each depth. In the backward
-    /// phase, the runs hold the states that are known to reach the goal.
+    /// The state fingerprints that this worker is responsible for, as lists with one segment for
+    /// each hash bucket. While the search explores, there is one list for each depth. During the
+    /// reachability check, the lists contain the states that are known to reach the goal.
     pub(super) runs: Vec<SegmentList>,
     pub(super) counts: Counts,
     pub(super) findings: Findings,
@@ -33,7 +34,7 @@ pub(super) enum Phase {
     Start,
     Forward,
     Backward(Sweep),
-    /// The search has ended: the space is exhausted, or every property is refuted.
+    /// The search has ended: it has visited all states, or has refuted every property.
     Done {
         is_exhausted: bool,
     },
@@ -43,15 +44,15 @@ pub(super) enum Phase {
 pub(super) struct Layer {
     /// The number of states in the layer, over all workers.
     pub(super) states: u64,
-    /// The number of chunks of states that each worker holds for this layer; some may be empty.
-    /// Chunks are assigned round-robin: with `size` workers, worker `c % size` stores chunk `c` as
-    /// its segment `c / size`.
+    /// The number of chunks (groups of states) that each worker stores for this layer. Some chunks
+    /// may be empty. With `size` workers, worker `c % size` stores chunk `c` as its segment
+    /// `c / size`.
     pub(super) rounds: usize,
     pub(super) paths: SegmentList,
     /// The search's counts before any state of this layer was expanded.
     pub(super) before: Counts,
-    /// Used by the reachability check (`backward.rs`): the value of [`Ledger::undecided`] when this
-    /// layer was last examined. The check skips the layer until that value changes.
+    /// The value of [`Ledger::undecided`] when the reachability check (`backward.rs`) last examined
+    /// this layer. While that value is unchanged, the check skips the layer.
     pub(super) examined_at: Option<u64>,
 }
 
@@ -62,7 +63,7 @@ pub(super) struct Counts {
     pub(super) depth: u32,
     pub(super) agreed: u64,
     pub(super) agreed_on_something: u64,
-    /// The largest size of any worker's nested-search cache (`known.rs`).
+    /// The size of the largest cache of look-ahead searches (`known.rs`) among all workers.
     pub(super) known: u64,
 }
 
@@ -75,7 +76,7 @@ pub(super) struct Findings {
     /// The first state found on a cycle that violates liveness. The violation is reported only
     /// after all states are visited, as in the in-memory search.
     pub(super) diverging: Option<Path>,
-    /// The path of the state whose steps set the last missing coverage flag of `Space::wanted`.
+    /// The path to the state at which the search had seen all coverage flags in `Space::wanted`.
     pub(super) marked_at: Path,
 }
 

@@ -42,8 +42,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{io, thread};
 
-/// The maximum number of workers. It equals the number of hash buckets for fingerprints, because
-/// each worker must own at least one bucket.
+/// The maximum number of workers. State fingerprints are divided into this many hash buckets, and
+/// each worker needs at least one bucket.
 pub const MOST_WORKERS: usize = owner::BUCKETS;
 
 /// Why a search on disk failed.
@@ -82,7 +82,7 @@ pub enum SpillError {
     TooManyActions,
 }
 
-/// Why the search could not finish a level: it was stopped, or it failed.
+/// Why the search could not finish a breadth-first level: it was stopped, or it failed.
 enum Halt {
     Stopped(Stopped),
     Failed(SpillError),
@@ -94,7 +94,7 @@ impl From<SpillError> for Halt {
     }
 }
 
-/// Runs a worker on each thread.
+/// Runs the search on disk in this process, with one worker on each thread.
 pub(crate) fn explore_in_threads<S: Space>(
     space: &S,
     asked: &[Property],
@@ -121,7 +121,7 @@ pub(crate) fn explore_in_threads<S: Space>(
     })
 }
 
-/// Runs one worker.
+/// Runs one worker of a distributed search. The worker reaches the others through `team`.
 pub(crate) fn explore_in_team<S: Space>(
     space: &S,
     asked: &[Property],
@@ -139,8 +139,8 @@ pub(crate) fn explore_in_team<S: Space>(
     known.keep_to(limits, began);
     let mut explorer = forward::Explorer::new(space, known);
     let (earlier, mut kept) = (ledger.elapsed, began);
-    // Keep a separate copy of the violations found. Violations from an unfinished level are
-    // reported, but must not be saved in the checkpoint.
+    // Collect violations in a copy. A violation from an unfinished breadth-first level is reported,
+    // but must not enter the checkpoint.
     let mut findings = ledger.findings.clone();
     let stopped = loop {
         worker.progress = ledger.progress(space.bytes());
@@ -197,7 +197,7 @@ fn exploration<S: Space>(
     }
 }
 
-/// One member of the team, with its files.
+/// One worker of a search on disk, with its files and its connection to the other workers.
 struct Worker<'a> {
     team: &'a mut dyn Team,
     folder: Folder,
@@ -234,8 +234,8 @@ impl Worker<'_> {
         self.swap(&vec![mine; self.team.size()])
     }
 
-    /// Checks the time and memory limits, and interrupts. If any worker must stop, all stop. The
-    /// state limit is not checked here.
+    /// Checks whether the search has hit its time or memory limit, or was interrupted. If any
+    /// worker must stop, all workers stop. The state limit is not checked here.
     fn heed_limits(&mut self) -> Result<(), Halt> {
         self.heed(Limits { states: None, ..self.limits })
     }
@@ -252,9 +252,9 @@ impl Worker<'_> {
 
     /// Loads the newest checkpoint that all workers have, or starts a new search.
     ///
-    /// A new search writes a checkpoint at once. So if only some workers have a checkpoint with
-    /// progress, the others have lost their folders. The call then fails, so that the progress is
-    /// not discarded.
+    /// Every worker writes its first checkpoint when a search starts. If a worker has none while
+    /// others have saved progress, that worker has lost its folder. This function then fails,
+    /// because a new search would discard the progress.
     fn resume(&mut self, spill: &Spill, asked: &[Property]) -> Result<Ledger, SpillError> {
         let all = self.gather(&(spill.key.clone(), self.folder.checkpoints()?))?;
         if let Some(stranger) = all.iter().position(|(key, _)| *key != spill.key) {

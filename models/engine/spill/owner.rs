@@ -13,17 +13,17 @@ use super::{Halt, SpillError, Worker};
 use crate::KINDS;
 use hashbrown::HashTable;
 
-/// The number of fingerprint bits that select the hash bucket. These bits come in addition to the
-/// 64 bits that are stored. They take no space on disk, because the bucket implies them.
+/// This many bits of a state's fingerprint select its hash bucket. They are not among the 64 bits
+/// that are stored on disk, because all fingerprints in a bucket share them.
 pub(super) const BUCKET_BITS: u8 = 10;
 pub(super) const BUCKETS: usize = 1 << BUCKET_BITS;
 
-/// Identifies one step (a state and an action) within a level of the search. Tickets sort in the
+/// Identifies one step (a state and an action) within one breadth-first level. Tickets sort in the
 /// order in which the in-memory search takes the steps: by state, then by action.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
-/// The maximum number of steps in a chunk.
+/// The maximum number of steps from all states of one chunk (a group of states).
 const STEPS: u64 = CHUNK * MOST_ACTIONS as u64;
 
 impl Ticket {
@@ -37,8 +37,8 @@ impl Ticket {
         (self.0 / KINDS as u64 / STEPS) as usize
     }
 
-    /// The number of this step within its chunk. [`place_and_action`] splits it into the state's
-    /// index and the action's index.
+    /// The number of this step among the steps of its chunk of states. [`place_and_action`] splits
+    /// the number into the state's index and the action's index.
     pub(super) fn step(self) -> u32 {
         (self.0 / KINDS as u64 % STEPS) as u32
     }
@@ -52,9 +52,9 @@ pub(super) fn place_and_action(step: u32) -> (usize, u16) {
     (step as usize / MOST_ACTIONS, (step as usize % MOST_ACTIONS) as u16)
 }
 
-/// A request to look up a fingerprint. The first 8 bytes are the fingerprint's lower 64 bits. The
-/// last 8 bytes hold the `Ticket` of the step that asks, and the index of the hash bucket at the
-/// receiving worker.
+/// A request to another worker to look up a state's fingerprint. The first 8 bytes are the
+/// fingerprint's lower 64 bits. The last 8 bytes identify the step that led to the state
+/// (`Ticket`), and the hash bucket at the receiving worker.
 type Query = [u8; 16];
 
 fn parts(query: &Query) -> (u64, Ticket, usize) {
@@ -81,9 +81,9 @@ impl Outbox {
     }
 }
 
-/// A direct-mapped cache of the fingerprints that this worker has recently sent for a duplicate
-/// check. Sending a fingerprint again is useless, because only the earliest step to a state counts.
-/// The cache saves about half of all queries.
+/// A direct-mapped cache of the state fingerprints that this worker has recently sent for a
+/// duplicate check. A cached fingerprint is not sent again, because the search needs only the first
+/// step to each state. The cache saves about half of all look-ups.
 pub(super) struct Recent(Vec<u64>);
 
 /// The number of slots in the cache `Recent`. It is a multiple of the number of buckets, so that
@@ -114,8 +114,8 @@ impl Default for Recent {
     }
 }
 
-/// Which answers a worker sends after it has looked up fingerprints. An answer is the `Ticket` of
-/// the step that asked.
+/// Selects which look-ups of state fingerprints a worker answers. An answer is the `Ticket` that
+/// identifies the step which led to the state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reply {
     /// For each new fingerprint, answer only the first step that led to it.
@@ -125,8 +125,8 @@ pub(super) enum Reply {
     Never,
 }
 
-/// The fingerprint look-ups that one worker has received during a level. They are grouped by hash
-/// bucket, and ordered by ticket within each bucket.
+/// The requests to look up state fingerprints that one worker has received during a breadth-first
+/// level. They are grouped by hash bucket. Within a bucket, they are in the order of their steps.
 pub(super) struct Inbox {
     name: String,
     spilled: Vec<SegmentList>,
@@ -142,7 +142,8 @@ impl Inbox {
         Inbox { name, spilled: Vec::new(), buckets, in_memory: 0, all: 0 }
     }
 
-    /// Sends this worker's queries of a round, and receives those addressed to it.
+    /// Sends the look-up requests in `outbox` to the other workers, and receives their requests for
+    /// this worker.
     pub(super) fn swap(&mut self, worker: &mut Worker, outbox: Outbox) -> Result<(), SpillError> {
         for parcel in worker.exchange(outbox.0)? {
             let queries: &[Query] = parcel.as_chunks().0;
@@ -162,9 +163,9 @@ impl Inbox {
         Ok(())
     }
 
-    /// Looks up all received fingerprints in `runs`, the stored lists of known fingerprints. Sends
-    /// the answers that `reply` selects to the workers that asked. Calls `hear` with each answer
-    /// that this worker receives. Returns the list of new fingerprints.
+    /// Looks up all received state fingerprints in `runs`, the stored lists of known fingerprints,
+    /// and returns the new ones. Also sends answers to the workers that asked; `reply` selects
+    /// which answers. Calls `hear` with each answer that this worker receives.
     pub(super) fn answer(
         mut self,
         worker: &mut Worker,

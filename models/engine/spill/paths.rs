@@ -1,5 +1,6 @@
-//! Stores states as paths from the initial state. Sorted paths share long prefixes, so a state
-//! takes about three bytes, and about two steps rebuild it from the previous one.
+//! Stores states as paths from the initial state. The paths are sorted, and neighbours share long
+//! prefixes. A state therefore needs about three bytes, and can be rebuilt from the previous state
+//! in about two steps.
 
 use super::SpillError;
 use super::folder::Folder;
@@ -14,11 +15,12 @@ pub(super) type Path = Vec<u16>;
 
 pub(super) const MOST_ACTIONS: usize = 1 << 10;
 
-/// The maximum number of states in a chunk.
+/// The maximum number of states in a chunk. A chunk is the unit in which workers store and expand
+/// states.
 pub(super) const CHUNK: u64 = 1 << 16;
 
-/// Prefix-compressed paths of equal length. Each is stored as the length of the prefix that it
-/// shares with the previous path, then its remaining steps.
+/// A list of paths of equal length, with prefix compression. For each path it stores the length of
+/// the prefix shared with the previous path, and then the remaining steps.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Chunk {
     words: Vec<u16>,
@@ -33,8 +35,8 @@ impl Chunk {
         round: usize,
     ) -> Result<Chunk, SpillError> {
         let mut buffer = Vec::new();
-        // If this worker has no chunk in this round, the segment is empty. Decoding then fails, and
-        // gives an empty chunk.
+        // If this worker has no states in this round, the stored bytes are empty. Decoding then
+        // fails, and the default (an empty chunk) is the right result.
         Ok(postcard::from_bytes(list.read(folder, round, &mut buffer)?).unwrap_or_default())
     }
 
@@ -53,8 +55,8 @@ impl Chunk {
         self.last.clear();
     }
 
-    /// Calls `visit` with each path's index, the path, and the length of the prefix that it shares
-    /// with the previous one.
+    /// Calls `visit` for each path. The arguments are the path's index, the path, and the length of
+    /// the prefix that it shares with the previous path.
     #[inline]
     pub(super) fn paths(
         &self,

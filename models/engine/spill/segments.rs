@@ -1,6 +1,6 @@
-//! A list of byte strings, the *segments*, which is written once and read in any order. It stays in
-//! memory while it is small, and is a file otherwise. Each segment has a checksum: a changed byte
-//! must not become a wrong verdict.
+//! A list of byte strings, the *segments*, which is written once and read in any order. A small
+//! list stays in memory, and a large one goes to a file. Each segment has a checksum, so that a
+//! damaged file cannot cause a wrong verdict.
 
 use super::SpillError;
 use super::folder::{Folder, io};
@@ -25,8 +25,8 @@ impl SegmentList {
         self.segments.last().map_or(0, |(end, _)| *end)
     }
 
-    /// Reads the segment with this index, through `buffer` if it is in a file. A missing segment is
-    /// empty.
+    /// Returns the segment with this index. If the segment is in a file, it is read into `buffer`.
+    /// If there is no such segment, the result is empty.
     pub(super) fn read<'a>(
         &'a self,
         folder: &Folder,

@@ -1,4 +1,4 @@
-//! How the workers of a search reach each other.
+//! The communication between the workers of a distributed search.
 
 use super::SpillError;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -16,7 +16,7 @@ pub trait Team {
     fn exchange(&mut self, parcels: Vec<Vec<u8>>) -> Result<Vec<Vec<u8>>, SpillError>;
 }
 
-/// A worker in a team of threads.
+/// One worker's connection to the other workers, when all are threads of one process.
 pub(super) struct Thread {
     index: usize,
     to: Vec<Sender<Vec<u8>>>,

@@ -45,8 +45,8 @@ impl Model for Graph {
             Property::eventually("gets marked", |graph: &Graph, at| graph.marked.contains(at)),
             Property::always("unmarked", |graph: &Graph, at| !graph.marked.contains(at)),
             Property::sometimes("marked", |graph: &Graph, at| graph.marked.contains(at)),
-            // This property is never refuted, so neither the engine nor Stateright's checker can
-            // stop before it has visited every state.
+            // This property is always true. It forces both the engine and Stateright's checker to
+            // visit every state, because they stop early only when all properties are refuted.
             Property::always("true", |_, _| true),
         ]
     }
@@ -67,7 +67,7 @@ impl Graph {
         graph
     }
 
-    /// The states 0 to `last` in a row. Only the last one is marked.
+    /// Returns a graph in which the states 0 to `last` form a chain. Only the last state is marked.
     fn chain(last: usize) -> Graph {
         let edges = (0..=last).map(|state| vec![(state < last).then_some(state + 1)]).collect();
         Graph { initial: vec![0], edges, marked: [last].into(), ..Graph::default() }

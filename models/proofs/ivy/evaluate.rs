@@ -1,4 +1,4 @@
-//! Evaluates formulas and assignments in a finite structure.
+//! Evaluates the formulas and assignments of an Ivy model in one concrete, finite state.
 
 use super::{
     Assignment, Expr, Formula, MAX_ARITY, MAX_VARIABLES, Model, Operator, Quantifier, SortId,
@@ -14,8 +14,8 @@ pub(crate) type Arguments = [Element; MAX_ARITY];
 
 type Variables = [Element; MAX_VARIABLES];
 
-/// A finite interpretation of a model. It gives the size of each sort, and the values of each
-/// symbol that is not defined by a formula.
+/// One concrete, finite state of an Ivy model. It gives the number of elements of each sort (type).
+/// It also gives the values of all relations and functions that have no defining formula.
 pub(crate) trait Structure {
     fn size(&self, sort: SortId) -> Element;
 
@@ -35,8 +35,8 @@ impl Model {
         evaluator.value(&formula.body, &mut variables(parameters)) != 0
     }
 
-    /// Evaluates an assignment without applying it. Returns each argument tuple that the assignment
-    /// covers, with the symbol's new value for that tuple.
+    /// Evaluates an assignment without applying it. Returns each tuple of arguments for which it
+    /// sets the symbol, together with the new value.
     pub(crate) fn assigned(
         &self,
         structure: &impl Structure,

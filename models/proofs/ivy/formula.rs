@@ -1,4 +1,4 @@
-//! Parses one formula or assignment, and infers the sorts of its variables.
+//! Parses one formula or assignment, and infers the sorts (types) of its variables.
 
 use super::tokens::{Parsed, Tokens};
 use super::{
@@ -77,8 +77,7 @@ impl<'p, 'a> Scope<'p, 'a> {
         Ok(Formula { variables, body })
     }
 
-    /// Parses an expression, and checks that it has the given `sort`. `None` stands for the sort of
-    /// truth values.
+    /// Parses an expression, and checks that its type is `sort`. `None` means a truth value.
     fn of_sort(&mut self, sort: Option<SortId>) -> Parsed<Expr> {
         let expr = self.binary(0)?;
         self.unify(&expr, sort)?;

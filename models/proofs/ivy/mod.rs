@@ -1,5 +1,6 @@
-//! The part of Ivy's language (version 1.7) that the models use: sorts, relations, functions,
-//! axioms, invariants, and actions made of guards, assignments and `ensure`.
+//! The syntax tree of models in Ivy 1.7, a language for verifying protocols. It supports only the
+//! features that our models use: sorts (types), relations, functions, axioms, invariants and
+//! actions. An action consists of guards, assignments and `ensure` clauses.
 //!
 //! The solver and the refinement check both work on this syntax tree.
 
@@ -13,9 +14,10 @@ pub use tokens::SyntaxError;
 
 use std::collections::BTreeSet;
 
-/// The number of a sort, in the order of declaration.
+/// Identifies a sort (a type of the Ivy model). Sorts are numbered in the order of declaration.
 pub(crate) type SortId = usize;
-/// The number of a symbol, in the order of declaration.
+/// Identifies a symbol: a relation, function or constant. Symbols are numbered in the order of
+/// declaration.
 pub(crate) type SymbolId = usize;
 
 /// The maximum number of arguments of a relation or function.
@@ -41,7 +43,7 @@ pub struct Model {
 pub(crate) struct Symbol {
     pub(crate) name: String,
     pub(crate) parameters: Vec<SortId>,
-    /// The sort of the result. `None` for a relation, whose result is a truth value.
+    /// The type (sort) of the result. `None` for a relation, whose result is a truth value.
     pub(crate) result: Option<SortId>,
     /// The formula that defines this relation, if it is a derived relation. The formula's first
     /// variables are the relation's parameters.
@@ -76,8 +78,8 @@ pub(crate) struct Guard {
     pub(crate) is_assumed: bool,
 }
 
-/// An assignment `symbol(arguments) := value`. An argument that is an upper-case variable ranges
-/// over all elements of its sort.
+/// An assignment `symbol(arguments) := value`. If an argument is an upper-case variable, the
+/// assignment applies to all values of that variable.
 #[derive(Clone, Debug)]
 pub(crate) struct Assignment {
     pub(crate) symbol: SymbolId,
@@ -140,9 +142,9 @@ impl Model {
         self.actions.iter().filter(|action| action.ensure.is_none())
     }
 
-    /// Returns the symbols that `expr` reads, each with its polarity. The polarity is true if the
-    /// symbol occurs under an even number of negations. Derived relations are expanded. A symbol
-    /// under `=` or `<->` is listed with both polarities.
+    /// Returns the symbols that `expr` reads, including those in the definitions of derived
+    /// relations. The flag is true if the symbol occurs under an even number of negations. A symbol
+    /// under `=` or `<->` is listed twice, once with each flag.
     pub(crate) fn reads(&self, expr: &Expr) -> BTreeSet<(SymbolId, bool)> {
         let negated = |expr| self.reads(expr).into_iter().map(|(symbol, sign)| (symbol, !sign));
         let both = |expr| self.reads(expr).into_iter().chain(negated(expr));

@@ -56,7 +56,7 @@ impl<'a> Tokens<'a> {
         Ok(Tokens { rest, line: 1 })
     }
 
-    /// The next token; empty at the end.
+    /// Returns the next token without consuming it, or an empty string at the end of the text.
     pub(super) fn peek(&self) -> &'a str {
         self.rest.last().map_or("", |token| token.text)
     }
@@ -66,7 +66,7 @@ impl<'a> Tokens<'a> {
         self.rest.last().map(|token| token.comment.clone()).unwrap_or_default()
     }
 
-    /// Takes the next token if it is `text`.
+    /// Consumes the next token if it equals `text`, and returns whether it did.
     pub(super) fn take(&mut self, text: &str) -> bool {
         let taken = self.rest.pop_if(|token| token.text == text);
         taken.map(|token| self.line = token.line).is_some()
@@ -94,7 +94,7 @@ impl<'a> Tokens<'a> {
         }
     }
 
-    /// An error at the last token that was taken.
+    /// Creates a syntax error at the position of the last consumed token.
     pub(super) fn error(&self, problem: String) -> SyntaxError {
         SyntaxError { line: self.line, problem }
     }

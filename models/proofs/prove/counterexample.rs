@@ -1,9 +1,10 @@
 //! Finds a smallest counterexample to induction for a failed proof obligation, and prints it with
 //! the model's own names.
 //!
-//! The code asks the solver again, with a bound on the size of each sort. It then asks for the
-//! value of every fact. This needs only standard SMT-LIB. Parsing the solver's own model output
-//! would not be portable, because each solver has its own format.
+//! The code asks the solver again, with a limit on the number of elements of each sort (type). It
+//! then asks for the value of every relation and function. This needs only standard SMT-LIB.
+//! Parsing the solver's own model output would not be portable, because each solver has its own
+//! format.
 
 use super::solver::Answer;
 use super::{Obligation, Solver, SolverError};
@@ -13,7 +14,7 @@ use crate::ivy::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The maximum number of elements of one sort in a counterexample.
+/// A counterexample has at most this many elements of each sort (type), such as nodes.
 const MAX_SIZE: Element = 5;
 
 type Fact = (SymbolId, Arguments);
@@ -85,8 +86,8 @@ impl Obligation<'_> {
         Ok(None)
     }
 
-    /// Returns the SMT script with a bound on each sort: sort `i` has at most `sizes[i]` elements.
-    /// The elements are named `node0`, `node1`, and so on.
+    /// Returns the solver's input with size limits added: sort (type) `i` has at most `sizes[i]`
+    /// elements. The elements are named `node0`, `node1`, and so on.
     fn bounded(&self, sizes: &[Element]) -> String {
         let mut script = format!("(set-option :produce-models true)\n{}", self.assertions);
         for (sort, &size) in self.model.sorts.iter().zip(sizes) {
@@ -100,8 +101,8 @@ impl Obligation<'_> {
         script + "(check-sat)\n"
     }
 
-    /// Asks the solver for the value of each term in a counterexample. If a term is not a truth
-    /// value, the solver is asked which element of its sort the term equals.
+    /// Asks the solver for the value of each term in a counterexample. For a term that is not a
+    /// truth value, the question is which of the named elements (such as `node0`) it equals.
     fn values(
         &self,
         solver: Solver,
@@ -133,9 +134,9 @@ impl Obligation<'_> {
         invariant.or(self.action.ensure.as_ref()).expect("an obligation has one of them")
     }
 
-    /// Returns the symbols that a counterexample must show. These are the symbols in the violated
-    /// formula and in the action's guards, plus those from which the action computes their new
-    /// values.
+    /// Returns the relations and functions that a counterexample must show. These are the ones in
+    /// the violated formula and in the action's guards. The list also has those that the action
+    /// reads to compute their new values.
     fn symbols(&self) -> BTreeSet<SymbolId> {
         let read = |expr| self.model.reads(expr).into_iter().map(|(symbol, _)| symbol);
         let guards = self.action.guards.iter().map(|guard| &guard.claim.formula);
@@ -187,8 +188,8 @@ impl Obligation<'_> {
     }
 }
 
-/// Finds an instance that shows why `formula` is false. Returns `given`, followed by a value for
-/// each leading `forall` variable, such that the body is false for these values.
+/// Finds values that make `formula` false. Returns `given`, followed by one value for each variable
+/// of the formula's leading `forall`.
 fn witness(model: &Model, state: &State, formula: &Formula, given: &[Element]) -> Vec<Element> {
     let (mut values, mut rest) = (given.to_vec(), formula.clone());
     while let Expr::Quantified(Quantifier::Forall, variable, body) = rest.body.clone()
@@ -202,7 +203,8 @@ fn witness(model: &Model, state: &State, formula: &Formula, given: &[Element]) -
     values
 }
 
-/// Lists every combination of arguments for `symbol`, given the `sizes` of the sorts.
+/// Lists every combination of arguments for `symbol`, given the number of elements of each type in
+/// `sizes`.
 fn facts(model: &Model, symbol: SymbolId, sizes: &[Element]) -> Vec<Fact> {
     let mut facts = vec![(symbol, Arguments::default())];
     for (place, &sort) in model.symbols[symbol].parameters.iter().enumerate() {

@@ -1,5 +1,5 @@
-//! Checks the axioms about quorums, which the solver takes on trust, by evaluating them for every
-//! N up to [`MAX_N`] and every R and W.
+//! Tests the axioms about quorums, because the solver assumes them without proof. Each axiom is
+//! evaluated for every N up to [`MAX_N`], and for every R and W.
 //!
 //! The owners are the nodes 0 to N-1. By symmetry, it is enough to try write quorums of one shape:
 //! the first W owners, of which the first few are each replaced by a separate fallback. All read
@@ -11,8 +11,8 @@ pub(super) const MAX_N: u32 = 9;
 
 const SYMBOLS: [&str; 5] = ["owner", "stands_for", "reads", "among", "overlap"];
 
-/// Whether an axiom uses only the symbols that describe quorums (`SYMBOLS`). This file can evaluate
-/// only such axioms.
+/// Whether `axiom` is about quorums, which means that all its symbols are in `SYMBOLS`. This file
+/// cannot evaluate other axioms.
 pub(super) fn is_about_quorums(model: &Model, axiom: &Claim) -> bool {
     let has_meaning = |&(symbol, _): &(SymbolId, bool)| {
         let symbol = &model.symbols[symbol];

@@ -16,8 +16,8 @@ use solver::Answer;
 use std::sync::Mutex;
 use std::time::Duration;
 
-/// The maximum number of failures for which a counterexample is computed. Each counterexample takes
-/// about twenty calls of the solver.
+/// Counterexamples are computed for at most this many failed claims, because each counterexample
+/// needs about twenty calls of the solver.
 const MAX_COUNTEREXAMPLES: usize = 3;
 
 /// The result of trying to prove a model's theorems with an SMT solver.
@@ -39,11 +39,11 @@ pub struct Proof {
     pub assumptions: Vec<Statement>,
     /// The axioms about quorums, which were evaluated for every N up to 9 and every R and W.
     pub checked_axioms: Vec<Statement>,
-    /// The obligations that are not proved.
+    /// The proof obligations (claims sent to the solver) that are not proved.
     pub failures: Vec<Failure>,
 }
 
-/// A named part of the model, and the comment above it.
+/// The name and the description of one part of the model, such as a theorem or an axiom.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Statement {
@@ -60,8 +60,8 @@ pub struct Theorem {
     /// The theorem.
     #[serde(flatten)]
     pub statement: Statement,
-    /// Whether the theorem is proved. A theorem depends on all invariants and checked axioms, so
-    /// this is the worst outcome among those and the theorem's own proof obligation.
+    /// Whether the theorem is proved. The proof of a theorem relies on all invariants and checked
+    /// axioms. This field is therefore the worst of their outcomes and the theorem's own outcome.
     pub outcome: Outcome,
 }
 
@@ -73,12 +73,13 @@ pub enum Outcome {
     Proved,
     /// The solver ran out of time, or was stopped.
     Inconclusive,
-    /// The solver has found a counterexample to induction. The counterexample's state may be
-    /// unreachable. So either the model is wrong, or the proof lacks an invariant.
+    /// The solver has found a counterexample to induction: a state that satisfies the invariants,
+    /// but leads to a violation. If that state is reachable, the model is wrong. Otherwise the
+    /// proof needs another invariant.
     Failed,
 }
 
-/// An obligation that is not proved.
+/// A proof obligation (a claim sent to the solver) that is not proved.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Failure {
@@ -99,9 +100,9 @@ impl Proof {
 }
 
 impl Model {
-    /// Tries to prove all obligations, in parallel on all processors. `limit` is the time limit for
-    /// each obligation. `goes_on` is called before each obligation; once it returns `false`, the
-    /// remaining obligations are inconclusive.
+    /// Sends all proof obligations to the solver, in parallel on all processors. `limit` is the
+    /// time limit for each obligation. `goes_on` is called before each obligation; once it returns
+    /// `false`, the remaining obligations are inconclusive.
     pub fn prove(
         &self,
         solver: Solver,
@@ -109,8 +110,8 @@ impl Model {
         goes_on: &(dyn Fn() -> bool + Sync),
     ) -> Result<Proof, SolverError> {
         #[allow(clippy::disallowed_types)]
-        // The standard clock does not work in a browser, but is safe here. The solver is a separate
-        // process, so this code never runs in a browser.
+        // `std::time::Instant` does not work in a browser. It is safe here because this code starts
+        // a solver process, and so never runs in a browser.
         let start = std::time::Instant::now();
         let (version, obligations) = (solver.version()?, self.obligations());
         let outcomes = in_parallel(&obligations, |obligation| {

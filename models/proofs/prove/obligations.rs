@@ -1,4 +1,5 @@
-//! Translates a model into SMT-LIB. Each obligation is one script that must be unsatisfiable.
+//! Translates a model into SMT-LIB. Each proof obligation becomes one input for the solver, and is
+//! proved if that input is unsatisfiable.
 //!
 //! There are three kinds of obligation. First, the initial state satisfies every invariant. Second,
 //! every action preserves every invariant, provided that all invariants held before. Third, each
@@ -14,7 +15,7 @@ pub struct Obligation<'a> {
     pub(crate) action: &'a Action,
     /// The invariant that `action` must preserve. `None` if the action is a theorem.
     pub(crate) invariant: Option<&'a Claim>,
-    /// The SMT-LIB script, without the final `check-sat` command.
+    /// The solver's input in SMT-LIB, without the final `check-sat` command.
     pub(crate) assertions: String,
 }
 
@@ -28,15 +29,16 @@ impl Obligation<'_> {
         }
     }
 
-    /// A whole SMT-LIB script. The obligation is proved if a solver answers `unsat`.
+    /// Returns the complete input for a solver, in SMT-LIB. The obligation is proved if the solver
+    /// answers `unsat`.
     pub fn script(&self) -> String {
         format!("{}(check-sat)\n", self.assertions)
     }
 }
 
 impl Model {
-    /// Returns all proof obligations of the model. There is no obligation for an action and an
-    /// invariant if the action assigns nothing that the invariant reads.
+    /// Returns all claims that the solver must prove. An action needs to be checked against an
+    /// invariant only if the action assigns a symbol that the invariant reads.
     pub fn obligations(&self) -> Vec<Obligation<'_>> {
         let actions = std::iter::once(&self.init).chain(&self.actions);
         actions.flat_map(|action| self.obligations_of(action)).collect()
@@ -71,7 +73,7 @@ impl Model {
     }
 }
 
-/// An SMT-LIB script under construction. Symbols get version numbers: for example, `stored` is
+/// A builder for a solver's input in SMT-LIB. Symbols get version numbers: for example, `stored` is
 /// written `stored.0` before the action, and `stored.1` after the first assignment to it. A
 /// variable or parameter `n` is written `?n`.
 struct Script<'a> {
@@ -85,7 +87,8 @@ impl<'a> Script<'a> {
         Script { model, text: String::new(), versions: vec![0; model.symbols.len()] }
     }
 
-    /// Declares everything, and asserts the axioms, the invariants and the action's guards.
+    /// Starts a solver's input: declares the model's types and symbols, and asserts the axioms, the
+    /// invariants and the action's guards.
     fn enabled(model: &'a Model, action: &Action) -> Script<'a> {
         let mut script = Script::new(model);
         script.line("(set-logic UF)".into());
@@ -117,8 +120,9 @@ impl<'a> Script<'a> {
         sort.map_or("Bool".into(), |sort| format!("{}.sort", self.model.sorts[sort]))
     }
 
-    /// Translates an assignment by defining the next version of its symbol. The new version has the
-    /// assigned value where the arguments match, and the old value elsewhere.
+    /// Translates an assignment into SMT-LIB, by defining a new version of the assigned symbol. For
+    /// matching arguments, the new version has the assigned value. For all others, it keeps the old
+    /// value.
     fn assign(&mut self, Assignment { symbol: id, arguments, free, value }: &Assignment) {
         let symbol = &self.model.symbols[*id];
         let (mut names, mut typed, mut matches) = (Vec::new(), Vec::new(), "true".to_owned());

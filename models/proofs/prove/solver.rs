@@ -1,4 +1,4 @@
-//! Runs an SMT solver from the `PATH`, one process for each script.
+//! Runs an SMT solver from the `PATH`. Each question to the solver starts a new process.
 
 use std::io::{self, Write};
 use std::process::{Command, Stdio};
@@ -20,7 +20,7 @@ pub enum SolverError {
     /// The program cannot be started.
     #[error("cannot run {0} ({1}); install it, for example with `apt-get install {0}`")]
     Missing(&'static str, io::Error),
-    /// The program has crashed, or has refused the script.
+    /// The solver has crashed, or has rejected its input.
     #[error("{0} failed: {1}")]
     Failed(&'static str, String),
 }

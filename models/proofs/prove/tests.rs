@@ -6,8 +6,8 @@ use crate::DYNAMO;
 
 const LIMIT: Duration = Duration::from_secs(300);
 
-/// Returns the three Ivy models. The protocol code is checked only against the first; the models of
-/// layouts and reaping stand alone.
+/// Returns the three Ivy models: of the protocol, of membership changes, and of tombstone removal.
+/// Only the first model is compared with the protocol code.
 fn models() -> [Model; 3] {
     let texts = [DYNAMO, include_str!("../layouts.ivy"), include_str!("../reaping.ivy")];
     texts.map(|text| Model::parse(text).unwrap())

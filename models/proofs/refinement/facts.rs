@@ -18,7 +18,7 @@ use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Actor, Incarnation, Object};
 use std::collections::BTreeSet;
 
-/// The request that an input is about.
+/// Returns the id of the client request that `input` belongs to, if any.
 pub fn request_of(input: &Input) -> Option<RequestId> {
     match input {
         Input::Client { request, .. } | Input::Overload(request) => Some(request.id),
@@ -73,8 +73,8 @@ impl Step<'_> {
         covers(RecordKey::Session(id.client)) || covers(RecordKey::Sessions)
     }
 
-    /// Returns the client requests that the node knows in this step: the request in its input, and
-    /// requests that it forwarded earlier and still waits for.
+    /// Returns the client requests that are available in this step: the request in the node's
+    /// input, and forwarded requests for which the node still awaits an answer.
     pub(super) fn requests(&self) -> impl Iterator<Item = &Request> {
         let given = match self.input {
             Input::Client { request, .. } | Input::Overload(request) => Some(request),
@@ -99,8 +99,8 @@ impl Step<'_> {
         Some((*from, message))
     }
 
-    /// Returns the key of each request that the node knows in this step, from its input or its open
-    /// requests.
+    /// Returns the id and the key of each request that is in the node's input, or is in progress at
+    /// the node.
     fn keys_of_requests(&self) -> impl Iterator<Item = (RequestId, &Key)> {
         let open = self.memory[0].requests.iter().map(|(id, open)| (*id, key_of(open)));
         let received = self.received().and_then(|(_, it)| it.request().zip(it.key()));
@@ -148,8 +148,8 @@ impl Facts<'_> {
         self.universe.nodes.of(node)
     }
 
-    /// Adds the fact that the node holds or sends the copy `object`. Returns the copy's element
-    /// number.
+    /// Tells the model that this node has the copy `object`. Returns the number that identifies the
+    /// copy in the model.
     fn known(&mut self, object: Option<&Object>) -> Element {
         let copy = self.universe.copy(object);
         self.add("known", &[copy]);
@@ -268,8 +268,8 @@ impl Facts<'_> {
         }
     }
 
-    /// Adds the facts that a message expresses. The sender and the receiver of a message get the
-    /// same facts.
+    /// Adds the model's facts for a message. The facts must be the same whether this node is the
+    /// sender or the receiver.
     pub(super) fn message(&mut self, from: NodeId, to: NodeId, message: &Message) {
         if let Message::SameLayout(message) = message {
             self.refill_message(from, to, message);
@@ -285,8 +285,8 @@ impl Facts<'_> {
         }
         match message {
             Message::SameLayout(SameLayout::Replicate { id, object, home, .. }) => {
-                // An owner always stores the copy as its own data, even if the message names a
-                // different `home`.
+                // If the receiver is an owner, it stores the copy as its own data and not as a
+                // hint. That is so even if the message's `home` is a different node.
                 let node = self.node(to);
                 let home = self.node(home.filter(|_| node >= self.universe.owners).unwrap_or(to));
                 let arguments = [self.put(from, *id), node, home, self.known(Some(object))];
@@ -338,9 +338,10 @@ impl Facts<'_> {
         }
     }
 
-    /// Adds the fact for a handoff confirmation, which identifies a copy by its hash. This node may
-    /// know no copy with that hash. If the node received the message, no fact is added. If the node
-    /// sent it, an impossible fact is added, so that the refinement check fails.
+    /// Adds the model's fact for a message that confirms a handoff. The message identifies a copy
+    /// by its hash. If this node has no copy with that hash, there are two cases. For a received
+    /// message, nothing is added. For a sent message, an impossible fact is added, so that the
+    /// check fails.
     fn handed_off(&mut self, from: NodeId, hash: Hash) {
         let is_it = |copy: &Element| {
             self.universe.object(*copy).is_some_and(|it| Hash::of_object(self.key, it) == hash)

@@ -1,7 +1,8 @@
 //! Chooses the actions of the abstract model that explain one step of a real node.
 //!
-//! A bug in this choice cannot make a wrong step pass, provided that every chosen action belongs to
-//! this node. The guards of the actions, and the resulting state, are checked in any case.
+//! The guards of the chosen actions and the resulting state are always checked. A bad choice can
+//! therefore reject a correct step, but cannot accept a wrong one, as long as all chosen actions
+//! belong to this node.
 
 use super::Step;
 use super::facts::{Facts, Side};
@@ -68,8 +69,8 @@ struct Follower<'a> {
     key: &'a Key,
     me: Element,
     state: State,
-    /// The facts that the model must reach to match the real step. They describe the node's state
-    /// after the step, and the messages that it sent.
+    /// The facts that describe the real node's state after the step, and the messages that it sent.
+    /// The model's actions must make all these facts true.
     claims: Vec<Fact>,
 }
 
@@ -84,13 +85,15 @@ impl Follower<'_> {
         puts.filter(|(_, put)| put.0 == self.me).map(|(element, put)| (element, put.1))
     }
 
-    /// Tells the model which puts the node's session records had admitted before the step. For each
-    /// session record that the step changes, also includes the last put that the old record
-    /// covered. [`Follower::compare`] can then notice a record that covers fewer puts than before.
+    /// Tells the model which puts the node may have accepted before the step, according to its
+    /// session records. If the step changes a session record, the last put of the old record is
+    /// included too. [`Follower::compare`] can then notice that the node has forgotten an accepted
+    /// put.
     fn sessions(&mut self) {
         let (step, all_of) = (self.step, |client| RequestId { client, sequence: u64::MAX });
-        // Skip this loop for a `Clock` input. That input may make the node forget sessions, which
-        // is safe because the input guarantees that those sessions have not begun yet.
+        // Skip this loop for a `Clock` input. That input may delete the records of some sessions.
+        // The deletion is safe, because the input guarantees that those sessions have not begun
+        // yet.
         for (name, _) in step.writes.iter().filter(|_| !matches!(step.input, Input::Clock { .. })) {
             let last = match (name, (step.records)(name)) {
                 (&RecordKey::Session(client), Some(Record::Session(sequence))) => {
@@ -105,7 +108,7 @@ impl Follower<'_> {
             self.state.learn(Fact::new("admitted", &[put]).is(step.is_admitted(Side::Before, id)));
         }
         // The node starts with an empty or restored disk. Before it lost its data, it may have
-        // accepted any put of any session up to `latest`, so treat these puts as admitted.
+        // accepted any put of the sessions up to `latest`. Tell the model that it did accept them.
         if let Input::Start(Start::Amnesia { latest, .. } | Start::Restored { latest, .. }) =
             step.input
             && step.memory[0].incarnation != step.memory[1].incarnation
@@ -115,8 +118,9 @@ impl Follower<'_> {
         }
     }
 
-    /// If the step starts the node or changes its incarnation, takes the matching action of the
-    /// model. The model's `lose_disk` action happens here, when the node starts without its disk.
+    /// If the step starts the node or gives it a new incarnation, applies the matching action of
+    /// the model. For a lost disk, the model's `lose_disk` action is applied when the node starts
+    /// again.
     fn machine(&mut self) -> Followed {
         let (step, me) = (self.step, self.me);
         let [before, Some(after)] = step.memory.map(|memory| memory.incarnation) else {
@@ -140,26 +144,27 @@ impl Follower<'_> {
         let first = self.state.universe.attempts.of(RefillId { life, losses: 0 });
         let attempt = self.claims("refill").first().map_or(first, |claim| claim.value);
         self.state.take(action, &[me, disk, attempt])?;
-        // If the disk still holds a counter for dots, that counter now belongs to the new
-        // incarnation. So take the model's `new_actor` action for it.
+        // The disk may still have a counter for dots (write ids). The node's new incarnation
+        // continues that counter, which the model describes with the action `new_actor`.
         let counters = self.claims("last").into_iter();
         counters
             .map(|last| last.arguments[1])
             .try_for_each(|dot| self.state.take("new_actor", &[me, dot]))
     }
 
-    /// Lets each get read the coordinator's own copy first. This must happen before any merge,
-    /// because read repair can change that copy in the same step.
+    /// In the model, lets each get read the coordinator's own copy. Do this before any merge,
+    /// because read repair can change that copy later in the same step.
     fn serve_own_copy(&mut self) {
         let copy = self.state.get("stored", &[self.me, self.me]);
         for get in 0..self.state.universe.gets.size() {
-            // Ignore a failure: if the guards forbid this read, the get cannot count this copy.
+            // Ignore an error here. If the model forbids this read, the copy just does not count
+            // towards the get's quorum.
             self.state.take("serve", &[get, self.me, copy, copy]).ok();
         }
     }
 
-    /// Takes the model's `write` action for each new version that the step has stored. A version is
-    /// new if it comes from a client's put, and was in no copy that the node had before.
+    /// Applies the model's `write` action for each new version that the step has stored. A version
+    /// is new if a client's put created it, and none of the node's earlier copies contained it.
     fn write(&mut self) -> Followed {
         let (step, me) = (self.step, self.me);
         let (Input::Client { ambient, .. } | Input::Peer { ambient, .. }) = step.input else {
@@ -217,7 +222,7 @@ impl Follower<'_> {
         (0..self.state.universe.copies.size()).filter(|&copy| self.state.holds("known", &[copy]))
     }
 
-    /// Merges all copies that the node knows and that the copy `bound` includes. Returns the merged
+    /// Merges those of the node's copies that are contained in the copy `bound`. Returns the merged
     /// copy.
     fn all_known_within(&mut self, bound: Element) -> Result<Element, String> {
         let mut all = NOTHING;
@@ -238,8 +243,8 @@ impl Follower<'_> {
         Ok(all)
     }
 
-    /// Checks the answer to a get. The context in the answer identifies a merge of copies that the
-    /// node knows. The answer must contain exactly the siblings of that merge.
+    /// Checks the answer to a get. The answer's context must describe a merge of copies that the
+    /// node has. The answer's values must be exactly the siblings of that merge.
     fn answer(&mut self, id: RequestId, answer: &Answer) -> Followed {
         let (context, siblings): (&Context, Vec<Written>) = match answer {
             Answer::Found { context, siblings, .. } => (context, siblings.clone()),
@@ -293,9 +298,9 @@ impl Follower<'_> {
             "fetched" => self.state.take("fetch", &[me, b, ANY]),
             "refilling" if claim.value == 0 => {
                 for owner in 0..self.state.universe.owners {
-                    // The node deletes its refill record when the refill ends, so its new state
-                    // does not show that the last page was merged. So try the model's `fetch`
-                    // action for that page here.
+                    // The step's result does not show the last page of a refill (the fetching of
+                    // data from other owners), because the node deletes its refill record at the
+                    // end. Therefore try the model's `fetch` action for that page here.
                     self.state.take("fetch", &[me, owner, ANY]).ok();
                 }
                 self.state.take("refilled", &[me])
@@ -308,16 +313,18 @@ impl Follower<'_> {
         let attempts = &self.state.universe.attempts;
         let (old, new) =
             (attempts.get(self.state.get("refill", &[self.me])), attempts.get(attempt));
-        // Within one incarnation, refill attempts have increasing numbers. So only an attempt with
-        // a higher number is certainly new. Treat any other attempt as already requested.
+        // A node numbers its attempts to fetch data (refill) in increasing order within one
+        // incarnation. An attempt is certainly new only if it has the same incarnation and a higher
+        // number. Tell the model that any other attempt was already requested.
         if old.life != new.life || old.losses >= new.losses {
             self.state.learn(Fact::new("requested", &[self.me, attempt]));
         }
         self.state.take("fetch_again", &[self.me, ANY, attempt])
     }
 
-    /// Chooses a write quorum for `put`: W pairs of a node and the owner that it stands for, with a
-    /// different owner in each pair. Prefers nodes that have acknowledged the put.
+    /// Chooses a write quorum for `put`, preferring nodes that have acknowledged the put. The
+    /// quorum has W pairs (node, owner), in which the node is that owner or its fallback. No owner
+    /// occurs twice.
     fn write_quorum(&mut self, put: Element) -> Element {
         let (state, owners) = (&self.state, self.state.universe.owners);
         let mut pairs: Vec<[Element; 2]> = Vec::new();
@@ -336,8 +343,8 @@ impl Follower<'_> {
         self.state.universe.write_quorums.of(pairs)
     }
 
-    /// Chooses a read quorum of R owners for `get`. Prefers owners that served a copy which
-    /// `answer` includes.
+    /// Chooses a read quorum of R owners for `get`. Prefers owners whose reply is contained in the
+    /// copy `answer`.
     fn read_quorum(&mut self, get: Element, answer: Element) -> Element {
         let state = &self.state;
         let mut owners = Vec::from_iter(0..state.universe.owners);
@@ -358,8 +365,9 @@ impl Follower<'_> {
         if let Some(claim) = self.claims.iter().find(|claim| !state.has(claim)) {
             return Err(format!("no action of the model leads to {}", state.show_fact(claim)));
         }
-        // The node must not forget which replicas it has asked, or which puts it has admitted. Some
-        // guards require these facts to be false, so forgetting could allow a forbidden step.
+        // Check that the node still remembers which replicas it has asked, and which puts it has
+        // accepted. Some guards of the model require these facts to be false. A node that forgot
+        // them could pass such a guard wrongly.
         let nodes = 0..state.universe.nodes.size();
         for (put, id) in self.own_puts() {
             let pairs =

@@ -38,21 +38,21 @@ pub struct Step<'a> {
     pub settings: &'a Settings,
     /// The node after the step. Its store is not read.
     pub node: &'a Node,
-    /// What the node was given.
+    /// The input that the node handled in this step.
     pub input: &'a Input,
-    /// What the node did.
+    /// The effects that the node produced in this step, such as messages to send.
     pub effects: &'a Effects,
-    /// The node's in-memory state before and after the step. Both snapshots must cover the same
-    /// requests, including the request that the input names ([`request_of`]).
+    /// Snapshots of the node's memory before and after the step. Both must include the same
+    /// requests, among them the request that the input belongs to ([`request_of`]).
     pub memory: [&'a Progress; 2],
     /// Looks up a disk record as it was before the step.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
     /// The records that the step has written or removed, in order.
     pub writes: &'a [(RecordKey, Option<Record>)],
-    /// The records whose last write a crash can undo.
+    /// The disk records whose latest write is only buffered, so that a crash can undo it.
     pub buffered: &'a [RecordKey],
-    /// Additional keys to check, besides those that occur in the step. A refill step needs this,
-    /// because it also affects keys that it does not name.
+    /// Keys to check in addition to those that occur in the step. A step of a refill (fetching data
+    /// from other nodes) needs them, because it also affects keys that it does not mention.
     pub keys: &'a [Key],
 }
 
@@ -67,20 +67,20 @@ pub struct Deviation {
     reason: String,
 }
 
-/// A feature that the proved abstract model does not cover. Steps that use such a feature are not
-/// checked.
+/// A feature that the proved abstract model does not describe. Steps that use such a feature are
+/// not compared with the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Outside {
     /// The cluster uses vector clocks or last-writer-wins, not dotted version vectors.
     Versioning,
-    /// A crash can lose acknowledged writes.
+    /// Writes are buffered, so a crash can lose acknowledged writes.
     Buffering,
-    /// Tombstones are removed.
+    /// The cluster garbage-collects tombstones.
     Reaping,
     /// Nodes join or leave.
     LayoutChange,
-    /// A node runs on a disk that was restored from a backup, and was not told so.
+    /// A node runs on a disk that was restored from a backup, and does not know that.
     UnnoticedBackup,
     /// An operator imports objects that this cluster has not written.
     Import,
@@ -92,8 +92,8 @@ pub enum Outside {
 
 impl Outside {
     /// Returns [`Outside::Levels`] if this put or get may wait for fewer replicas than the
-    /// cluster's W or R, and `None` otherwise. The proved model covers requests that wait for more
-    /// replicas, because a larger quorum contains a quorum of the usual size.
+    /// cluster's W or R, and `None` otherwise. Requests that wait for more replicas are within the
+    /// proved model, because a larger quorum contains a quorum of the usual size.
     pub fn of_request(
         settings: &Settings,
         is_put: bool,

@@ -1,13 +1,13 @@
-//! The part of the abstract model's state that one node knows, and the code that applies the
-//! model's actions to that state.
+//! Stores the part of the abstract model's state that one node can see, and applies the model's
+//! actions to it.
 
 use super::universe::{Meaning, Universe, meaning_of, size_of};
 use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// The history (ghost) symbols of the model, which only the proof reads. No guard of the protocol
-/// reads them, so the refinement check skips assignments to them.
+/// The ghost symbols of the Ivy model, which record history for the proof. The refinement check
+/// skips assignments to these symbols, because no guard of the protocol reads them.
 pub(super) const HISTORY: [&str; 10] = [
     "used",
     "issued",
@@ -72,8 +72,8 @@ pub(super) const ANY: Element = Element::MAX;
 
 pub(super) struct State {
     pub(super) universe: Universe,
-    /// The values of the symbols. A missing entry means 0: false for a relation, and the first
-    /// element of the result sort for a function.
+    /// The values of the model's relations and functions. A missing entry means 0. For a relation,
+    /// 0 is false. For a function, 0 is the first element of its result type.
     values: BTreeMap<(SymbolId, Arguments), Element>,
     tables: &'static Tables,
 }
@@ -143,9 +143,8 @@ impl State {
         Ok(())
     }
 
-    /// Replaces each wildcard [`ANY`] in `given` with the element that gets furthest through the
-    /// action's guards. Returns the number of guards that hold before the first false one, and the
-    /// chosen parameters.
+    /// Replaces each wildcard [`ANY`] in `given` with the element for which most guards hold,
+    /// counted in order up to the first false guard. Returns that count, and the chosen parameters.
     fn best_parameters(&self, action: &Action, mut given: Vec<Element>) -> (usize, Vec<Element>) {
         let Some(open) = given.iter().position(|&element| element == ANY) else {
             let guards = action.guards.iter().take_while(|guard| {

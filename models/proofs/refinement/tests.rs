@@ -1,5 +1,5 @@
-//! Tests the properties of the Ivy model that make it enough to check each node step on its own.
-//! `models/tests/refinement.rs` runs the check itself on the protocol core.
+//! The refinement check looks at each step of a node alone. These tests show that the Ivy model
+//! allows that. `models/tests/refinement.rs` runs the check itself on the protocol core.
 
 use super::state::HISTORY;
 use crate::Model;
@@ -21,8 +21,8 @@ fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
     let absent =
         BTreeSet::from_iter(read_by_guards().into_iter().filter(|it| !it.1).map(|it| it.0));
     let fixed = ["coordinator", "owner", "reads", "sees", "sibling", "stands_for"];
-    // A node knows all facts of these symbols, so it also knows which ones are false.
-    // `Follower::compare` checks that the model and the node agree on them. The exception is
+    // The facts of these symbols are local to a node, so a guard may safely require them to be
+    // false. `Follower::compare` checks that the model and the node agree on them. The exception is
     // `requested`, which `Follower::fetch_again` sets.
     let own = ["admitted", "asked", "dot_of", "refill", "refilling", "requested", "stored"];
     assert_eq!(absent, BTreeSet::from_iter(fixed.into_iter().chain(own)));

@@ -2,9 +2,9 @@
 //! requests that occur in that step. Also defines the symbols whose meaning never changes.
 //!
 //! A version vector can hold any number of dots, so the universe cannot contain them all. It
-//! contains only the boundary dots: those where a range in a version vector, or a sibling, begins
-//! or ends. That is enough, because every formula has the same value for all dots between two
-//! boundaries.
+//! contains only the dots at a boundary: the start or the end of a sibling, or of a range in a
+//! version vector. That is enough, because every formula has the same value for all dots between
+//! two boundaries.
 
 use crate::ivy::{Arguments, Element};
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -37,7 +37,7 @@ impl<T: PartialEq> Sort<T> {
     }
 }
 
-/// An element of the sort `copy`: an object, or a client's context.
+/// A value of the Ivy model's type `copy`: a stored object, or a client's context.
 #[derive(PartialEq)]
 pub(super) struct Copy {
     /// The stored object. `None` if this element is a client's context.
@@ -68,7 +68,7 @@ pub(super) struct Universe {
     pub(super) read_quorums: Sort<Vec<Element>>,
 }
 
-/// Returns a function that gives the number of elements of the sort with this name.
+/// Returns a function that counts the elements of the model's type `sort`.
 pub(super) fn size_of(sort: &str) -> fn(&Universe) -> Element {
     match sort {
         "node" => |it| it.nodes.size(),
@@ -158,8 +158,8 @@ impl Universe {
         self.copies.get(copy).object.as_ref()
     }
 
-    /// Finds a dot that identifies different writes in two copies. This needs its own check,
-    /// because the model has no values and treats a dot as the write itself.
+    /// Finds a dot (write id) that two copies use for different writes. The model cannot detect
+    /// this error, because it has no values and identifies each write by its dot alone.
     pub(super) fn ambiguous_dot(&self) -> Option<Dot> {
         let objects = self.copies.0.iter().filter_map(|copy| copy.object.as_ref());
         let mut writes = Vec::from_iter(objects.flat_map(|it| it.dots().zip(it.siblings())));
@@ -168,7 +168,7 @@ impl Universe {
         clash.map(|pair| pair[0].0.0)
     }
 
-    /// Formats an element of `sort` in the same way as traces do.
+    /// Formats an element of the model's type `sort`, in the notation of traces.
     pub(super) fn show(&self, sort: &str, element: Element) -> String {
         let node = |node: &Element| self.nodes.get(*node).to_string();
         let set = |items: Vec<String>| format!("{{{}}}", items.join(" "));

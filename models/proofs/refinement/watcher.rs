@@ -1,4 +1,5 @@
-//! Checks the steps of a node that runs for a long time: in the simulator, or from its journal.
+//! Compares the steps of a long-running node with the proved model. The steps come from the
+//! simulator, or from a real node's journal.
 
 use super::{Deviation, Outside, Step, request_of};
 use dynamo_protocol::config::Config;
@@ -11,9 +12,9 @@ use dynamo_protocol::store::{Record, RecordKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The number of recently written keys that the watcher remembers. A refill step affects all keys,
-/// which are too many to check. So it is checked only for these recent keys, and for the keys that
-/// it names.
+/// The number of recently written keys to remember. A step of a refill (fetching data from other
+/// nodes) affects all keys, and checking them all would take too long. Such a step is checked only
+/// for the remembered keys, and for the keys that it mentions.
 const RECENT_KEYS: usize = 16;
 
 /// Checks each step of one node against the proved model. Call [`Watcher::before`] and
@@ -24,8 +25,9 @@ pub struct Watcher {
     recent: Vec<Key>,
 }
 
-/// What a node has done in one step. Each field has the same meaning as the field of that name in
-/// [`Step`].
+/// One call of [`Node::handle`], as seen from outside the node: its input, its effects, and its
+/// disk writes. `records` looks up a disk record as it was before the call. `buffered` lists the
+/// records whose latest write a crash can undo.
 #[expect(missing_docs)]
 pub struct Observed<'a> {
     pub input: &'a Input,
@@ -40,14 +42,14 @@ pub struct Observed<'a> {
 pub enum Verdict {
     /// The model allows the step.
     Follows,
-    /// The step uses a feature that the model does not cover, so it was not checked.
+    /// The step was not checked, because it uses a feature that the model does not describe.
     Outside(Outside),
     /// The model forbids the step.
     Deviates(Deviation),
 }
 
 impl Watcher {
-    /// Notes the node's memory before it handles `input`.
+    /// Takes a snapshot of the node's memory. Call this just before the node handles `input`.
     pub fn before(&mut self, node: &Node, input: &Input) {
         self.memory = node.progress(request_of(input));
     }
@@ -82,8 +84,9 @@ impl Watcher {
 }
 
 fn outside(config: &Config, node: &Node, observed: &Observed<'_>) -> Option<Outside> {
-    // After a layout change, every later step is outside the model, even once the change has ended.
-    // The change leaves copies, hints and refills behind that the model cannot explain.
+    // After a membership change has begun, no later step of this node is checked, even when the
+    // change is over. The change leaves copies, hints and data transfers that the model cannot
+    // explain.
     let reasons = [
         (node.membership() != config.founding(), Outside::LayoutChange),
         (observed.effects.0.contains(&Effect::Note(Note::OldDisk)), Outside::UnnoticedBackup),
@@ -93,8 +96,8 @@ fn outside(config: &Config, node: &Node, observed: &Observed<'_>) -> Option<Outs
     Outside::of(config.settings()).or_else(of_step)
 }
 
-/// [`Outside::Levels`] if the node coordinates or forwards a request with a weak level in this
-/// step.
+/// Returns [`Outside::Levels`] if the node is coordinating or forwarding a request that may wait
+/// for fewer replicas than the cluster's R or W.
 fn weak_level(settings: &Settings, input: &Input, memory: [&Progress; 2]) -> Option<Outside> {
     let of =
         |it: &Request| Outside::of_request(settings, it.operation != Operation::Get, it.quorum);
@@ -129,7 +132,7 @@ pub struct Tally<D> {
     pub followed: u64,
     /// The number of steps that the model forbids.
     pub deviated: u64,
-    /// The number of steps that the model does not cover, for each reason.
+    /// The number of unchecked steps, grouped by the feature that the model does not describe.
     pub outside: BTreeMap<String, u64>,
     /// The first step that the model forbids.
     pub first_deviation: Option<D>,

@@ -1,4 +1,5 @@
-//! Canaries for lost disks and for writes that are not durable yet.
+//! Tests that the checker notices broken handling of lost disks, and of writes that are not durable
+//! yet.
 
 use super::{Edit as _, World, node, swap, uncommitted, with_disk};
 use dynamo_models::scenario::Fault;
@@ -51,8 +52,8 @@ fn same_incarnation(model: &ClusterModel, state: &State, action: &Action) -> Sta
     }
 }
 
-/// Museum bug A2: a node keeps its incarnation after a disk loss. It therefore accepts a refill
-/// page that was sent to it before the loss.
+/// Museum bug A2: a node keeps its incarnation after a disk loss. While it fetches its data again,
+/// it therefore accepts a stale page of data that was sent to it before the loss.
 #[test]
 fn a_page_for_an_earlier_life_hides_a_write() {
     let toml = LOST_DISK.edit("losses = 1", "losses = 2");
@@ -61,7 +62,7 @@ fn a_page_for_an_earlier_life_hides_a_write() {
     World::new(&toml).only(only_n0).canary(same_incarnation);
 }
 
-/// Broken mechanism: a node that has lost its disk refills from one other node only.
+/// Broken mechanism: a node that has lost its disk fetches its data from just one other node.
 fn one_page_is_enough(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     match action {
@@ -76,8 +77,9 @@ fn one_page_is_enough(model: &ClusterModel, state: &State, action: &Action) -> S
     }
 }
 
-/// After a disk loss, it is not enough to refill from N-W+1 nodes (here, one node). The node may
-/// have acknowledged a put before the loss, and the put's coordinator may now have the only copy.
+/// After a disk loss, a node must fetch its data from more than N-W+1 nodes (here, one node).
+/// Suppose that it acknowledged a put before the loss. The put's coordinator may then have the only
+/// copy.
 #[test]
 fn a_lost_disk_that_hears_n_minus_w_plus_one_hides_a_write() {
     let toml = LOST_DISK
@@ -98,8 +100,8 @@ fn first_n1_then_n0(state: &State, action: &Action) -> bool {
     }
 }
 
-/// Broken mechanism: a refilling node treats the page of a node that has lost its disk like any
-/// other page.
+/// Broken mechanism: a node that fetches its data after a disk loss does not notice that the sender
+/// has lost its disk too.
 fn pages_of_lost_disks_count(model: &ClusterModel, state: &State, action: &Action) -> State {
     if let Action::Deliver(envelope) = action
         && let Message::SameLayout(SameLayout::RefillPage {
@@ -123,8 +125,8 @@ fn pages_of_lost_disks_count(model: &ClusterModel, state: &State, action: &Actio
     model.step(state, action)
 }
 
-/// n1 stores a put and then loses its disk. n1 refills from n2 before the put arrives at n2, and
-/// from n0 after n0 has lost its disk too. So the refill misses the put.
+/// n1 stores a put, loses its disk, and fetches its data again. It asks n2 before the put has
+/// arrived at n2. It asks n0 after n0 has lost its disk too. Neither answer contains the put.
 #[test]
 fn another_lost_disk_hides_a_write_if_nothing_is_fetched_again() {
     let toml = LOST_DISK
@@ -134,7 +136,8 @@ fn another_lost_disk_hides_a_write_if_nothing_is_fetched_again() {
     World::new(&toml).only(first_n1_then_n0).canary(pages_of_lost_disks_count);
 }
 
-/// Broken mechanism: a node that has lost its disk accepts puts of sessions from before the loss.
+/// Broken mechanism: after a disk loss, a node accepts puts from client sessions that began before
+/// the loss.
 fn keep_no_sessions(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     match action {
@@ -187,8 +190,8 @@ fn trust_counters(model: &ClusterModel, state: &State, action: &Action) -> State
     model.step(&unbuffered, action)
 }
 
-/// Museum bug A2: a crash loses the buffered writes with the latest dots. The counter on disk is
-/// then too low, so the node uses a dot twice.
+/// Museum bug A2: a crash loses buffered writes, and with them the latest value of the counter for
+/// dots (write ids). The node then gives the same dot to a second write.
 #[test]
 fn a_counter_from_before_the_buffer_was_lost_names_two_values_alike() {
     let toml = r#"
@@ -214,7 +217,7 @@ unique-dots = "holds"
     World::new(toml).canary(trust_counters);
 }
 
-/// Broken mechanism: the effects of a step leave the node before its writes are durable.
+/// Broken mechanism: a node sends its messages and answers before its writes are durable.
 fn answer_before_the_commit(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     match action {
@@ -223,7 +226,8 @@ fn answer_before_the_commit(model: &ClusterModel, state: &State, action: &Action
     }
 }
 
-/// An acknowledged write is lost if the acknowledgement leaves before the write is durable.
+/// If a node acknowledges a write before the write is durable, a crash can lose an acknowledged
+/// write.
 #[test]
 fn an_answer_before_the_commit_promises_what_a_crash_takes_back() {
     let toml = r#"

@@ -1,4 +1,4 @@
-//! Canaries for hinted handoff and for merging.
+//! Tests that the checker notices broken hinted handoff and broken merging.
 
 use super::{Edit as _, World, node, uncommitted, with_disk};
 use dynamo_models::world::{Action, ClusterModel, State};

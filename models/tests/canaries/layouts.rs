@@ -1,4 +1,5 @@
-//! Canaries for changes of the layout.
+//! Tests that the checker notices broken mechanisms in a change of the layout (the members and the
+//! keys that each one owns).
 
 use super::{Edit as _, World, node, swap, with_disk};
 use dynamo_models::hashed::Hashed;
@@ -12,7 +13,7 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The membership that a running node knows.
+/// Returns the membership as `node` sees it, or `None` if the node is down or has none.
 fn known(state: &State, node: NodeId) -> Option<Arc<Membership>> {
     state.up(node)?.membership().cloned()
 }
@@ -57,14 +58,14 @@ fn asking(toml: &str, properties: &[&str]) -> String {
     lines.fold(format!("{world}[expect]\n"), |toml, line| toml + &line)
 }
 
-/// Broken mechanism: a node handles messages that depend on key ownership, even if the sender used
-/// a different layout (view).
+/// Broken mechanism: a node handles a message even if the sender and the node disagree on who owns
+/// which keys (the layout).
 fn serve_any_view(model: &ClusterModel, state: &State, action: &Action) -> State {
     relabel(model, state, action, Message::is_bound)
 }
 
-/// Takes `action`. If the action delivers a message for which `chosen` is true, the message is
-/// first relabelled with the receiver's view of the layout.
+/// Takes `action`. If the action delivers a message for which `chosen` is true, first changes the
+/// message so that its sender seems to use the same layout as its receiver.
 fn relabel(
     model: &ClusterModel,
     state: &State,
@@ -83,8 +84,8 @@ fn relabel(
     model.step(state, action)
 }
 
-/// Museum bug E6: a coordinator that has not heard of the new layout accepts a put. The new owner
-/// never fetches that put.
+/// Museum bug E6: a key has moved to a new owner, but a coordinator that does not know this yet
+/// accepts a put. The new owner never fetches that put.
 #[test]
 fn a_node_that_serves_other_views_loses_what_it_takes_later() {
     let toml =
@@ -108,8 +109,8 @@ fn count_at_once(model: &ClusterModel, state: &State, action: &Action) -> State 
     })
 }
 
-/// A scenario in which n2 agrees to join and then receives no more messages. When n2 is reachable
-/// again, it is already an owner.
+/// A scenario in which n2 agrees to join and is then cut off. The join finishes without n2, so n2
+/// is already an owner when it becomes reachable again.
 const FORGOTTEN: &str = r#"
 format = 1
 title = "A node that has not heard how its join went on returns"
@@ -138,8 +139,8 @@ fn is_proposed(known: &Membership) -> bool {
     known.change().is_some_and(|change| change.stage == Stage::Proposed)
 }
 
-/// Allows only the runs in which the put comes before the layout change. n2 hears that the change
-/// is proposed, and then hears nothing until the new layout is in force.
+/// Allows only the runs in which the put comes before the membership change. n2 receives the
+/// proposal of the change, but no further news of it until the change is in force.
 fn without_telling_n2(state: &State, action: &Action) -> bool {
     match action {
         Action::Order { .. } => state.run.clients[0].done == 1,
@@ -165,8 +166,8 @@ fn a_joiner_that_was_given_up_and_counts_at_once_hides_a_write() {
     World::new(FORGOTTEN).only(without_telling_n2).canary(count_at_once);
 }
 
-/// A scenario in which n0 is declared down and removed, without learning of its removal. n0 returns
-/// after the layout change.
+/// A scenario in which n0 is declared down and removed from the cluster, but is not told so. n0
+/// returns after the removal is complete.
 const RETURN: &str = r#"
 format = 1
 title = "A node that was removed returns"
@@ -204,8 +205,8 @@ fn hears_nothing(state: &State, action: &Action) -> bool {
     }
 }
 
-/// Broken mechanism: when a message passes between two nodes with different layouts, the older
-/// layout wins. The bug is active only after the put has been answered.
+/// Broken mechanism: if a message's sender and receiver have different versions of the membership,
+/// both end up with the older one. The bug is active only after the put has been answered.
 fn the_older_wins(model: &ClusterModel, state: &State, action: &Action) -> State {
     let Action::Deliver(envelope) = action else { return model.step(state, action) };
     let (older, newer) = (known(state, envelope.from), known(state, envelope.to));
@@ -238,8 +239,8 @@ fn restarted(model: &ClusterModel, mut state: State, node: NodeId) -> State {
     state
 }
 
-/// Museum bugs F1 and F4: a removed node returns with its old layout, and the other nodes go back
-/// to that layout.
+/// Museum bugs F1 and F4: a removed node returns with its old view of the membership, and the other
+/// nodes adopt that view.
 #[test]
 fn a_node_that_brings_back_an_old_layout_takes_its_place_again_without_the_data() {
     World::new(RETURN).only(hears_nothing).canary(the_older_wins);
@@ -272,7 +273,8 @@ no-lost-write = "holds"
 converges = "holds"
 "#;
 
-/// Broken mechanism: n1 reports that its part of the change is done although it still keeps hints.
+/// Broken mechanism: during a membership change, n1 reports that it is done although it still has
+/// undelivered hints.
 fn keep_hints(model: &ClusterModel, state: &State, action: &Action) -> State {
     match action {
         Action::Deliver(sent) => match &sent.message {
@@ -362,8 +364,8 @@ const READ_ONE: &str = include_str!("../../scenarios/membership/resize-read-one.
 const LOWER: &str = include_str!("../../scenarios/membership/resize-lower.toml");
 const RESTARTED_GET: &str = include_str!("../../scenarios/membership/resize-restarted-get.toml");
 
-/// A layout change lowers R and moves no key. The owners must still fetch each other's copies, or a
-/// get with the lower R can miss a write.
+/// A change of the cluster's settings lowers R, and moves no key. The owners must still fetch each
+/// other's copies. Otherwise a get with the lower R can miss a write.
 #[test]
 fn an_owner_that_does_not_fetch_under_a_lower_r_hides_a_write() {
     World::new(&asking(READ_ONE, &["regular"])).canary(count_at_once);
@@ -374,7 +376,8 @@ fn an_owner_that_does_not_fetch_under_a_lower_n_loses_a_write() {
     World::new(&asking(LOWER, &["no-lost-write"])).canary(count_at_once);
 }
 
-/// Broken mechanism: a get counts a replica's copy even if the replica used a different layout.
+/// Broken mechanism: a get counts a replica's answer towards its quorum, even if that replica has a
+/// different view of who owns the key.
 fn count_any_copy(model: &ClusterModel, state: &State, action: &Action) -> State {
     relabel(model, state, action, |it| matches!(it, Message::AnyLayout(AnyLayout::Copy { .. })))
 }

@@ -1,8 +1,8 @@
-//! Canaries: tests that break one safety mechanism, and expect the checker to notice. They cover
-//! the mechanisms that the museum of known bugs cannot break. Each canary is a small scenario that
-//! uses the mechanism. A property must hold with the real protocol, and must be refuted with the
-//! mechanism broken. The tests do not change the protocol code: they change the messages, timers
-//! and records that pass between the model and the nodes.
+//! Canaries: tests that break one safety mechanism, and expect the checker to notice. They test the
+//! mechanisms that the museum (our collection of known bugs) cannot switch off. Each canary is a
+//! small scenario that uses the mechanism. A property must hold with the real protocol, and must be
+//! refuted with the mechanism broken. The tests do not change the protocol code: they change the
+//! messages, timers and records that pass between the model and the nodes.
 //!
 //! If a setting or a decision of the core can break the mechanism, write an exhibit of the museum
 //! instead: a file of 25 lines.

@@ -1,4 +1,4 @@
-//! Canaries for the removal of tombstones.
+//! Tests that the checker notices broken mechanisms in the removal of tombstones.
 
 use super::{Edit as _, World, forge, node, sent, uncommitted};
 use dynamo_models::scenario::Fault;
@@ -41,8 +41,8 @@ fn a_value_still_in_flight_returns_when_the_tombstone_is_gone() {
     World::new(DELETED).canary(never_wait);
 }
 
-/// Broken mechanism: only the first of the three confirmation rounds before a tombstone's removal
-/// is real. Every request of a later round is answered with yes at once.
+/// Broken mechanism: a tombstone's removal needs three rounds of confirmations, but the nodes check
+/// their data only in the first round. In the later rounds they always confirm at once.
 fn ask_once(model: &ClusterModel, state: &State, action: &Action) -> State {
     let after = model.step(state, action);
     let asks: Vec<_> = sent(state, &after).collect();
@@ -65,8 +65,8 @@ fn ask_once(model: &ClusterModel, state: &State, action: &Action) -> State {
     }
 }
 
-/// A scenario in which n1 misses the tombstone. n2 may read the old copy from n1 while n0 runs the
-/// first confirmation round for removing the tombstone.
+/// A scenario in which n1 never receives a tombstone. While n0 asks the nodes to confirm the
+/// tombstone's removal, a get at n2 may read the old value from n1.
 const MISSED: &str = r#"
 format = 1
 title = "An owner misses the tombstone, and another node reads its copy"
@@ -105,8 +105,8 @@ fn misses_the_tombstone(state: &State, action: &Action) -> bool {
     }
 }
 
-/// Museum bug B2: a tombstone is removed after only one confirmation round. Every node has
-/// confirmed, but at a different time.
+/// Museum bug B2: a tombstone is removed after one round in which every node confirms that it has
+/// no older copy. That is not enough, because the nodes confirm at different times.
 #[test]
 fn a_tombstone_reaped_after_one_round_lets_a_value_return() {
     World::new(MISSED).only(misses_the_tombstone).canary(ask_once);
@@ -139,8 +139,8 @@ fn reads_between(state: &State, action: &Action) -> bool {
 /// rounds that it holds no older copy. Here an older copy passes through a node between the first
 /// two rounds. The node notices the copy and refuses to confirm.
 ///
-/// This rule has no canary here. Without the rule, the copy would have to move twice in each round
-/// to escape all three rounds, and that scenario is too large to explore.
+/// This test does not run a broken version of the rule. To escape a broken rule, the copy would
+/// have to move twice in each round, and that scenario is too large to explore.
 /// `src/protocol/tests/node/reap.rs` tests the rule alone.
 #[test]
 fn a_value_that_moves_between_the_rounds_does_not_return() {

@@ -1,4 +1,4 @@
-//! A canary for the rule that a put is coordinated only once.
+//! Tests that the checker notices a put that is coordinated twice.
 
 use super::{World, with_disk};
 use dynamo_models::world::{Action, ClusterModel, State};

@@ -1,5 +1,5 @@
-//! Canaries for disks that return to an earlier state: a backup was restored, or the end of a log
-//! was cut off.
+//! Tests that the checker notices a node that ignores a rollback of its disk. A rollback happens
+//! when a backup is restored, or the end of a log is cut off.
 
 use super::{Edit as _, World};
 use dynamo_models::scenario::Scenario;
@@ -66,8 +66,9 @@ fn a_coordinator_that_has_forgotten_its_dots_gives_them_twice() {
     canary(toml, &["no-lost-write", "unique-dots"]);
 }
 
-/// Nothing on the disk shows that it was restored from a backup. To find out, the node must ask its
-/// neighbours for its rollback counter.
+/// Nothing on a disk shows that it was restored from a backup. The node therefore stores a rising
+/// counter, and reports it to its neighbours. After a start, it must ask whether they know a higher
+/// value.
 #[test]
 fn a_node_that_does_not_ask_for_its_mark_goes_on_with_an_old_disk() {
     let replica = include_str!("../../scenarios/disks/unnoticed-replica.toml");

@@ -11,8 +11,8 @@ use dynamo_protocol::message::Message;
 /// A step function with a broken mechanism.
 pub(crate) type Step = fn(&ClusterModel, &State, &Action) -> State;
 
-/// A small scenario for a canary test. Only the actions for which `may` returns true are explored,
-/// which keeps the state space small.
+/// A small scenario for a test of a broken mechanism. The search takes only the actions for which
+/// `may` returns true, which keeps the state space small.
 pub(crate) struct World {
     pub(crate) model: ClusterModel,
     may: fn(&State, &Action) -> bool,
@@ -117,9 +117,9 @@ impl Space for Stepped<'_> {
     }
 }
 
-/// Lets a canary edit the text of a scenario.
+/// Lets a test edit the text of a scenario.
 pub(crate) trait Edit {
-    /// Replaces `old` with `new`. Panics if `old` does not occur, so that a canary cannot silently
+    /// Replaces `old` with `new`. Panics if `old` does not occur, so that a test cannot silently
     /// test the unchanged scenario.
     fn edit(&self, old: &str, new: &str) -> String;
 }
@@ -135,7 +135,8 @@ pub(crate) fn node(id: u64) -> NodeId {
     NodeId(id)
 }
 
-/// Wraps `message` in an envelope that carries the sender's current view of the layout.
+/// Wraps `message` in an envelope. The envelope says which version of the membership (view) the
+/// sender uses now.
 pub(crate) fn envelope(state: &State, from: NodeId, to: NodeId, message: Message) -> Envelope {
     let view = state.up(from).map(|node| node.view()).unwrap_or_default();
     Envelope { from, to, view, message, orphan: false, dying: 0 }

@@ -8,8 +8,8 @@ use dynamo_models::scenario::{Fault, Faults, Op, Property, Scenario, Step};
 use dynamo_models::trace::{Found, counterexample};
 use rand::{RngExt as _, SeedableRng as _};
 
-/// Draws a random cluster. If the answer for that cluster is "Yes", searches a random scenario for
-/// a counterexample. Otherwise returns `None`.
+/// Draws a random cluster. If `dynamo promises` says that deleted values stay deleted there,
+/// searches a random scenario for a counterexample. Otherwise returns `None`.
 fn tried(seed: u64, faults: Faults) -> Option<Found> {
     let rng = &mut Rng::seed_from_u64(seed);
     let cluster = draw::cluster(rng);

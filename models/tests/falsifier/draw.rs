@@ -13,8 +13,8 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 pub(super) use rand_xoshiro::Xoshiro256PlusPlus as Rng;
 
-/// The maximum number of states in a search for an answer. A search is needed only if neither the
-/// precomputed table nor a rule has the answer.
+/// The state limit of a search that `dynamo promises` runs to answer a question. It needs a search
+/// only if neither its precomputed table nor a rule has the answer.
 const MAX_ANSWER_STATES: u64 = 10_000;
 
 /// The maximum number of searches that may run while one claim is drawn.
@@ -26,7 +26,7 @@ pub(super) struct Claim {
     pub(super) cluster: Cluster,
     pub(super) property: Property,
     pub(super) terms: Terms,
-    /// The number of nodes that may fail, as `f` in a scenario.
+    /// The number of nodes that may lose their disk or be down (the scenario's setting `f`).
     pub(super) f: u8,
 }
 
@@ -81,8 +81,9 @@ pub(super) fn claim(rng: &mut Rng) -> Claim {
     }
 }
 
-/// Returns the conditions under which `promise` holds, if any. If the answer is "No" and lists all
-/// faults that break the guarantee, the guarantee holds for the remaining faults.
+/// Returns the conditions under which `promise` holds, if any. Even the answer "No" can give
+/// conditions: if it lists all faults that break the guarantee, the guarantee holds under the other
+/// faults.
 fn kept(cluster: &Cluster, promise: Promise, most: u8) -> Option<Terms> {
     let limits = super::limits(MAX_ANSWER_STATES);
     // The suggested remedies are not needed here, so their searches are stopped at once.
@@ -121,8 +122,8 @@ pub(super) fn scenario(claim: &Claim, rng: &mut Rng) -> Scenario {
     (scenario.schedule, scenario.f, scenario.expect) = (schedule, f, vec![(property, None)]);
     if key != "k" {
         scenario.placement.weights = (0..cluster.nodes).map(|_| rng.random_range(1..=3)).collect();
-        // Zones are added only for properties that do not use `f`: with zones, `f` would count
-        // zones and not nodes.
+        // Add zones only if the property does not depend on `f`, the number of nodes that may fail.
+        // With zones, `f` would mean a number of zones.
         if property.subject() == Subject::Answer || property == Property::NoLostWrite {
             scenario.placement.zones = zones(cluster.nodes, rng);
         }
@@ -134,13 +135,14 @@ pub(super) fn zones(nodes: u8, rng: &mut Rng) -> Vec<String> {
     (0..nodes).map(|_| one_of(rng, &["a", "b", "c"]).into()).collect()
 }
 
-/// Draws the clients' scripts: one to three puts by one or two writers, and enough gets to expose a
-/// violation of the property.
+/// Draws the clients' requests at random: one to three puts by one or two writers, and enough gets
+/// to expose a violation of the property.
 fn scripts(claim: &Claim, rng: &mut Rng) -> (Vec<Vec<Step>>, Schedule) {
     let has = |condition| claim.terms.has(condition);
     let step = |op| Step::at(op, None);
     let mut clients = vec![Vec::new(); rng.random_range(1..=2)];
-    // Each put may have a different coordinator, so a limit on coordinators also limits the puts.
+    // If the claim limits the number of coordinators, limit the number of puts to the same value.
+    // Each put could have a different coordinator.
     let most = (1..3).find(|&most| has(Condition::FewCoordinators(most))).unwrap_or(3);
     for put in 0..usize::from(one_of(rng, &[1, 1, 1, 1, 2, 2, 2, 3]).min(most)) {
         let writer = put % clients.len();

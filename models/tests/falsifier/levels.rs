@@ -1,4 +1,5 @@
-//! Compares the answers about consistency levels with checks of small clusters in every placement.
+//! Compares the answers of `dynamo promises` about consistency levels with model checks of small
+//! clusters. Each check tries every placement of the key on the nodes.
 
 use super::limits;
 use crate::sampled;
@@ -8,8 +9,8 @@ use dynamo_models::scenario::Scenario;
 use dynamo_models::world::ClusterModel;
 use dynamo_protocol::level::Count;
 
-/// Builds a scenario in which one client runs `steps`. Callers set R to N, so that the model's
-/// final read is never stale.
+/// Builds a scenario in which one client runs `steps`. The model adds a get at the end of each run.
+/// Callers set R to N, so that this get is never stale.
 fn scenario(cluster: &str, steps: &[String], faults: &str) -> Scenario {
     let text = format!(
         "format = 1\ntitle = 'Levels'\nclient = [{{ steps = {steps:?} }}]\nfaults = {{ {faults} }}\n\
@@ -26,7 +27,8 @@ fn holds(answer: &LevelAnswer, mut scenario: Scenario) -> bool {
     *verdict == Verdict::Holds
 }
 
-/// Returns the client scripts that test `question`, one for each choice of coordinators.
+/// Returns the sequences of client requests that test `question`, one for each choice of
+/// coordinators.
 fn scripts(question: Question, zones: &[char]) -> Vec<Vec<String>> {
     match question {
         Question::UsualWritesWhenCut | Question::Owners { .. } => vec![vec!["put k".into()]],
@@ -71,8 +73,8 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
         {
             let mut scripts = scripts(answer.question, &zones).into_iter();
             let found = scripts.all(|steps| holds(&answer, scenario(&cluster, &steps, "")));
-            // The property `available-writes` is weaker than the answer: it requires only that some
-            // zone still accepts writes while one zone is down.
+            // The property `available-writes` demands less than the answer of `dynamo promises`.
+            // While one zone is down, the property holds if any other zone still accepts writes.
             let is_weaker =
                 matches!(answer.question, Question::UsualWritesWhenCut | Question::Available(_));
             assert!(answer.holds() == found || (is_weaker && found), "{answer:?}\n{cluster}");
@@ -86,8 +88,9 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
 fn owners_overlap_if_and_only_if_the_check_says_so() {
     for (pr, pw) in [(1, 1), (1, 2), (2, 1)] {
         let answer = of_owners(2, Count::Number(pr), Count::Number(pw)).expect("an answer");
-        // Only the script's requests are sloppy. The cluster is strict, because the model's final
-        // read has no `pr` (minimum number of owners).
+        // The listed requests ask for sloppy quorums, but the cluster's default is strict. The
+        // model's extra get at the end needs that default, because it cannot set `pr` (the minimum
+        // number of owners).
         let steps = [format!("put k@0 w=2 pw={pw} sloppy"), format!("get k@1 r=1 pr={pr} sloppy")];
         let cluster = "nodes = 3\nn = 2\nr = 2\nw = 2\nquorum = 'strict'";
         let scenario = scenario(cluster, &steps, "timeouts = 1");

@@ -35,7 +35,8 @@ const SAMPLE: Range<u64> = 0..80;
 /// The state limit of one scenario, in the exhaustive searches.
 const MAX_STATES: u64 = 10_000;
 
-/// The state limit of the partial search for a counterexample in an undecided scenario.
+/// If the exhaustive searches cannot decide a scenario, a partial search looks for a
+/// counterexample. This is the state limit of that search.
 const MAX_STATES_IN_PART: u64 = 40_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,8 +44,8 @@ enum Outcome {
     Holds,
     /// The search reached its state limit before it had a verdict.
     Inconclusive,
-    /// A counterexample was found, but it violates a condition of the claim. The runs that meet the
-    /// conditions remain undecided.
+    /// The search found a counterexample, but that run does not meet the claim's conditions.
+    /// Whether the claim holds for the other runs is unknown.
     OutsideTheTerms,
     Refuted,
 }
@@ -55,8 +56,9 @@ fn limits(states: u64) -> Limits {
 
 fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
     let model = model_for(scenario, Some(claim.property)).expect("a cluster");
-    // If the scenario has no abstraction, give the whole state limit to the first stage of the
-    // search. The later stages would take seconds.
+    // The search first tries the full model, and then a smaller, abstract one. If the scenario has
+    // no abstract model, give the whole state limit to the first stage. The later stages would take
+    // seconds.
     let has_abstraction = Abstraction::refusal(scenario).is_none();
     let first_states = if has_abstraction { MAX_STATES / 10 } else { MAX_STATES };
     let strategy = Strategy { first_states, ..limits(MAX_STATES).into() };
@@ -77,8 +79,8 @@ fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
     }
 }
 
-/// Returns whether `run` meets the conditions in `terms` that a script cannot enforce. These
-/// conditions require that certain requests do not fail.
+/// Returns whether `run` meets the conditions in `terms` that require certain requests to succeed.
+/// A scenario cannot enforce those conditions, so they are checked on the finished run.
 fn is_within(terms: &Terms, model: &ClusterModel, run: &[Action]) -> bool {
     let (mut state, mut failed) = (model.initial(), Vec::new());
     for action in run {

@@ -1,4 +1,5 @@
-//! Compares the answers about the loss of a zone with checks of random clusters in every placement.
+//! Compares the answers of `dynamo promises` about the loss of a zone with model checks of random
+//! clusters. Each check tries every placement of the key on the nodes.
 
 use super::draw::{self, Rng};
 use super::limits;

@@ -27,7 +27,8 @@ pub fn planted(number: usize) -> bool {
 const PARTS: [&str; 8] =
     ["Cargo.toml", "Cargo.lock", "src", "models", "tests", "benches", "examples", "reports"];
 
-/// All source files of the core, of the shell and of the reductions, except tests.
+/// Returns the source files in which bugs can be planted: those of the protocol core, of the node
+/// around it (the shell), and of the state-space reductions. Tests are excluded.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
     let parts = [CORE, REDUCTIONS, SHELL].concat();
     let files = parts.into_iter().map(|folder| walk(&workspace.join(folder)));
@@ -47,8 +48,8 @@ pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
 pub(crate) struct Copy(PathBuf);
 
 impl Copy {
-    /// Copies the workspace and plants the mistakes, except those whose text no longer occurs
-    /// exactly once.
+    /// Copies the workspace, and inserts the deliberate bugs (`mistakes`) into its source. Skips a
+    /// bug if the source text that it replaces does not occur exactly once.
     pub(crate) fn new(workspace: &Path, mistakes: &[Mistake]) -> Copy {
         let sources = sources(workspace);
         let numbered = (1..).zip(mistakes);
@@ -90,29 +91,31 @@ impl Copy {
         );
     }
 
-    /// Runs `dynamo check` with one mistake enabled. Returns the unexpected verdicts, but only if
-    /// they match the property and the number of scenarios that `mistake` specifies.
+    /// Checks the default suite with the planted bug `number` enabled. Returns the unexpected
+    /// verdicts if the suite detects the bug. `mistake` can demand a certain property, and a
+    /// minimum number of failing scenarios.
     pub(crate) fn check(&self, number: usize, mistake: &Mistake) -> Option<String> {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         runner.env("DYNAMO_SCENARIOS", mistake.scenarios.unwrap_or(1).to_string());
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
 
-    /// Checks only `refines` with one mistake, in up to `states` states of each scenario. Returns
-    /// the first deviation, if any.
+    /// Enables the planted bug `mistake`, and checks that nodes follow the proved model
+    /// (`refines`). Searches up to `states` states of each scenario. Returns the first forbidden
+    /// step, if any.
     pub(crate) fn refine(&self, mistake: usize, states: u64) -> Option<String> {
         let mut refiner = Command::new(self.0.join("target/release/examples/refiner"));
         run(refiner.arg(states.to_string()), mistake)
     }
 
-    /// Simulates up to a thousand seeds with one mistake. Returns the first violated property, if
-    /// any.
+    /// Simulates up to a thousand seeds with the planted bug `mistake` enabled. Returns the first
+    /// violated property, if any.
     pub(crate) fn simulate(&self, mistake: usize) -> Option<String> {
         run(&mut Command::new(self.0.join("target/release/examples/seeds")), mistake)
     }
 
-    /// Runs the core's tests with one mistake, the slow ones with random inputs last. Returns the
-    /// first failure, if any.
+    /// Runs the protocol core's tests with the planted bug `mistake` enabled. The slow tests with
+    /// random inputs run last. Returns the first failure, if any.
     pub(crate) fn test(&self, mistake: usize) -> Option<String> {
         let slow = ["total::", "agree::", "cluster::"];
         let skipped: Vec<&str> = slow.iter().flat_map(|name| ["--skip", name]).collect();
@@ -122,7 +125,7 @@ impl Copy {
         runs.find_map(|(tests, skipped)| {
             let mut cargo = self.cargo();
             // Do not let Proptest save a failing input, because it would run that input again for
-            // the next mistake.
+            // the next planted bug.
             cargo.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
             run(cargo.args(tests).arg("--").args(skipped), mistake)
         })
@@ -164,7 +167,8 @@ pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "m
 /// endless loop.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 
-/// Runs a program with one mistake. Returns the reason if it fails or does not end.
+/// Runs `program` with the planted bug `mistake` enabled. Returns the reason if the program fails
+/// or exceeds the time limit.
 fn run(program: &mut Command, mistake: usize) -> Option<String> {
     let output = tempfile::tempfile().expect("a file for the output");
     let (out, errors) = (output.try_clone(), output.try_clone());

@@ -1,9 +1,9 @@
-//! Reads the list of mistakes.
+//! Reads the list of mistakes: bugs that tests plant in the source on purpose.
 
 use serde::Deserialize;
 use std::path::Path;
 
-/// A mistake. README.md describes the fields.
+/// A bug that a test plants in the source on purpose. README.md describes the fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct Mistake {
@@ -41,7 +41,7 @@ pub(crate) const SHELL: &[&str] = &["src/shell"];
 /// The sources of the state-space reductions.
 pub(crate) const REDUCTIONS: &[&str] = &["models/world", "models/cluster_model.rs"];
 
-/// The check that is expected to notice a mistake first.
+/// The check that should be the first to detect a planted bug.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Catcher {
@@ -57,7 +57,7 @@ struct File {
     mistake: Vec<Mistake>,
 }
 
-/// All mistakes, sorted by mechanism.
+/// Reads all planted bugs (mistakes) from `folder`, sorted by the mechanism that they break.
 pub(crate) fn mistakes(folder: &Path) -> Vec<Mistake> {
     let files = std::fs::read_dir(folder).expect("the folder is there");
     let mut files: Vec<_> = files.map(|file| file.expect("it can be read").path()).collect();

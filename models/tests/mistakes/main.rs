@@ -23,11 +23,11 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use weave::find;
 
-/// The check that noticed a mistake, and its message.
+/// The check that detected a planted bug, with its message. `None` if no check detected the bug.
 type Found = Option<(Catcher, String)>;
 
-/// A mistake whose text no longer matches the source cannot be planted, and would silently go
-/// untested.
+/// Each planted bug replaces a piece of source text. If that text has changed, the bug cannot be
+/// planted, and would silently go untested.
 #[test]
 fn every_mistake_is_up_to_date() {
     let (workspace, all) = everything();
@@ -35,8 +35,8 @@ fn every_mistake_is_up_to_date() {
     assert!(outdated.is_empty(), "bring these up to date:\n{}", outdated.join("\n"));
 }
 
-/// Compiles all planted mistakes. A mistake's text may still match the source after the types in
-/// that code have changed.
+/// Compiles the source with all planted bugs. A bug's text can still match the source but no longer
+/// compile, because a type has changed.
 #[test]
 #[ignore = "compiles a copy of the core; `.ci/run` runs it"]
 fn every_mistake_compiles() {
@@ -105,14 +105,15 @@ fn every_mistake_is_noticed() {
     assert!(outdated.is_empty(), "some mistakes are out of date, see above");
 }
 
-/// The path of the workspace, and all mistakes.
+/// Returns the path of the workspace, and the list of all bugs to plant.
 fn everything() -> (PathBuf, Vec<Mistake>) {
     let models = Path::new(env!("CARGO_MANIFEST_DIR"));
     let workspace = models.parent().expect("the workspace").to_owned();
     (workspace, mistakes(&models.join("tests/mistakes")))
 }
 
-/// One line for each mistake whose text does not occur exactly once in the core.
+/// Returns one line for each planted bug that is out of date: the source text that it replaces does
+/// not occur exactly once.
 fn outdated(workspace: &Path, all: &[Mistake]) -> Vec<String> {
     let sources = sources(workspace);
     let line = |mistake: &Mistake| {
@@ -122,8 +123,8 @@ fn outdated(workspace: &Path, all: &[Mistake]) -> Vec<String> {
     all.iter().filter_map(line).collect()
 }
 
-/// Runs the scenario suite once for each mistake that a scenario can expose. Runs one mistake for
-/// each CPU core in parallel.
+/// Runs the scenario suite once for each planted bug that a scenario can expose. Uses all CPU
+/// cores, with one bug on each.
 fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     let (next, found) = (AtomicUsize::new(0), Mutex::new(vec![None; asked.len()]));
     std::thread::scope(|scope| {
@@ -146,7 +147,8 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     found.into_inner().expect("no panic")
 }
 
-/// Runs the simulator with many seeds for each mistake that is planted in the shell.
+/// Runs the simulator with many seeds for each bug that is planted in the shell (the part of a node
+/// around the protocol core).
 fn simulate(copy: &Copy, asked: &[(usize, &Mistake)], found: &mut [Found]) {
     let of_shell = |(_, mistake): &(usize, &Mistake)| mistake.caught_by == Catcher::Simulator;
     if !asked.iter().any(of_shell) {
@@ -169,8 +171,8 @@ fn tell(mistake: &Mistake, found: &Found) {
     }
 }
 
-/// A table with the number of mistakes that were noticed, by mechanism and by the check that
-/// noticed them.
+/// Formats a table that counts the detected bugs, by the mechanism that they break and by the check
+/// that detected them.
 fn table(asked: &[(usize, &Mistake)], found: &[Found]) -> String {
     let mut counts: BTreeMap<&str, [usize; 4]> = BTreeMap::new();
     for ((_, mistake), found) in asked.iter().zip(found) {

@@ -1,21 +1,24 @@
-//! Which mistakes of the core does the property `refines` catch by itself?
+//! Measures which bugs planted in the protocol core are detected by the property `refines` alone.
+//! That property compares each step of a node with the proved model.
 
 use crate::copy::Copy;
 use crate::everything;
 use crate::list::{CORE, Mistake};
 
-/// The state limit in one scenario, for a mistake that `refines` is expected to catch.
+/// The state limit of each scenario, when the property `refines` is expected to detect the planted
+/// bug.
 const STATES: u64 = 5_000;
 
-/// The state limit in one scenario, for a mistake that `refines` is not expected to catch. The
-/// limit is low because each such mistake is tried in every scenario.
+/// The state limit of each scenario, when the property `refines` is expected to miss the planted
+/// bug. The limit is low because such a bug is tried in every scenario.
 const STATES_IF_ALLOWED: u64 = 300;
 
-/// The mechanisms that the proved model leaves out as a whole. Their mistakes are not tried.
+/// The mechanisms that the proved model does not describe at all. Bugs planted in these mechanisms
+/// are skipped.
 const OUTSIDE: [&str; 3] = ["gossip", "layout", "reaping"];
 
-/// The mistakes that `refines` does not catch although the proved model covers their mechanism.
-/// They are grouped by the reason.
+/// The planted bugs that the property `refines` misses, although the proved model describes their
+/// mechanism. They are grouped by the reason.
 const ALLOWED: &[(&str, &[&str])] = &[
     (
         "it shows only with buffered writes",

@@ -1,6 +1,7 @@
-//! Checks only `refines`, in each scenario of the default suite that the proved model describes and
-//! in those of `scenarios/`, the smallest first. Fails at the first deviation. The argument limits
-//! the states of one scenario.
+//! Checks that nodes follow the proved model (the property `refines`), and fails at the first step
+//! that does not. It uses the scenarios in `scenarios/`, and those of the default suite that the
+//! proved model describes. The smallest scenarios run first. The argument limits the states of one
+//! scenario.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.
@@ -24,8 +25,8 @@ fn main() -> ExitCode {
     scenarios.sort_by_cached_key(|(name, _)| size(name));
     for (name, mut scenario) in scenarios {
         (scenario.expect, scenario.reaches) = (vec![(Property::Refines, None)], Vec::new());
-        // Skip the scenario if the mistake makes its setup steps impossible. That failure is not a
-        // deviation from the proved model.
+        // Skip the scenario if the planted bug prevents its setup steps. That error does not show
+        // that a node deviates from the proved model.
         let Ok(report) = check(&scenario, &Options::from(limits), &mut |_| true) else { continue };
         if report.refinement() == Refinement::Refuted {
             let trace = report.finding("refines").and_then(|finding| finding.trace);

@@ -1,7 +1,7 @@
 //! Checks scenarios as `dynamo check` does, the smallest first and the generated ones last. Fails
-//! as soon as `DYNAMO_SCENARIOS` of them have an unexpected verdict: one by default. With
-//! `DYNAMO_PROPERTY` only that property counts. `DYNAMO_ONLY=written` and `DYNAMO_ONLY=generated`
-//! leave out the other scenarios.
+//! as soon as `DYNAMO_SCENARIOS` scenarios (default 1) have an unexpected verdict. If
+//! `DYNAMO_PROPERTY` is set, other properties are ignored. `DYNAMO_ONLY=written` selects the
+//! hand-written scenarios, and `DYNAMO_ONLY=generated` the generated ones.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are
@@ -35,13 +35,13 @@ fn main() -> ExitCode {
     let enough = std::env::var("DYNAMO_SCENARIOS").map_or(1, |text| text.parse().expect("a number"));
     let only = std::env::var("DYNAMO_ONLY").unwrap_or_default();
     let written = scenarios.iter().filter(|_| only != "generated").filter_map(|(name, scenario)| {
-        // A mistake may make the state space infinite, so set a limit. The limit is generous
-        // because it also applies to each look-ahead search, which can be far larger than the main
-        // search.
+        // Set a state limit, because a planted bug may make the state space infinite. The limit is
+        // generous because it also applies to the searches that look ahead from single states.
+        // Those can be far larger than the main search.
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
-        // Skip the scenario if the mistake makes its setup steps impossible. That failure is not a
+        // Skip the scenario if the planted bug prevents its setup steps. That error is not a
         // violation of a property.
         let report = check(scenario, &Options::from(limits), &mut |_| true).ok()?;
         println!("{name}: {} states", report.unique());

@@ -1,5 +1,5 @@
-//! Simulates setups that exercise the whole node, seed by seed, and stops at the first violated
-//! property.
+//! Runs simulations that exercise the whole node, with one seed after the other. Stops at the first
+//! violated property.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-sim`. The variable `DYNAMO_MISTAKE` selects the mistake.

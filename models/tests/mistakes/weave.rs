@@ -1,4 +1,4 @@
-//! Plants mistakes in source text. Each becomes an expression such as
+//! Inserts deliberate bugs (mistakes) into source text. Each bug becomes an expression such as
 //! `if crate::planted(7) { new } else { old }`.
 
 use crate::list::Mistake;
@@ -59,7 +59,8 @@ fn continues_a_path(before: &str) -> bool {
     before.ends_with('.') && !is_comment
 }
 
-/// Converts the field `old`, as README.md describes it, to a regular expression.
+/// Converts `old`, the pattern for the source text that a planted bug replaces, to a regular
+/// expression. README.md describes the pattern's syntax.
 fn regex(old: &str) -> Regex {
     let marked = if old.contains('«') { old.to_owned() } else { format!("«{old}»") };
     let token = Regex::new(r"[[:word:]]+|\S").expect("a valid expression");
@@ -104,9 +105,10 @@ fn parts(source: &str, function: Option<&str>) -> Vec<Range<usize>> {
     parts.into_iter().filter(|(name, _)| *name == function).map(|(_, part)| part).collect()
 }
 
-/// The text of a source file with its mistakes planted.
+/// Returns `source` with a deliberate bug inserted at each of `places`.
 pub(crate) fn weave(source: &str, mut places: Vec<&Place>) -> String {
-    // If one place contains another, the outer one comes first.
+    // Sort the replaced ranges by their start. If one range contains another, the outer one comes
+    // first.
     places.sort_by_key(|place| (place.text.start, usize::MAX - place.text.end));
     planted(source, 0..source.len(), &places)
 }

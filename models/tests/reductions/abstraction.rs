@@ -1,6 +1,7 @@
-//! The abstraction must allow every behaviour of the real cluster. Comparing verdicts would miss
-//! most mistakes in it, because another run violates the same property. So this test compares the
-//! observable state whenever no client is waiting.
+//! Tests that the abstraction, a smaller model for large scenarios, allows every behaviour of the
+//! full model. Comparing verdicts would miss most bugs in the abstraction, because other runs
+//! usually violate the same property. The test therefore compares the observable states in which no
+//! client is waiting.
 
 use super::{passes, random, world};
 use crate::is_whole;
@@ -46,9 +47,9 @@ fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
     Some(all)
 }
 
-/// Asserts that the abstraction reaches every observable state of the full model, and that the core
-/// meets the abstraction's premises. Returns the number of observable states, or `None` if the
-/// scenario has more than `most` states.
+/// Asserts that the abstraction (a smaller model) reaches every observable state of the full model.
+/// Also asserts that the protocol core meets the abstraction's assumptions. Returns the number of
+/// observable states, or `None` if the scenario has more than `most` states.
 fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     let [_, model] = passes(scenario);
     let (whole, abstraction) = (model.packed(), Abstraction::of(&model).expect("it is covered"));
@@ -72,7 +73,8 @@ fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     Some(real.len())
 }
 
-/// These scenarios detect the planted mistakes of `mistakes/reductions.toml`.
+/// These scenarios are chosen so that the test detects the deliberate bugs in
+/// `mistakes/reductions.toml`.
 #[test]
 fn the_abstraction_misses_no_observation() {
     let sloppy = "nodes=3 n=2 r=1 w=2 read-repair='off' anti-entropy='off'";

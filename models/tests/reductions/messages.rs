@@ -1,12 +1,12 @@
-//! The reduction that removes messages which can never matter again.
+//! Tests the state-space reduction that removes messages which can no longer have any effect.
 
 use super::{Compared, MOST_STATES, is_too_bold, passes};
 use crate::suite_up_to;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::world::{ClusterModel, State};
 
-/// Messages that can never matter again, such as answers to finished requests, are removed from the
-/// network. No verdict may depend on that.
+/// The model removes messages that can no longer have any effect, such as answers to finished
+/// requests. This removal must not change any verdict.
 #[test]
 fn no_verdict_of_the_suite_depends_on_messages_that_never_matter() {
     let (mut compared, mut changes) = (Compared::default(), 0);

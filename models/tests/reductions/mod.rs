@@ -1,7 +1,7 @@
-//! Tests that state-space reductions do not change verdicts. There are three reductions: the
-//! abstraction, the removal of irrelevant messages, and symmetry between equal clients. Each small
-//! scenario is explored with and without them. The module `packed` compares the model with the
-//! compact form that searches use. Other tests show that a wrong reduction is noticed.
+//! Tests that state-space reductions do not change verdicts. There are three reductions: a smaller
+//! abstract model, the removal of irrelevant messages, and symmetry between equal clients. Each
+//! small scenario is explored with and without them. The module `packed` compares the model with
+//! the compact form that searches use. Other tests show that a wrong reduction is noticed.
 
 mod abstraction;
 mod messages;
@@ -57,7 +57,8 @@ fn found(model: &ClusterModel, done: &Exploration<Action>) -> Breaks {
     done.refuted.iter().map(found).collect()
 }
 
-/// Totals of the comparisons: scenarios, states without and with the reduction, refutations.
+/// Totals over all comparisons. They count the scenarios, the states without and with the
+/// reduction, and the refuted properties.
 #[derive(Default)]
 struct Compared {
     worlds: usize,
@@ -68,7 +69,7 @@ struct Compared {
 
 impl Compared {
     /// Explores a small scenario with and without a reduction, and passes both results to `same`.
-    /// `steps` is the model that can replay the reduced traces.
+    /// The traces of the reduced search are replayed on the model `steps`.
     fn compare(
         &mut self,
         whole: &ClusterModel,
@@ -86,8 +87,8 @@ impl Compared {
         }
         let some = explored(reduced, &asked);
         let breaks = found(whole, &all);
-        // A reduction must not add states. The exception is an unreduced search that ended early
-        // because all properties were refuted: it may have got there with fewer states.
+        // The reduced search must not have more states than the unreduced one. Skip this check if
+        // the unreduced search stopped early, because it then counted only some of its states.
         assert!(all.stopped.is_some() || some.progress.unique <= all.progress.unique);
         same(&breaks, &found(steps, &some));
         self.worlds += 1;

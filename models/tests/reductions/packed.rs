@@ -1,6 +1,7 @@
-//! Tests that the packed model is equivalent to the cluster model. In each state both have the same
-//! actions in the same order, and each action leads to the same state and verdicts. Small scenarios
-//! are compared in every state, large ones along seeded runs.
+//! Tests that the packed model, a compact form that searches use, is equivalent to the cluster
+//! model. In each state both have the same actions in the same order, and each action leads to the
+//! same state and verdicts. Small scenarios are compared in every state, large ones along seeded
+//! runs.
 
 use crate::{is_whole, suite_up_to};
 use dynamo_models::explore::{Limits, Marks, Space};
@@ -10,7 +11,8 @@ use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::HashSet;
 
-/// Compares one state, and returns its successors in both models.
+/// Asserts that the plain model and its compact (packed) form agree in one state. Returns the
+/// state's successors in both models.
 fn compare(
     name: &str,
     (model, packed): (&ClusterModel, &Packed),
@@ -33,8 +35,8 @@ fn compare(
     actions.iter().zip(&twins).map(step).collect()
 }
 
-/// Compares the plain and the packed model in up to `most` states, and returns the number compared.
-/// The next state is usually drawn from the newest ones, so that the runs get long.
+/// Compares the plain model with its compact (packed) form in up to `most` states, and returns how
+/// many it compared. It usually continues from one of the newest states, so that the runs get long.
 fn walk(name: &str, model: &ClusterModel, most: usize) -> usize {
     let (packed, mut random) = (model.packed(), Xoshiro256PlusPlus::seed_from_u64(0));
     let (mut seen, mut waiting) = (HashSet::new(), vec![(model.initial(), packed.initial())]);
@@ -63,8 +65,9 @@ fn the_packed_model_takes_the_steps_of_the_cluster_model() {
     assert!(compared > 80_000, "only {compared} states were compared");
 }
 
-/// The packed model has its own filter for `unique-dots`, and no scenario of the suite refutes that
-/// property. This test uses museum bug A2, in which a node that lost its disk issues a dot twice.
+/// The compact (packed) model has its own code for `unique-dots`, and no scenario of the suite
+/// violates that property. This test therefore uses museum bug A2, in which a node gives two writes
+/// the same id (dot) after a disk loss.
 #[test]
 fn the_packed_model_finds_a_dot_that_names_two_puts() {
     let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).expect("a museum");

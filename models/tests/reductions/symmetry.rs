@@ -11,20 +11,21 @@ use dynamo_models::world::{Action, ClusterModel, State};
 use dynamo_protocol::ids::Key;
 
 impl Compared {
-    /// Compares both passes over a small scenario, with and without symmetry reduction.
+    /// Compares the results for a small scenario with and without symmetry reduction. Does so for
+    /// two models: one that records the history of operations, and one that does not.
     fn compare_symmetry(&mut self, name: &str, scenario: &Scenario) {
         for whole in passes(scenario) {
             let reduced = whole.clone().up_to_symmetry();
             assert!(reduced.is_symmetric(), "{name}");
-            // The unreduced model replays the reduced traces: each must be a valid counterexample
-            // there.
+            // Replay each counterexample of the reduced model on the unreduced model, where it must
+            // be valid too.
             self.compare(&whole, &reduced, &whole, |all, some| assert_eq!(all, some, "{name}"));
         }
     }
 }
 
-/// Sets of client scripts in which some clients are interchangeable. The keys `b` and `c` have the
-/// same preference list as `a`.
+/// Test cases in which some clients are interchangeable. Each case lists the requests of each
+/// client. The keys `b` and `c` have the same preference list as `a`.
 const ALIKE: [&[&[&str]]; 9] = [
     &[&["put-blind a"], &["put-blind a"]],
     &[&["put-blind a@0"], &["put-blind a@0"], &["put-blind a@0"]],
@@ -64,7 +65,7 @@ fn with(mut cluster: Cluster, change: impl FnOnce(&mut Settings)) -> Cluster {
     cluster
 }
 
-/// Small clusters with different quorums, read repair, anti-entropy and reaping.
+/// Returns small clusters that differ in quorums, read repair, anti-entropy and tombstone removal.
 fn clusters() -> Vec<Cluster> {
     let of = |n, r, w, quorum, read_repair| {
         Configuration { n, r, w, quorum, read_repair }.scenario(0).cluster
@@ -94,8 +95,8 @@ fn faults(cluster: &Cluster) -> Vec<Faults> {
     faults
 }
 
-/// The test runs only one of every `SAMPLE` scenarios. This sample must still detect the mistakes
-/// in `mistakes/reductions.toml`.
+/// The test runs one of every `SAMPLE` scenarios. If you raise this number, check that the test
+/// still detects the deliberate bugs in `mistakes/reductions.toml`.
 const SAMPLE: usize = 7;
 
 #[test]
@@ -187,8 +188,8 @@ fn symmetry_is_refused_where_names_have_an_order() {
         assert!(asked(ALIKE[0], cluster, no).0 && !asked(keys, cluster, no).0, "{cluster:?}");
     }
     assert!(!asked(&[&["put a sloppy"], &["put b sloppy"]], &cluster, no).0);
-    // Clients are not interchangeable if their steps differ. Nor are clients with different keys
-    // interchangeable if a third client uses those keys.
+    // In these cases no clients are interchangeable. Either their requests differ, or they use
+    // different keys which a third client also uses.
     let others: [&[&[&str]]; 5] = [
         &[&["put a@0"], &["put a@1"]],
         &[&["put a"], &["put-blind a"]],
@@ -234,9 +235,9 @@ fn symmetry_that_is_not_there_is_caught() {
     let no = Faults::default();
     let lost = Faults::of([(Fault::DiskLoss, 1)]);
     let worlds: [(&[&[&str]], Faults); 5] = [
-        // Clients are not interchangeable after a disk loss. The node then refuses all sessions up
-        // to the newest one that had started, so any client except the last may be refused if it
-        // starts late.
+        // After a disk loss, the order in which clients start matters. The node refuses all
+        // sessions up to the newest one that had started. A client that starts late may thus be
+        // refused, unless it is the last client.
         (ALIKE[1], lost),
         (ALIKE[3], lost),
         (ALIKE[5], lost),

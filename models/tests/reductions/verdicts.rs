@@ -15,8 +15,8 @@ fn most_states() -> u64 {
     if is_whole() { 300_000 } else { 10_000 }
 }
 
-/// Checks `model` with the methods for large scenarios, by skipping the first stage (the search of
-/// the full model).
+/// Checks `model` with the methods for large scenarios. To force their use, it skips the search of
+/// the full model, which normally comes first.
 fn as_if_large(model: &ClusterModel, every_way: bool) -> Decision {
     let mut scenario = model.scenario().clone();
     scenario.reaches.clear();
@@ -144,8 +144,9 @@ fn the_minimal_sets_of_faults_do_not_differ() {
     assert!(sets >= 10, "{sets}");
 }
 
-/// The abstraction assumes that repair only merges copies. Some museum bugs violate this premise.
-/// The premise check must notice them, so that the abstraction does not report `holds`.
+/// The abstraction, a smaller model for large scenarios, assumes that repair only merges copies.
+/// Some known bugs break this assumption. The checker must notice that, and must not report
+/// `holds`.
 #[test]
 fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
     let mut refused = BTreeSet::new();

@@ -1,6 +1,6 @@
 //! Tests the scenario settings for failure handling: fallbacks, handoff, anti-entropy, durability,
-//! reaping, lost disks and partitions. Also tests the list of mechanisms that an exploration must
-//! reach.
+//! tombstone removal, lost disks and partitions. Also tests the list of mechanisms that an
+//! exploration must reach.
 
 use super::{GOOD, parse, refused, step, three};
 use dynamo_models::check::{Report, check};
@@ -194,8 +194,9 @@ fn a_sloppy_quorum_without_fallbacks_is_allowed() {
     assert_eq!(parse(&text).map(|scenario| scenario.cluster.quorum), Ok(Quorum::Sloppy));
 }
 
-/// A scenario must not require a mechanism that its own settings rule out. Each case has a
-/// mechanism, an edit of the file that rules it out, and the expected error.
+/// A scenario file can require that a mechanism, such as a handoff, occurs in some run. The file is
+/// invalid if its own settings make that impossible. Each case has a mechanism, an edit that makes
+/// it impossible, and the expected error.
 #[test]
 fn what_cannot_be_reached_cannot_be_demanded() {
     let strict = "quorum = \"strict\"";

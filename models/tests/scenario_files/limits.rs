@@ -7,7 +7,8 @@ use dynamo_models::scenario::{
     MAX_NOTE_CHARS, MAX_STEPS, MAX_TITLE_CHARS, Versioning,
 };
 
-/// Asserts that `at` is accepted, and that `past` is refused with this line and message.
+/// Asserts that the file text `at`, which is exactly at a limit, is accepted. Asserts that the text
+/// `past` is refused, with this line number and message.
 fn limit(at: &str, past: &str, line: usize, message: &str) {
     assert!(parse(at).is_ok(), "{:?}", parse(at));
     let refusal = refused(past);

@@ -125,8 +125,8 @@ fn everything_written_is_read() {
 fn what_is_absent_has_its_default() {
     let text = "format = 1\ntitle = \"t\"\n[cluster]\nn = 3\nr = 1\nw = 2\n\
                 [[client]]\nsteps = [\"get k\"]";
-    // The scenario has no put, so no deleted value can come back and no dot can be used twice.
-    // These two properties are therefore not checked by default.
+    // By default, these two properties are not checked in a scenario without a put. Without a put,
+    // no deleted value can return, and no write id (dot) can be used twice.
     let by_itself = [Property::UniqueDots, Property::NoResurrection];
     let all = Property::ALL.iter().filter(|it| it.is_usual() && !by_itself.contains(it));
     let all = all.map(|&property| (property, None));
@@ -267,8 +267,8 @@ fn the_hash_is_of_the_content() {
         .replace("no-lost-write = \"holds\"\n", "")
         + "no-lost-write = \"holds\"\n";
     assert_eq!(parse(&reordered).expect("good").content_hash(), hash);
-    // Saved traces name their scenario by this hash. It may change only with the version of the
-    // file format.
+    // Saved traces refer to their scenario by this hash. Do not change the hash without a new
+    // version of the file format.
     assert_eq!(hash, "9ba5a2e59eafe9bf3bee80ab68a698edf683494f6d08ac95d472198010f7084f");
     for (from, to) in
         [("drops = 2", "drops = 1"), ("k@0", "k@1"), ("holds", "refuted"), ("free", "pinned")]

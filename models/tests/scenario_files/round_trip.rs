@@ -31,7 +31,7 @@ fn any_cluster() -> impl Strategy<Value = Cluster> {
         .prop_map(|((nodes, n, r, w), (versioning, names, switches, strategy))| {
             let ((quorum, read_repair, durability), [handoff, anti_entropy, reap]) =
                 (names, switches);
-            // Reaping needs dotted versions.
+            // Tombstone removal (`reap`) works only with dotted version vectors.
             let reap = reap && versioning == Versioning::Dotted;
             let settings = Settings {
                 n,
@@ -109,7 +109,7 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
     let faults = (budgets, option::of(0..=MAX_BUDGET)).prop_map(|(budgets, total)| Faults {
         budgets: Fault::ALL.iter().copied().zip(budgets).collect(),
         total,
-        // Never generate restored disks. A scenario cannot combine them with the reaping of
+        // Never generate restored disks. A scenario cannot combine them with the removal of
         // tombstones, which half of the generated clusters use.
         restored_disks: false,
         unnoticed: false,
@@ -161,7 +161,8 @@ fn any_scenario() -> impl Strategy<Value = Scenario> {
         )
 }
 
-/// One of three placements: the default, different weights, or shared zones.
+/// Returns one of three ways to place keys on nodes: the default, with different weights, or with
+/// shared zones.
 fn placement(nodes: u8, which: u8) -> Placement {
     let usual = Placement::default();
     match which % 3 {
@@ -174,8 +175,8 @@ fn placement(nodes: u8, which: u8) -> Placement {
     }
 }
 
-/// Removes the network partitions and the required mechanisms that the scenario's other settings
-/// rule out.
+/// Makes a random scenario valid. Removes the network partitions and required mechanisms that its
+/// other settings make impossible.
 fn possible(scenario: &mut Scenario) {
     if scenario.faults.check(&scenario.cluster).is_err() {
         scenario.faults.budgets[Fault::Partition] = 0;

@@ -1,4 +1,5 @@
-//! Runs that succeed: the shortest run that reaches the mechanisms of a scenario.
+//! Tests the search for example runs. An example is a shortest run in which all mechanisms that a
+//! scenario requires, such as a handoff, occur.
 
 use crate::{SCENARIOS, suite_up_to};
 use dynamo_models::explore::{Limits, Marks, Space};
@@ -26,8 +27,8 @@ fn run_to(scenario: &Scenario, mechanisms: &[Mechanism]) -> Trace {
     }
 }
 
-/// Replays `run` on the plain model, without packing or reductions. For each step after the setup,
-/// returns the mechanisms that occurred in it.
+/// Replays `run` on the plain model, without any optimisation of the search. Returns the protocol
+/// mechanisms that occurred in each step, except in the scenario's fixed setup steps.
 fn marks_of_steps(run: &Trace) -> Vec<Marks> {
     let model = ClusterModel::new(run.model.scenario()).expect("a cluster");
     let mut state = model.initial();

@@ -38,7 +38,8 @@ fn the_picture_shows_what_happened() {
     let trace = faulty();
     let picture = svg::diagram(&trace);
     let count = |what: &str| picture.matches(what).count();
-    // One dropped message, one lost message, one crash, and one client that gives up.
+    // The diagram has four crosses: for the dropped message, the lost message, the crash, and the
+    // client that gives up.
     assert_eq!(count("<path class=\"cross\""), 4);
     assert_eq!(count("<path class=\"fault\""), 2, "a duplicate and a drop");
     assert_eq!(count("<path class=\"lost\""), 1);
@@ -92,8 +93,9 @@ fn well_formed(xml: &str) {
 
 type Clock = BTreeMap<String, u64>;
 
-/// Asserts that the log has two lines for each event, as ShiViz expects. Each process counts its
-/// own events, no clock goes back, and the clock of an arrival includes the sender.
+/// Asserts that the trace's log for the ShiViz visualiser is valid. Each event has two lines. Each
+/// event adds one to its own process's entry in the vector clock, and no entry decreases. The clock
+/// of a message's arrival has an entry for the sender.
 fn clocks_grow(trace: &Trace) {
     let log = shiviz(trace);
     let lines: Vec<&str> = log.lines().collect();
@@ -121,7 +123,7 @@ fn the_last_event_knows_what_led_to_it() {
     let trace = refuted(STALE, Property::MonotonicReads);
     let log = shiviz(&trace);
     let last = log.lines().last().expect("a last line");
-    // The vector clock of the last answer covers the reader's own events, events on both replicas,
-    // and the writer's request.
+    // The vector clock of the last answer includes the reader's own events, events on both
+    // replicas, and the writer's request.
     assert_eq!(last, r#"c1 {"c0":1,"c1":4,"n0":2,"n1":1}"#);
 }

@@ -1,4 +1,5 @@
-//! Trace files can be written, read and replayed, and every change of a file is noticed.
+//! Tests that trace files can be written, read and replayed, and that a replay detects any edit of
+//! the file.
 
 use super::{FAULTS, STALE, faulty, model, refuted, wander};
 use dynamo_models::scenario::Property;

@@ -1,5 +1,5 @@
-//! Closed formulas of the PBS paper (PVLDB 2012). They apply to quorums chosen at random, or to
-//! reads that take no time.
+//! Closed formulas for the probability of a stale read, from the paper on probabilistically bounded
+//! staleness (PVLDB 2012). They apply to quorums chosen at random, or to reads that take no time.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -7,22 +7,23 @@ pub use crate::compat::{Monotonic, not_monotonic, stale_by_holders};
 
 use super::Quorum;
 
-/// p_s: the probability that a random read quorum misses a random write quorum, C(N-W, R) / C(N, R)
-/// (equation 1).
+/// Returns p_s, the probability that a random read quorum and a random write quorum have no replica
+/// in common. It equals C(N-W, R) / C(N, R) (equation 1 of the PBS paper).
 pub fn stale(Quorum { n, r, w }: Quorum) -> f64 {
     let factor = |i: usize| (n - w).saturating_sub(i) as f64 / (n - i) as f64;
     (0..r).map(factor).product()
 }
 
-/// k-staleness: the probability p_s^k that a read returns none of the latest `k` committed versions
-/// and nothing newer, if writes never spread beyond their write quorum.
+/// Returns the probability that a read misses all of the latest `k` committed versions
+/// (k-staleness). It is [`stale`] to the power of `k`. The formula assumes that a write never
+/// spreads beyond its write quorum.
 pub fn k_stale(quorum: Quorum, k: f64) -> f64 {
     stale(quorum).powf(k)
 }
 
-/// The probability that a read is stale `t` ms after the write was acknowledged, if a write takes
-/// an exponential time of `rate` per ms to each replica and everything else takes no time: p_s *
-/// e^(-rate R t).
+/// Returns the probability that a read is stale `t` ms after the write was acknowledged. The
+/// write's delay to each replica is exponential, with `rate` per ms. All other messages take no
+/// time. The result is p_s * e^(-rate R t), where p_s is [`stale`].
 ///
 /// The exponential distribution is memoryless. So for the N - W replicas that lack the write at its
 /// acknowledgement, the remaining delay is exponential again. The read is stale if it uses only

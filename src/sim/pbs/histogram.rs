@@ -1,4 +1,4 @@
-//! A histogram of milliseconds with bins of equal relative width.
+//! A histogram of durations in milliseconds. The width of each bin is proportional to its values.
 
 use super::interval::{Quantile, quantile_ranks};
 use serde::{Deserialize, Serialize};
@@ -10,8 +10,8 @@ pub const RELATIVE_ERROR: f64 = 0.000_5;
 /// and negative values count as 0.
 pub const SMALLEST_MS: f64 = 1.0 / 1_048_576.0;
 
-/// The number of low bits of a float that do not affect its bin. What is left of the mantissa gives
-/// 1024 bins for each doubling.
+/// A value's bin is computed from its `f64` bits, without this many low bits. The remaining 10 bits
+/// of the mantissa give 1024 bins between each power of two and the next.
 const DROPPED: u32 = 42;
 const FIRST: u64 = SMALLEST_MS.to_bits() >> DROPPED;
 /// The number of bins: one for zero, then 1024 for each doubling from 2^-20 to 2^40 ms (35 years).
@@ -111,7 +111,7 @@ impl Histogram {
         })
     }
 
-    /// The bin of the value with this rank. The smallest value has rank 1.
+    /// Returns the bin that contains the `rank`-th smallest value. The smallest value has rank 1.
     fn bin_of(&self, rank: u64) -> usize {
         let mut sum = 0;
         let reaches = |count: &u64| {
@@ -122,7 +122,7 @@ impl Histogram {
     }
 }
 
-/// The value that stands for a bin, in milliseconds.
+/// Returns the middle of a bin, in milliseconds. It represents all values in that bin.
 fn middle(bin: usize) -> f64 {
     if bin == 0 { 0.0 } else { 0.5 * (edge(bin) + edge(bin + 1)) }
 }

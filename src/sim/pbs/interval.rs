@@ -35,8 +35,8 @@ pub fn wilson(hits: u64, trials: u64) -> Proportion {
     let (shrink, z2) = (1.0 + Z * Z / n, Z * Z);
     let centre = (p + z2 / (2.0 * n)) / shrink;
     let half = Z * (p * (1.0 - p) / n + z2 / (4.0 * n * n)).sqrt() / shrink;
-    // With no hits the lower end is exactly 0, and with only hits the upper end is exactly 1. Set
-    // these cases directly, to avoid rounding errors.
+    // If no trial is a hit, the interval's lower end is exactly 0. If all trials are hits, its
+    // upper end is exactly 1. Set these values directly, to avoid rounding errors.
     let low = if hits == 0 { 0.0 } else { (centre - half).max(0.0) };
     let high = if hits == trials { 1.0 } else { (centre + half).min(1.0) };
     Proportion { p, low, high }
@@ -54,10 +54,12 @@ pub struct Quantile {
     pub high: Option<f64>,
 }
 
-/// Returns three ranks among `count` sorted samples, counted from 1: the lower bound, the estimate
-/// and the upper bound of the quantile `q`. The number of samples below the true quantile is
-/// binomially distributed. This function uses the normal approximation, and rounds outwards. A
-/// bound is `None` if it would lie outside the samples.
+/// Returns the positions of the quantile `q` and of its confidence interval among `count` sorted
+/// samples, as (lower bound, estimate, upper bound). Positions count from 1. A bound is `None` if
+/// it would lie outside the samples.
+///
+/// The number of samples below the true quantile is binomially distributed. This function uses the
+/// normal approximation, and rounds outwards.
 pub(super) fn quantile_ranks(q: f64, count: u64) -> (Option<u64>, u64, Option<u64>) {
     let n = count as f64;
     let (mean, half) = (n * q, Z * (n * q * (1.0 - q)).sqrt());

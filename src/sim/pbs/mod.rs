@@ -27,20 +27,21 @@ use anyhow::{Result, bail, ensure};
 use std::num::NonZeroUsize;
 use trial::Trials;
 
-/// The maximum number of replicas of a study.
+/// The maximum number of replicas (N) in a [`Study`].
 pub const MAX_N: usize = 100;
 
-/// The maximum number of trials of a study. This many take hours.
+/// The maximum number of trials in a [`Study`]. Running this many trials takes hours.
 pub const MAX_SAMPLES: u64 = 100_000_000_000;
 
 /// The maximum number of points in time at which a study reports consistency.
 pub const MAX_TIMES: usize = 1000;
 
-/// The number of trials in a block. Each block has its own random numbers, so it does not matter
-/// which thread runs it.
+/// Trials run in blocks of this size. Each block has its own stream of random numbers, so the
+/// result does not depend on which thread runs the block.
 pub const BLOCK: u64 = 1 << 16;
 
-/// N replicas, of which a read waits for R and a write for W.
+/// A quorum configuration. There are N replicas. A read waits for R of them, and a write waits for
+/// W.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Quorum {
@@ -68,7 +69,8 @@ impl Quorum {
     }
 }
 
-/// A Monte Carlo study of staleness: delays, quorum, and number of trials.
+/// The parameters of a Monte Carlo estimate of staleness: message delays, quorum sizes, and the
+/// number of trials.
 #[derive(Clone, Debug)]
 pub struct Study {
     legs: Legs,
@@ -79,8 +81,9 @@ pub struct Study {
 }
 
 impl Study {
-    /// A study with `samples` trials. It gives P(consistent) at each of `times`, in milliseconds
-    /// after the acknowledgement of the write.
+    /// Creates a study with `samples` trials. It estimates the probability that a read is
+    /// consistent at each of `times`. These times are in milliseconds after the write's
+    /// acknowledgement.
     pub fn new(
         legs: Legs,
         quorum: Quorum,
@@ -98,8 +101,8 @@ impl Study {
     }
 
     /// Runs all trials. The result does not depend on the number of threads or the machine.
-    /// `goes_on` gets the number of finished trials from time to time, and can stop the study; then
-    /// the result is `None`.
+    /// `goes_on` is called from time to time with the number of finished trials. If it returns
+    /// false, the study stops and the result is `None`.
     pub fn run(
         &self,
         threads: NonZeroUsize,
@@ -123,8 +126,8 @@ impl Study {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Outcome {
     samples: u64,
-    /// Pairs of a time after the write's acknowledgement and the number of trials in which a read
-    /// at that time is consistent.
+    /// Pairs (t, count). `count` is the number of trials in which a read is consistent t ms after
+    /// the write's acknowledgement.
     fresh: Vec<(f64, u64)>,
     /// Latency of reads, in milliseconds.
     pub read: Histogram,

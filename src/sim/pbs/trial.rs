@@ -13,7 +13,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 
 type Lanes = [f64; LANES];
 
-/// A batch of [`LANES`] trials: the random message delays of each of N replicas, in milliseconds.
+/// The random message delays of N replicas, in milliseconds, for [`LANES`] trials that are computed
+/// together.
 pub(super) struct Trials<'a> {
     legs: &'a Legs,
     quorum: Quorum,
@@ -28,8 +29,8 @@ struct Replica {
     /// The delays of the write (W) and of the read (R) on their way to this replica. Only used if
     /// the coordinators are replicas.
     legs: [Lanes; 2],
-    /// W - R: how long after the write a read must be sent so that this replica answers with the
-    /// new value.
+    /// The write's delay to this replica minus the read's delay (W - R). A read finds the new value
+    /// here if it is sent at least this long after the write.
     behind: Lanes,
 }
 
@@ -41,7 +42,8 @@ impl<'a> Trials<'a> {
         Trials { legs, quorum, replicas: (0..quorum.n).map(|_| replica()).collect() }
     }
 
-    /// Runs `size` trials of one block, and counts their results.
+    /// Runs `size` trials with the random numbers of block number `block`, and adds their results
+    /// to `outcome`.
     pub(super) fn run(&mut self, seed: u64, block: u64, size: u64, outcome: &mut Outcome) {
         let mut random = stream(seed, block);
         let mut left = size as usize;
@@ -101,8 +103,9 @@ impl<'a> Trials<'a> {
         [uniform(random), uniform(random)].map(|all| all.map(one))
     }
 
-    /// Adds the `remote` delay to messages that cross data centres. A write is delayed at every
-    /// replica except `writer`, and a read at every replica except `reader`.
+    /// Adds the delay `remote` to messages between data centres. Each replica is in its own data
+    /// centre. The write is delayed at every replica except `writer`, and the read at every replica
+    /// except `reader`.
     fn separate(&mut self, remote: f64, [writer, reader]: &[[usize; LANES]; 2]) {
         for (index, replica) in self.replicas.iter_mut().enumerate() {
             for lane in 0..LANES {
@@ -115,8 +118,9 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Returns the read latency, the write latency and the threshold of each trial. A read is
-    /// consistent if it is sent at least the threshold after the write's acknowledgement.
+    /// Returns three values for each trial: the read latency, the write latency, and a threshold. A
+    /// read is consistent if the time between the write's acknowledgement and the read is at least
+    /// that threshold.
     fn judge(&mut self) -> (Lanes, Lanes, Lanes) {
         let Quorum { r, w, .. } = self.quorum;
         for place in 0..w {
@@ -144,14 +148,14 @@ fn lesser(a: f64, b: f64) -> f64 {
     if b < a { b } else { a }
 }
 
-/// Moves the smaller value of each lane to `first`, the larger to `second`.
+/// For each trial, moves the smaller of two values to `first` and the larger to `second`.
 fn exchange(first: &mut Lanes, second: &mut Lanes) {
     for (a, b) in first.iter_mut().zip(second) {
         (*a, *b) = if *b < *a { (*b, *a) } else { (*a, *b) };
     }
 }
 
-/// Moves the replica that answers earlier to `first`, in each lane.
+/// For each trial, swaps the two replicas if necessary, so that `first` answers earlier.
 fn exchange_replicas(first: &mut Replica, second: &mut Replica) {
     for lane in 0..LANES {
         let swap = second.answered[lane] < first.answered[lane];

@@ -1,5 +1,5 @@
-//! Tests nodes on links with a bandwidth: replicas catch up at the link's rate, and overload does
-//! not lower throughput.
+//! Tests nodes on links with limited bandwidth. A replica that missed writes must catch up at the
+//! link's rate, and overload must not lower throughput.
 
 use dynamo_sim::{Choice, Mix, Outcome, Property, Setup, run};
 
@@ -33,8 +33,8 @@ fn catches_up(setup: &Setup) -> Outcome {
 
 #[test]
 fn repair_fills_a_narrow_link_and_sends_each_object_once() {
-    // Only the node with the lower id begins an anti-entropy exchange. So test both cases: the node
-    // that was down has the higher id, or the lower id.
+    // Of two nodes, the one with the lower id starts anti-entropy. Test both cases: the node that
+    // was down has the higher id, or the lower id.
     for (down, contact) in [(2, 0), (0, 2)] {
         let mut setup = setup("narrow.toml");
         setup.faults.events[0].crash = Some(down);

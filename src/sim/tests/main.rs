@@ -1,4 +1,4 @@
-//! Tests of the simulator and of PBS.
+//! Tests of the simulator, and of the staleness estimates (PBS).
 
 mod links;
 mod pbs;

@@ -1,5 +1,5 @@
-//! Tests the PBS estimates: exact results, published numbers, and how often confidence intervals
-//! contain the truth.
+//! Tests the estimates of probabilistically bounded staleness (PBS) against exact results and
+//! published numbers. Also tests how often the confidence intervals contain the true value.
 
 use dynamo_sim::pbs::{Delay, Histogram, Legs, Outcome, Quorum, Study, closed};
 use std::num::NonZeroUsize;
@@ -19,7 +19,7 @@ fn named(name: &str) -> Legs {
     Legs::named(name).expect("a name")
 }
 
-/// P(consistent) at each of `TIMES`.
+/// Returns the estimated probability of a consistent read at each of `TIMES`.
 fn shares(outcome: &Outcome) -> Vec<f64> {
     outcome.consistent().map(|(_, p)| p.p).collect()
 }
@@ -55,7 +55,8 @@ fn equal_delays_are_always_consistent() {
     }
 }
 
-/// P(consistent) must grow with t, and with R and W, except for random errors.
+/// The probability of a consistent read must not fall when the time since the write, R or W grows.
+/// The test allows for sampling error.
 #[test]
 fn more_time_and_larger_quorums_are_no_less_consistent() {
     for name in ["lnkd-ssd", "lnkd-disk", "ymmr", "wan"] {
@@ -81,7 +82,7 @@ fn the_result_does_not_depend_on_threads() {
     }
 }
 
-/// Golden values: the counts are the same on every machine.
+/// Compares the counts with fixed values, because they must be the same on every machine.
 #[test]
 fn outcomes_are_the_same_everywhere() {
     let normal = Legs::of(
@@ -107,9 +108,9 @@ fn it_stops_when_told_to() {
     assert_eq!(study.run(NonZeroUsize::MIN, &|done| done < 100_000), None);
 }
 
-/// Compares our shares of consistent reads with those in the text of both PBS papers, for R=W=1.
-/// The published shares come from 50,000 reads and have three digits. So ours may differ by three
-/// standard deviations of the published share, plus its rounding error.
+/// Compares our shares of consistent reads with those in the text of both PBS papers, for R=W=1. A
+/// published share is itself an estimate from 50,000 reads, rounded to three digits. The test
+/// allows three of its standard deviations, plus the rounding error.
 #[test]
 fn published_shares_are_reproduced() {
     for (name, n, at, published) in [
@@ -149,10 +150,12 @@ fn published_sweep_of_exponential_writes() {
     assert!((slow.visibility.quantile(0.999).ms - 65.0).abs() < 2.5);
 }
 
-/// Compares our quantiles with Table 4 of the PBS paper. Its latencies come from a million samples
-/// each, and ours must be within a few standard deviations. Its t-visibility is too small by up to
-/// an eighth: the paper took the first time at which 99.9 % of 50,000 reads happened to be
-/// consistent (`reports/pbs.md`).
+/// Compares our quantiles with Table 4 of the PBS paper. Our latencies must be within a few
+/// standard deviations of the paper's, which come from a million samples each.
+///
+/// The paper's times until reads are consistent (t-visibility) are up to an eighth too small. The
+/// paper took the first time at which 99.9 % of 50,000 reads happened to be consistent
+/// (`reports/pbs.md`).
 #[test]
 fn published_quantiles_are_reproduced() {
     for (name, (r, w), [read, write, visibility]) in [
@@ -188,8 +191,9 @@ fn intervals_enclose_the_truth_as_often_as_they_say() {
         let hits = |outcome: &&Outcome| outcome.consistent().nth(at).unwrap().1.encloses(truth);
         fair(outcomes.iter().filter(hits).count());
     }
-    // Compute the exact quantiles. For visibility, the quantile q is the time t with p_s e^(-rate
-    // t) = 1 - q. The write latency is the smallest of three exponential times.
+    // Compute the exact quantiles. The quantile q of the time until reads are consistent is the t
+    // that solves p_s e^(-rate t) = 1 - q. The write latency is the smallest of three exponential
+    // times.
     for q in [0.5, 0.9, 0.99] {
         let visibility = (closed::stale(quorum) / (1.0 - q)).ln() / rate;
         let write = -(1.0 - q).ln() / (3.0 * rate);

@@ -1,4 +1,4 @@
-//! Simulated nodes follow the proved model, and nodes with a bug of the museum do not.
+//! Tests that simulated nodes follow the proved model, and that nodes with a known bug do not.
 
 use dynamo_protocol::config::DurabilityMode;
 use dynamo_protocol::policy::Policy;

@@ -1,11 +1,11 @@
-//! Tests the simulator: equal seeds give equal bytes, the default faults violate no property, and
-//! each property can be violated.
+//! Tests the simulator. Equal seeds must give identical results, the default faults must violate no
+//! property, and the check of each property must be able to fail.
 
 use dynamo_sim::pbs::{Delay, Legs, Quorum, Study};
 use dynamo_sim::{Faults, Outcome, Property, Seeds, Setup, Shard, Sum, run, shrink, sweep};
 use std::num::NonZeroUsize;
 
-/// The default setup with changes.
+/// Returns the default setup, edited by `change`.
 fn usual(change: impl Fn(&mut Setup)) -> Setup {
     let mut setup = Setup::usual();
     change(&mut setup);
@@ -13,7 +13,8 @@ fn usual(change: impl Fn(&mut Setup)) -> Setup {
     setup
 }
 
-/// A cluster without faults, with additional lines in `[cluster]`, `[load]` and elsewhere.
+/// Returns the setup of a cluster without faults. The arguments are extra lines for the table
+/// `[cluster]`, for the table `[load]`, and for the rest of the file.
 fn calm(cluster: &str, load: &str, others: &str) -> Setup {
     let text = format!("nodes = 6\n[cluster]\n{cluster}\n[load]\n{load}\n{others}");
     let setup: Setup = toml::from_str(&text).unwrap_or_else(|error| panic!("{error}\n{text}"));
@@ -75,13 +76,14 @@ fn the_default_faults_violate_no_property() {
         assert!(outcome.counts.get(name).copied().unwrap_or(0) > 50, "{name}: {outcome:?}");
     }
     assert!(outcome.settled_ms.count() == 150 && outcome.siblings.0[2..].iter().sum::<u64>() > 100);
-    // Sloppy quorums do return stale values sometimes, so the oracle must notice some.
+    // Sloppy quorums sometimes return stale values. The simulator must have detected such reads.
     assert!(violations(&outcome, Property::Regular) > 100);
     assert!(violations(&outcome, Property::ReadYourWrites) > 50);
     assert!(violations(&outcome, Property::MonotonicReads) > 50);
 }
 
-/// Exercises the node's shell: objects of many datagrams, queues that fill up, and slow disks.
+/// Tests the code around the protocol core (the shell) with large objects, full queues and slow
+/// disks.
 #[test]
 fn large_values_and_slow_disks_break_no_promise() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
@@ -133,8 +135,9 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
 
 /// For twenty minutes, a node fails every six seconds while clients keep writing two keys. Contexts
 /// must not grow with each outage, or they would become too long for any put. They do grow in one
-/// case: a node restarts while a neighbour is silent. That node cannot tell whether its disk is an
-/// old backup (`marks.rs` in the core), so it starts a new incarnation.
+/// case: a node restarts while a neighbour is silent. Without that neighbour, the node cannot tell
+/// whether its disk is an old backup (`marks.rs` in the core). It then starts a new incarnation,
+/// which adds an entry to contexts.
 #[test]
 fn contexts_do_not_grow_with_the_number_of_outages() {
     let setup = usual(|setup| {
@@ -147,8 +150,8 @@ fn contexts_do_not_grow_with_the_number_of_outages() {
     let outcome = all(&setup, 1);
     assert!(outcome.counts["faults-crashes"] > 100, "{:?}", outcome.counts);
     assert!(outcome.counts["fallback-puts"] > 30, "{:?}", outcome.counts);
-    // A context may have one actor for each node, plus one for the new incarnation after the disk
-    // loss.
+    // A context's version vector may have one entry for each node. It may have one more for the
+    // node that lost its disk, because that node starts a new incarnation.
     let most = setup.nodes as usize + 1;
     assert!(outcome.actors.0.len() <= most + 1, "{:?}", outcome.actors);
     assert_eq!(outcome.actors.0.iter().sum::<u64>(), 2, "both keys are there in the end");
@@ -165,9 +168,9 @@ fn the_run_depends_on_the_seed() {
     assert_ne!(bytes(7), bytes(8));
 }
 
-/// Golden value: a seed gives the same run on every machine and in every version. If you must
-/// change these numbers, say so in CHANGELOG: seeds that users have saved will then give different
-/// runs.
+/// Compares a run with fixed values, because a seed must give the same run on every machine and in
+/// every version. If you must change these numbers, say so in CHANGELOG: seeds that users have
+/// saved will then give different runs.
 #[test]
 fn outcomes_are_the_same_everywhere() {
     let outcome = run(&Setup::usual(), 1).unwrap();
@@ -189,7 +192,7 @@ fn neither_threads_nor_shards_change_anything() {
     let mut shards = sum("2/3", 1);
     assert!(!shards.is_whole() && shards.missing().eq([0, 1]));
     for shard in ["0/3", "1/3"] {
-        // Write the sum to a file and read it again.
+        // Serialise the shard's results and parse them again, as if they went through a file.
         let text = serde_json::to_string(&sum(shard, 1)).unwrap();
         shards.merge(&serde_json::from_str(&text).unwrap()).unwrap();
     }
@@ -287,8 +290,8 @@ think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
     }
 }
 
-/// Checks that the simulator can detect a violation of each required property. Each case pairs a
-/// property with a setup that should violate it.
+/// Checks that the simulator can detect a violation of each property that must hold. Each case has
+/// a property, and a setup that should violate it.
 #[test]
 fn each_property_can_be_violated() {
     let lost = usual(|setup| setup.cluster.w = 1);

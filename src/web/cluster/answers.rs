@@ -1,4 +1,5 @@
-//! The user's own requests to a cluster, and their answers as text.
+//! Tracks the requests that the user sends to a cluster from the web page, and formats their
+//! answers.
 
 use super::Reply;
 use dynamo_protocol::ids::NodeId;

@@ -40,7 +40,7 @@ const MAX_CLUSTERS: usize = 3;
 /// A running cluster, simulated or real, that the page can observe and control. When a method
 /// fails, its error is one sentence for the user.
 pub trait Running: Send {
-    /// Advances the cluster by this many milliseconds of the user's wall clock.
+    /// Advances the cluster after `ms` milliseconds of real time have passed.
     fn advance(&mut self, ms: f64);
     fn look(&mut self) -> Snapshot;
     fn change(&mut self, change: Change) -> Result<(), String>;
@@ -54,11 +54,11 @@ pub trait Running: Send {
     fn finished(&self) -> Vec<Finished>;
 }
 
-/// A request's number, with its answer or the reason why it failed. A reply without a number
-/// reports a failed change to the cluster.
+/// The result of a request, as (request number, answer or error). If the number is `None`, the
+/// error is about a change to the cluster and not about a request.
 pub type Reply = (Option<u64>, Result<Answer, String>);
 
-/// What can be done to a cluster, or to one of its nodes.
+/// An action that the user can apply to a cluster or to one of its nodes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Change {
     Fail(usize),
@@ -69,7 +69,7 @@ pub enum Change {
     /// Pause a node's process.
     Pause(usize),
     Resume(usize),
-    /// Move a node to the other side of a partition.
+    /// Move a node to the other side of a network partition.
     CutOff(usize),
     Rejoin(usize),
     Join,
@@ -95,13 +95,13 @@ pub struct Snapshot {
     pub is_changing: bool,
     /// Whether all replicas agree and no hint is left; `None` while a node cannot be asked.
     pub agree: Option<bool>,
-    /// The number of finished requests of the load.
+    /// The number of requests that the load's clients have finished.
     pub finished: u64,
-    /// Whether the load is still running.
+    /// Whether the load's clients are still sending requests.
     pub is_loaded: bool,
     /// Latency of gets and of puts, in milliseconds.
     pub latency: [Histogram; 2],
-    /// Stale gets by the time since the latest write was acknowledged.
+    /// Counts of stale gets, grouped by the time since the key's latest write was acknowledged.
     pub staleness: dynamo_sim::Staleness,
 }
 
@@ -114,7 +114,8 @@ pub struct Clusters {
     real: Option<StartReal>,
 }
 
-/// A running cluster, with the state that the page keeps for it: the user's answers and selections.
+/// A running cluster, together with the page's state for it: the answers to the user's requests,
+/// and the selected node and key.
 struct Watched {
     plan: Plan,
     cluster: Box<dyn Running>,
@@ -206,7 +207,8 @@ pub(crate) fn tick(query: &Query, clusters: &Clusters) -> Result<Markup, Refusal
     let (id, watched) = clusters.find(query)?;
     let mut watched = locked(&watched);
     let ms: f64 = query.parsed("ms")?.unwrap_or(0.0);
-    // Clamp the step, so that time does not jump after the browser has paused the page.
+    // Limit the time step. Otherwise the cluster's time would jump after the browser has suspended
+    // the page.
     watched.cluster.advance(ms.clamp(0.0, 250.0));
     watched.ticks += 1;
     let is_slow_turn = watched.ticks % 8 == 1;

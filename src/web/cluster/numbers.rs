@@ -9,7 +9,8 @@ use maud::{Markup, html};
 use std::num::NonZeroUsize;
 
 const SAMPLES: u64 = 1 << 15;
-/// The minimum number of reads in an age bucket for its share of stale reads to be shown.
+/// The page groups reads by the time since the latest write. It shows a group's share of stale
+/// reads only if the group has at least this many reads.
 const MIN_READS: u64 = 20;
 const BARS: usize = 40;
 
@@ -41,7 +42,7 @@ pub(super) fn numbers(plan: &Plan, sight: &Snapshot) -> Markup {
     }
 }
 
-/// A histogram up to the 99.9 % quantile.
+/// Renders a histogram of latencies. The last bar includes all values above the 99.9 % quantile.
 fn bars(name: &str, latency: &Histogram) -> Markup {
     let end = latency.quantile(0.999).ms.max(0.1);
     let mut shares = vec![0.0; BARS];
@@ -66,7 +67,8 @@ fn bars(name: &str, latency: &Histogram) -> Markup {
     }
 }
 
-/// Stale reads by the time since the write, beside what PBS predicts for the same delays.
+/// Renders the observed share of stale reads by the time since the write. Beside it, shows the
+/// prediction of the PBS staleness model for the same message delays.
 fn stale(plan: &Plan, sight: &Snapshot) -> Markup {
     let classes = AGES_MS.iter().zip(&sight.staleness.gets).zip(&sight.staleness.stale).enumerate();
     let shown: Vec<_> = classes.filter(|(_, ((_, gets), _))| **gets >= MIN_READS).collect();
@@ -99,7 +101,8 @@ fn stale(plan: &Plan, sight: &Snapshot) -> Markup {
     }
 }
 
-/// The share of stale reads at each time after a write, as PBS predicts it.
+/// Returns the share of stale reads that the PBS staleness model predicts for each of `times` after
+/// a write.
 fn prediction(plan: &Plan, times: Vec<f64>) -> Vec<f64> {
     let predicted = || {
         let Latency::All(latency) = &plan.setup.network.latency else { return None };

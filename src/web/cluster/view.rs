@@ -1,5 +1,5 @@
-//! Shows a running cluster: the ring, the nodes, the answers and the numbers. Each part has an id
-//! and `data-part`, so that the page replaces only what has changed.
+//! Renders a running cluster: the ring, the nodes, the answers and the statistics. Each part has an
+//! id and the attribute `data-part`, so that the page's script can replace just the changed parts.
 
 use super::act::{LOAD, MAX_CHARS};
 use super::answers::Answered;
@@ -69,8 +69,9 @@ pub(super) fn page(id: u64, watched: &mut Watched) -> Markup {
     }
 }
 
-/// Renders the parts of the cluster's page that may have changed. The partitions and the load
-/// statistics are included only `with_numbers`, because redrawing them on every tick is too much.
+/// Renders the parts of the cluster's page that may have changed. The ring's partitions and the
+/// load statistics are included only if `with_numbers` is true, because they are too slow to redraw
+/// on every update.
 pub(super) fn parts(id: u64, watched: &mut Watched, with_numbers: bool) -> Markup {
     let sight = watched.look();
     html! {
@@ -219,7 +220,7 @@ fn summary(sight: &Snapshot) -> Markup {
     }
 }
 
-/// The chosen node, and what can be done to it.
+/// Renders the details of the selected node, and the buttons that act on it.
 fn details(id: u64, watched: &Watched, sight: &Snapshot) -> Markup {
     let chosen = watched.chosen.and_then(|chosen| Some((chosen, sight.nodes.get(chosen)?)));
     let Some((number, node)) = chosen else {

@@ -12,12 +12,13 @@ use flate2::write::GzEncoder;
 use maud::{DOCTYPE, PreEscaped, html};
 use std::io::Write as _;
 
-/// Where the page's queries are answered.
+/// Selects where the page's queries are computed.
 #[derive(Clone, Copy, Debug)]
 pub enum Engine<'a> {
-    /// On the server that sent the page.
+    /// The server that sent the page answers the queries.
     Server,
-    /// A WebAssembly module inside the page: the bytes of `dynamo-wasm`.
+    /// A WebAssembly module inside the page answers the queries. The field has the bytes of
+    /// `dynamo-wasm`.
     Module(&'a [u8]),
 }
 

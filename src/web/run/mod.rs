@@ -68,8 +68,8 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
     })
 }
 
-/// The steps that are possible at the end of the run that the query names. The page asks for it
-/// whenever the user stops at a step.
+/// Renders the steps that are possible at the end of the run in `query`. The page requests this
+/// list whenever the user stops at a step.
 pub(crate) fn here(query: &Query) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     Ok(player::choices(&world, &world.replay(query)?))
@@ -105,8 +105,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     let item = |property: &Property| {
         let (class, word, way) = match done.trace(*property) {
             // An empty counterexample means that the current state already violates the property.
-            // This happens for a property about the future, such as convergence, if no continuation
-            // satisfies it.
+            // For example, convergence is violated if no continuation of the run converges.
             Some([]) => ("broken", "Broken already:", None),
             Some(actions) => ("broken", "Can still break:", Some(actions)),
             None if done.hit_limit() => ("open", "Unknown, a limit came first:", None),
@@ -130,7 +129,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
     })
 }
 
-/// The faults that the scenario's budget still allows.
+/// Describes the faults that may still happen in `run`, given the scenario's limits on faults.
 fn faults_left(run: &Trace) -> String {
     let faults = &run.model.scenario().faults;
     let most = faults.total.unwrap_or(u8::MAX).min(faults.budgets.total());
@@ -141,8 +140,8 @@ fn faults_left(run: &Trace) -> String {
     }
 }
 
-/// The run as a file: `format` is `json` (a trace file, which `dynamo` replays), `toml` (its
-/// scenario), `svg` or `txt`.
+/// Returns the run as the text of a file. The field `format` selects `json` (a trace that `dynamo`
+/// can replay), `toml` (the run's scenario), `svg` or `txt`.
 pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
     let run = World::read(query)?.replay(query)?;
     Ok(match query.get("format") {
@@ -153,7 +152,7 @@ pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
     })
 }
 
-/// How the journal of a node begins (`dynamo_journal::format::MAGIC`).
+/// The first bytes of a node's journal file (`dynamo_journal::format::MAGIC`).
 const JOURNAL: &str = "dynamo journal";
 
 /// Opens a trace file or a scenario file, and redirects the page to a run. A trace comes from
@@ -186,7 +185,7 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
     Ok(html! { div data-go=(world.link_to(&run, &places(&run))) {} })
 }
 
-/// The first difference between a replay and its file, as a sentence.
+/// Describes, in one sentence, the first difference between a trace file and its replay.
 fn difference(mismatch: &Mismatch) -> String {
     match mismatch {
         Mismatch::Digest { step, node, .. } => format!(

@@ -1,5 +1,5 @@
-//! Renders a run: the diagram, the story beside it, and for each step the copies of each node. The
-//! script of the page only shows and hides what is here.
+//! Renders a run: a diagram, a description of each step, and each node's copies after each step.
+//! The page's script computes nothing; it only shows and hides these parts.
 
 use super::world::{Origin, World, places, written};
 use crate::Query;
@@ -93,8 +93,8 @@ fn about(world: &World) -> Markup {
     }
 }
 
-/// Renders a switch between the buggy and the fixed version of a museum exhibit. Renders nothing
-/// for other scenarios.
+/// For the scenario of a known bug, renders a switch between the buggy and the fixed protocol.
+/// Renders nothing for other scenarios.
 pub(super) fn other_decision(world: &World) -> Markup {
     let Origin::Bug { exhibit, is_safe } = &world.from else { return html! {} };
     let changes = exhibit.changes.iter().map(|(key, value)| format!("{key} = {value}"));
@@ -139,7 +139,8 @@ fn truth(run: &Trace, number: usize, step: &Step) -> Markup {
     html! { @for property in fresh { p.broken { b { "Broken: " } (consequence(property)) } } }
 }
 
-/// Renders the required mechanisms that the run reaches for the first time in step `number`.
+/// Renders the protocol mechanisms, such as a handoff, that first occur in step `number`. Only
+/// those that the run is meant to show are listed.
 fn reached(run: &Trace, number: usize) -> Markup {
     let here = run.reaches().iter().filter(|(_, step)| step + 1 == number);
     html! {
@@ -168,7 +169,8 @@ fn nodes(before: &State, after: &State) -> Markup {
     }
 }
 
-/// The steps that are possible at the end of the run, each as a link that takes it.
+/// Renders the steps that are possible at the end of the run. Each is a link that appends the step
+/// to the run.
 pub(super) fn choices(world: &World, run: &Trace) -> Markup {
     let (places, actions) = (places(run), run.model.actions(run.last()));
     let choice = |(place, action): (usize, &Action)| {

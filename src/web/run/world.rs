@@ -1,6 +1,6 @@
-//! Encodes a run as a link. The link names a scenario, and either the guarantee to violate or the
-//! mechanisms to reach. It also lists the run's steps: `steps=0.3.1` takes the first of the
-//! possible actions, then the fourth, then the second.
+//! Encodes a run as a link. The link identifies a scenario. It also says which guarantee the run
+//! should violate, or which protocol mechanisms it should show. It also lists the run's steps:
+//! `steps=0.3.1` takes the first of the possible actions, then the fourth, then the second.
 //!
 //! In a different version of the protocol, the same numbers may select different actions. To detect
 //! that, a link has a checksum (the field `seal`) of all node states at the end of the run.
@@ -10,7 +10,8 @@ use dynamo_models::promises::{Promise, counterexample, smallest, words};
 use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
 use dynamo_models::trace::{self, Found, Step, Trace, model_for};
 
-/// A scenario, together with the goal of its run and the link that names it.
+/// A scenario, the link that identifies it, and what a run of it should show: a violation, or
+/// certain protocol mechanisms.
 #[derive(Clone)]
 pub(super) struct World {
     pub(super) scenario: Scenario,
@@ -29,9 +30,9 @@ pub(super) struct World {
 pub(super) enum Origin {
     /// The suite of `dynamo check`.
     Suite,
-    /// The link itself, which contains the scenario's text.
+    /// The scenario's whole text is in the link.
     Text,
-    /// An exhibit of the museum. `is_safe` selects the version in which the bug is fixed.
+    /// The scenario of a known bug from the museum. If `is_safe` is true, the bug is fixed.
     Bug { exhibit: &'static Exhibit, is_safe: bool },
     /// A small generated scenario that tests the guarantee `promise` with the given `faults`.
     Promise { asked: Query, promise: Promise, faults: FaultCounts },
@@ -43,7 +44,8 @@ impl World {
         World { scenario, property, reaches: Vec::new(), link, from }
     }
 
-    /// Sets the mechanisms that a run of this scenario must reach, and adds them to the link.
+    /// Sets the protocol mechanisms, such as a handoff, that must occur in a run of this scenario.
+    /// Also adds them to the link.
     pub(super) fn reaching(self, reaches: Vec<Mechanism>) -> World {
         let link = if reaches.is_empty() { self.link } else { reaching(self.link, &reaches) };
         World { reaches, link, ..self }
@@ -106,8 +108,8 @@ impl World {
         self.link.clone().with("steps", written(places)).with("seal", checksum(run))
     }
 
-    /// Runs the steps of a link. Refuses them if a step is not possible, or the run ends in another
-    /// state than the link says.
+    /// Replays the steps that a link lists. Fails if a step is impossible, or if the final state
+    /// does not match the link's checksum.
     pub(super) fn replay(&self, query: &Query) -> Result<Trace, Refusal> {
         let other = || {
             Refusal::new(
@@ -131,9 +133,9 @@ impl World {
         }
     }
 
-    /// Searches for a shortest run that violates the guarantee, or that reaches the mechanisms. A
-    /// guarantee may be checked in several scenarios, so this also returns the scenario in which
-    /// the run was found.
+    /// Searches for a shortest run that violates the guarantee, or in which the wanted protocol
+    /// mechanisms occur. Also returns the scenario of that run, because a guarantee may be checked
+    /// in several scenarios.
     pub(super) fn search(self, work: &mut Work<'_>) -> Result<(World, Found), Refusal> {
         if !self.reaches.is_empty() {
             let found = trace::example(&self.scenario, &self.reaches, work.limits, work.report)?;
@@ -183,7 +185,7 @@ pub(super) fn written(places: &[usize]) -> String {
     places.iter().map(ToString::to_string).collect::<Vec<_>>().join(".")
 }
 
-/// Four hexadecimal digits that depend on the digest of each node at the end of a run.
+/// Returns a checksum of all nodes' states at the end of a run, as four hexadecimal digits.
 fn checksum(run: &Trace) -> String {
     let digests = run.steps.last().map(|step| step.digests.as_slice()).unwrap_or_default();
     let mixed = digests.iter().fold(0u16, |mixed, digest| {
@@ -192,13 +194,14 @@ fn checksum(run: &Trace) -> String {
     format!("{mixed:04x}")
 }
 
-/// The link to the shortest run that reaches these mechanisms, in the scenario of `link`.
+/// Returns a link to the shortest run in which these protocol mechanisms occur, in the scenario of
+/// `link`.
 pub(crate) fn reaching(link: Query, mechanisms: &[Mechanism]) -> Query {
     let names = Vec::from_iter(mechanisms.iter().map(|mechanism| mechanism.name()));
     link.with("reaches", names.join("."))
 }
 
-/// The mechanisms of a link, such as `reaches=hint-kept.hint-released`.
+/// Parses the protocol mechanisms that a link asks for, such as `reaches=hint-kept.hint-released`.
 fn mechanisms(query: &Query) -> Result<Vec<Mechanism>, Refusal> {
     let names = query.get("reaches").unwrap_or("").split('.').filter(|name| !name.is_empty());
     names.map(|name| name.parse().map_err(|error| Refusal::of("reaches", error))).collect()

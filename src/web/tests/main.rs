@@ -19,20 +19,21 @@ fn ask_with(clusters: &Clusters, question: &str) -> String {
     dynamo_web::answer(question, &mut Work { limits, report: &mut |_| true, clusters })
 }
 
-/// The queries behind the links of an answer.
+/// Returns the query of each link in the HTML `answer`.
 fn links(answer: &str) -> Vec<String> {
     let links = answer.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next());
     links.map(|link| link.replace("&amp;", "&")).collect()
 }
 
-/// The queries in an attribute such as `data-ask`.
+/// Returns the values of `attribute` (such as `data-ask`) in the HTML `answer`. Each value is a
+/// query.
 fn asked(answer: &str, attribute: &str) -> Vec<String> {
     let start = format!("{attribute}=\"");
     let all = answer.split(&start).skip(1).filter_map(|rest| rest.split('"').next());
     all.map(|question| question.replace("&amp;", "&")).collect()
 }
 
-/// The first link to a run.
+/// Returns the first link in the HTML `answer` that opens a run.
 fn run_in(answer: &str) -> String {
     let run = links(answer).into_iter().find(|link| Query::parse(link).about() == "run");
     run.unwrap_or_else(|| panic!("no link to a run in {answer}"))

@@ -12,7 +12,7 @@ fn every_link_of_the_first_pages_has_an_answer() {
     for part in PARTS {
         for link in links(&ask(part)) {
             let query = Query::parse(&link);
-            // Each run needs a search, so test only one of them.
+            // Follow only one of the links that open a run, because each needs a slow search.
             let name = if query.about() == "run" { "run".into() } else { link.clone() };
             if seen.insert(name) {
                 let answer = ask(&link);
@@ -150,7 +150,8 @@ fn every_lesson_can_be_done() {
                     .iter()
                     .fold(judge.clone(), |query, (field, value)| query.with(field, value));
                 let answer = ask(&query.to_string());
-                // Some settings are impossible together.
+                // Some combinations of settings are invalid. The answer then reports an error in a
+                // form field.
                 let is_possible = !answer.contains("data-field=");
                 assert!(!is_possible || answer.contains("data-done="), "{query}: {answer}");
                 is_possible.then(|| answer.contains("data-done=\"true\""))

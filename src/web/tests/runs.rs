@@ -7,7 +7,7 @@ use dynamo_web::Query;
 
 const GOES_BACK: &str = "run?n=3&r=2&w=2&quorum=strict&promise=monotonic-reads";
 
-/// The link to the whole run that an answer shows.
+/// Returns the link to the complete run that the HTML `answer` shows.
 fn whole(answer: &str) -> String {
     asked(answer, "data-whole").remove(0)
 }

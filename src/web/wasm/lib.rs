@@ -1,4 +1,5 @@
-//! The engine of the offline page: [`dynamo_web::answer`] as a WebAssembly module for a worker.
+//! Answers the queries of the offline page. This is [`dynamo_web::answer`] as a WebAssembly module,
+//! which runs in a web worker.
 //!
 //! The module imports nothing. The worker calls `room` to allocate a buffer, writes the query there
 //! as UTF-8, and calls `answer`. That call returns the address of the answer, which consists of a
